@@ -31,11 +31,11 @@ package final class ChangeExporter: Sendable {
         var stored: FeedSource.StoredPosition?
         if let consumer { stored = try await source.position(of: consumer) }
         var cursor: FeedCursor = FeedCursor(source, from: resets ? start : stored?.position ?? start)
-        while let page = try await cursor.next(), proceeds(delivering: true) {
+        while let page = try await cursor.next(), shouldContinue(delivering: true) {
             if !page.changes.isEmpty { try await sink.deliver(page.changes) }
             // Empty pages count too, or an idle consumer would seem to lag.
             if let consumer { stored = try await source.store(page.progress.position, of: consumer, replacing: stored) }
-            guard proceeds(delivering: false) else { return }
+            guard shouldContinue(delivering: false) else { return }
         }
     }
 
@@ -49,7 +49,7 @@ package final class ChangeExporter: Sendable {
         }
     }
 
-    private func proceeds(delivering: Bool) -> Bool {
+    private func shouldContinue(delivering: Bool) -> Bool {
         state.withLock { state in
             state.isDelivering = delivering && !state.isStopping
             return !state.isStopping

@@ -53,9 +53,9 @@ extension LocalCluster {
 
     /// Returns the `--data-dir` of a process, or nil if it is not a node or has exited.
     private func dataDirectory(of process: Int32) -> String? {
-        guard let words = processes.commandLine(of: process), words.dropFirst().first == "node",
-            let option = words.firstIndex(of: "--data-dir")
+        guard let commandLine = processes.commandLine(of: process), commandLine.dropFirst().first == "node",
+            let option = commandLine.firstIndex(of: "--data-dir")
         else { return nil }
-        return words[option...].dropFirst().first
+        return commandLine[option...].dropFirst().first
     }
 }

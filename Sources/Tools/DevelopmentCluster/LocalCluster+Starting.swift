@@ -33,9 +33,9 @@ extension LocalCluster {
     }
 
     /// Waits until all started nodes respond to CQL and the running nodes see each other.
-    func finish(_ begun: StartingNodes) async throws(ClusterFailure) {
-        for one in begun.nodes { try await awaitCQL(of: one, begun.plan, within: begun.limit) }
-        if !begun.nodes.isEmpty { await awaitGossip(begun.plan) }
+    func finish(_ launched: StartingNodes) async throws(ClusterFailure) {
+        for one in launched.nodes { try await awaitCQL(of: one, launched.plan, within: launched.limit) }
+        if !launched.nodes.isEmpty { await awaitGossip(launched.plan) }
     }
 
     /// A set of nodes that are starting.
@@ -136,10 +136,10 @@ extension LocalCluster {
     }
 
     /// Waits until every node of a new cluster has the initial superuser, so that a client can log in immediately.
-    func awaitFirstLogin(_ begun: StartingNodes) async throws(ClusterFailure) {
-        guard let login = begun.plan.superuserCredentials else { return }
-        for one in begun.nodes {
-            let address: SocketAddress = address(one.node, begun.plan.ports.native)
+    func awaitFirstLogin(_ launched: StartingNodes) async throws(ClusterFailure) {
+        guard let login = launched.plan.superuserCredentials else { return }
+        for one in launched.nodes {
+            let address: SocketAddress = address(one.node, launched.plan.ports.native)
             guard await waitUntil(within: timeouts.login, { await acceptsLogin(login, address) }) else {
                 throw await failureWithLog("Node \(one.node.number) rejected the login of \(login.user).", one)
             }

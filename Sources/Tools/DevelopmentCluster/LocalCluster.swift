@@ -63,33 +63,33 @@ package struct LocalCluster: Sendable {
     /// Starts all stopped nodes of the existing cluster, or creates a cluster. Returns when they respond to CQL.
     ///
     /// - Parameters:
-    ///   - wanted: the plan for a new cluster.
+    ///   - requested: the plan for a new cluster.
     ///   - mustMatch: whether an existing cluster must have as many nodes and, if `byName`, the same datacenters.
     package func up(
-        _ wanted: ClusterPlan, mustMatch: Bool, byName: Bool = true
+        _ requested: ClusterPlan, mustMatch: Bool, byName: Bool = true
     ) async throws(ClusterFailure) {
         try await SmallFile.attempt { () async throws(DiskError) in try await host.disk.createDirectory(folder) }
-        let begun: StartingNodes = try await withDirectoryLock { () async throws(ClusterFailure) in
-            try await beginAll(wanted, mustMatch: mustMatch, byName)
+        let launched: StartingNodes = try await withDirectoryLock { () async throws(ClusterFailure) in
+            try await beginAll(requested, mustMatch: mustMatch, byName)
         }
-        try await finish(begun)
-        if begun.isNew { try await awaitFirstLogin(begun) }
+        try await finish(launched)
+        if launched.isNew { try await awaitFirstLogin(launched) }
     }
 
     private func beginAll(
-        _ wanted: ClusterPlan, mustMatch: Bool, _ byName: Bool
+        _ requested: ClusterPlan, mustMatch: Bool, _ byName: Bool
     ) async throws(ClusterFailure) -> StartingNodes {
         let plan: ClusterPlan
         let existingPlan: ClusterPlan? = try await loadPlan()
         if let existingPlan {
-            if wanted.superuserCredentials != nil, existingPlan.superuserCredentials == nil {
+            if requested.superuserCredentials != nil, existingPlan.superuserCredentials == nil {
                 throw ClusterFailure(
                     "\(folder) contains a cluster without authentication. Run up without options to start it, or destroy it first."
                 )
             }
-            let isAlike: Bool =
-                byName ? existingPlan.datacenters == wanted.datacenters : existingPlan.nodes.count == wanted.nodes.count
-            if mustMatch, !isAlike {
+            let matchesExisting: Bool =
+                byName ? existingPlan.datacenters == requested.datacenters : existingPlan.nodes.count == requested.nodes.count
+            if mustMatch, !matchesExisting {
                 let sizes: String = existingPlan.datacenters.map { "\($0.name):\($0.count)" }.joined(separator: ",")
                 throw ClusterFailure(
                     "\(folder) contains a different cluster, \(sizes). Run up without options to start it, or destroy it first."
@@ -97,7 +97,7 @@ package struct LocalCluster: Sendable {
             }
             plan = existingPlan
         } else {
-            plan = wanted
+            plan = requested
             processes.prepare(settings: plan.settings)
             try await store(plan)
         }
@@ -115,8 +115,8 @@ package struct LocalCluster: Sendable {
         if idle.isEmpty {
             logProgress("All \(plan.nodes.count) nodes are already running.")
         }
-        let begun: StartingNodes = try await begin(idle, of: plan)
-        return StartingNodes(plan: plan, nodes: begun.nodes + starting, limit: begun.limit, isNew: existingPlan == nil)
+        let launched: StartingNodes = try await begin(idle, of: plan)
+        return StartingNodes(plan: plan, nodes: launched.nodes + starting, limit: launched.limit, isNew: existingPlan == nil)
     }
 
     /// - Parameter replaces: whether the nodes have lost their data and replace themselves in the ring.
@@ -125,10 +125,10 @@ package struct LocalCluster: Sendable {
         // Replacing nodes start one at a time, because each streams its data from the others.
         let groups: [[Int]] = replaces ? numbers.map { [$0] } : [numbers]
         for group in groups {
-            let begun: StartingNodes = try await withDirectoryLock { () async throws(ClusterFailure) in
+            let launched: StartingNodes = try await withDirectoryLock { () async throws(ClusterFailure) in
                 try await begin(group, replaces: replaces)
             }
-            try await finish(begun)
+            try await finish(launched)
         }
     }
 
@@ -148,7 +148,7 @@ package struct LocalCluster: Sendable {
     /// Adds a node and starts it. Returns when it has bootstrapped and responds to CQL.
     package func add(to datacenter: String?) async throws(ClusterFailure) {
         _ = try await knownPlan()
-        let begun: StartingNodes = try await withDirectoryLock { () async throws(ClusterFailure) in
+        let launched: StartingNodes = try await withDirectoryLock { () async throws(ClusterFailure) in
             var plan: ClusterPlan = try await knownPlan()
             processes.prepare(settings: plan.settings)
             let node: ClusterPlan.Node = try plan.add(to: datacenter)
@@ -156,7 +156,7 @@ package struct LocalCluster: Sendable {
             try await store(plan)
             return try await begin([node], of: plan, within: timeouts.streaming)
         }
-        try await finish(begun)
+        try await finish(launched)
     }
 
     /// Removes nodes one at a time: decommissions each, stops it and deletes its directory. A node that has already

@@ -31,15 +31,15 @@ extension ClusterCommand {
 /// The options common to all subcommands of `martlet cluster`.
 struct ClusterFolder: ParsableArguments {
     @Option(help: "The cluster directory.")
-    var dir: String = ClusterFolder.standard
+    var dir: String = ClusterFolder.defaultPath
 
-    static let standard: String = ".martlet"
+    static let defaultPath: String = ".martlet"
 
     /// Returns the nodes of the default cluster in the working directory, running nodes first.
     static func endpoints(_ system: OperatingSystem) async -> [LocalEndpoint] {
         guard let start = LocalProcess.workingDirectory, let program = LocalProcess.executablePath else { return [] }
         let cluster = LocalCluster(
-            folder: normalized("\(start)/\(standard)"), host: system.host, processes: SystemProcesses(program: program)
+            folder: normalized("\(start)/\(defaultPath)"), host: system.host, processes: SystemProcesses(program: program)
         ) { _ in }
         return await cluster.endpoints()
     }
@@ -65,8 +65,8 @@ struct ClusterFolder: ParsableArguments {
         do {
             try await work(cluster)
         } catch let failure as ClusterFailure {
-            let words: String = failure.description
-            Terminal.write("martlet cluster: \(words)\(words.hasSuffix("\n") ? "" : "\n")", to: .error)
+            let message: String = failure.description
+            Terminal.write("martlet cluster: \(message)\(message.hasSuffix("\n") ? "" : "\n")", to: .error)
             await system.shutdown()
             throw ExitCode(1)
         }

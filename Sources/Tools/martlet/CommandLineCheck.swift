@@ -13,13 +13,13 @@ enum CommandLineCheck {
             guard let bytes = CommandLine.unsafeArgv[index], String(validatingCString: bytes) == nil else { continue }
             // Only option names are quoted, because any other argument may be a password.
             let option: Substring = index > 1 ? words[index - 1].prefix { $0 != "=" } : ""
-            let place: String =
+            let location: String =
                 index == 1
                 ? "The first argument" : "Argument \(index)" + (option.hasPrefix("-") ? ", after '\(option)'," : "")
             let advice: String =
                 words[1] == ShellCommand.configuration.commandName
                 ? ", or save the statements in a file and pass it with -f FILE and --encoding" : ""
-            return "\(place) is not valid UTF-8: set the terminal to UTF-8\(advice)."
+            return "\(location) is not valid UTF-8: set the terminal to UTF-8\(advice)."
         }
         return nil
     }

@@ -32,48 +32,48 @@ enum ConfigurationFile {
             let cause: String = YAMLTypo.first(in: text).map { ", \($0)" } ?? ""
             throw ConfigurationError("The configuration file \(path) is not a mapping of keys to values\(cause).")
         }
-        var faults: [(line: Int, text: String)] = []
-        apply(entries, prefix: "", into: &configuration, &faults)
+        var errors: [(line: Int, text: String)] = []
+        apply(entries, prefix: "", into: &configuration, &errors)
         // Report all errors at once, which helps users who migrate a cassandra.yaml.
-        if !faults.isEmpty {
-            throw ConfigurationError(faults.map { "\(path), line \($0.line): \($0.text)" }.joined(separator: "\n"))
+        if !errors.isEmpty {
+            throw ConfigurationError(errors.map { "\(path), line \($0.line): \($0.text)" }.joined(separator: "\n"))
         }
         let providers: [String] = entries.filter { $0.key.text == "seed_provider" }
             .flatMap { values(of: "class_name", below: $0.value) }
-        return ignored(entries, prefix: "")
+        return entryWarnings(entries, prefix: "")
             + providers.filter { !$0.hasSuffix("SimpleSeedProvider") }.map { name in
                 "The seed provider \(name) has no effect: only its list of seeds is used."
             }
     }
 
-    /// The one setting whose default an empty value replaces.
-    private static let clearable: String = "audit_logging_options.excluded_keyspaces"
+    /// An empty value overrides the default only for this setting.
+    private static let clearableSetting: String = "audit_logging_options.excluded_keyspaces"
 
-    /// The nested keys that are read in the settings that name a class.
+    /// The supported nested keys of each setting that has a `class_name`.
     private static let classKeys: [String: Set<String>] = [
         "seed_provider": ["class_name", "seeds"], "default_compaction": ["class_name", "parameters"],
         "audit_logging_options.logger": ["class_name"],
     ]
 
     /// Returns warnings for entries that `apply` accepts but does not apply, or that are probably mistyped.
-    private static func ignored(_ entries: [YAMLValue.Entry], prefix: String) -> [String] {
+    private static func entryWarnings(_ entries: [YAMLValue.Entry], prefix: String) -> [String] {
         entries.flatMap { (entry: YAMLValue.Entry) -> [String] in
             let name: String = prefix + (entry.key.text ?? "")
             if let known = classKeys[name] {
                 return keys(below: entry.value, except: known).map { "The key \($0) below \(name) has no effect." }
             }
-            if case .mapping(let inner) = entry.value { return ignored(inner, prefix: name + ".") }
+            if case .mapping(let inner) = entry.value { return entryWarnings(inner, prefix: name + ".") }
             if let text = entry.value.text {
                 return pastedCharacter(around: text).map {
                     ["The value of \(name) on line \(entry.line) includes \($0)."]
                 } ?? []
             }
-            if entry.value == .scalar("", isPlain: true), let standard = Settings.named(name)?.defaultValue,
-                !standard.isEmpty
+            if entry.value == .scalar("", isPlain: true), let defaultValue = Settings.named(name)?.defaultValue,
+                !defaultValue.isEmpty
             {
-                return ["The setting \(name) on line \(entry.line) has no value; its default is \(standard)."]
+                return ["The setting \(name) on line \(entry.line) has no value; its default is \(defaultValue)."]
             }
-            guard isEmpty(entry.value), name != clearable, Settings.named(name)?.defaultValue != "" else { return [] }
+            guard isEmpty(entry.value), name != clearableSetting, Settings.named(name)?.defaultValue != "" else { return [] }
             return ["The empty value of \(name) has no effect."]
         }
     }
@@ -124,11 +124,11 @@ enum ConfigurationFile {
     /// Applies entries to the configuration. A nested key is named `parent.child`.
     private static func apply(
         _ entries: [YAMLValue.Entry], prefix: String, into configuration: inout NodeConfiguration,
-        _ faults: inout [(line: Int, text: String)]
+        _ errors: inout [(line: Int, text: String)]
     ) {
         for entry in entries {
             guard case .scalar(let key, _) = entry.key else {
-                faults.append((entry.line, "The configuration file has a key that is a list or a mapping."))
+                errors.append((entry.line, "The configuration file has a key that is a list or a mapping."))
                 continue
             }
             let name: String = prefix + key
@@ -147,7 +147,7 @@ enum ConfigurationFile {
                     try configuration.set(name, list: classes)
                     continue
                 }
-                if name == clearable, isEmpty(entry.value) { try configuration.set(name, "") }
+                if name == clearableSetting, isEmpty(entry.value) { try configuration.set(name, "") }
                 switch entry.value {
                 case .mapping(let inner):
                     guard prefix.isEmpty else {
@@ -155,7 +155,7 @@ enum ConfigurationFile {
                         if Settings.named(name) == nil { try configuration.set(name, "") }
                         throw ConfigurationError("The setting \(name) must not have nested keys.")
                     }
-                    apply(inner, prefix: name + ".", into: &configuration, &faults)
+                    apply(inner, prefix: name + ".", into: &configuration, &errors)
                 case .list(let list):
                     let texts: [String] = list.compactMap(\.text)
                     guard texts.count == list.count else {
@@ -165,7 +165,7 @@ enum ConfigurationFile {
                 case .scalar:
                     if let text = entry.value.text { try configuration.set(name, text) }
                 }
-            } catch { faults.append((entry.line, error.description + advice(on: key, prefix: prefix, entry.value))) }
+            } catch { errors.append((entry.line, error.description + advice(on: key, prefix: prefix, entry.value))) }
         }
     }
 

@@ -57,7 +57,7 @@ struct LoginArguments: ParsableArguments {
         var rest: ArraySlice<String> = arguments[...]
         while let word = rest.popFirst() {
             // The argument after -e and similar options is always their value.
-            if word != "-p" && word != "--password" || valued.contains(result.last ?? "") {
+            if word != "-p" && word != "--password" || optionsWithValue.contains(result.last ?? "") {
                 result.append(word)
             } else if let next = rest.first, !isOption(next) {
                 result += next.hasPrefix("-") ? ["--password=" + next] : [word, next]
@@ -75,5 +75,5 @@ struct LoginArguments: ParsableArguments {
     }
 
     private static let commands: [String] = ["cql", "bench", "changes"]
-    private static let valued: [String] = ["-e", "--execute", "-f", "--file", "-k", "--keyspace", "-u", "--username"]
+    private static let optionsWithValue: [String] = ["-e", "--execute", "-f", "--file", "-k", "--keyspace", "-u", "--username"]
 }

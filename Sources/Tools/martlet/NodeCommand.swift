@@ -57,24 +57,24 @@ struct NodeCommand: AsyncParsableCommand {
         }
         ProcessResources.raiseOpenFileLimit()
         ProcessResources.lockCodeInMemory()
-        let wanted: Int = configuration[.shards]
+        let configuredShardCount: Int = configuration[.shards]
         let system = OperatingSystem(
-            loopCount: wanted > 0 ? wanted : ProcessResources.cpuCount, securing: TLSSupport.securing,
+            loopCount: configuredShardCount > 0 ? configuredShardCount : ProcessResources.cpuCount, securing: TLSSupport.securing,
             passwords: SystemPasswordHashing(threadCount: max(1, ProcessResources.cpuCount / 4)),
             objects: { S3Service(variables: EnvironmentVariables.all, time: $0, entropy: $1) })
         let logs = NodeLog(levels: levels, time: system.host.time, write: write)
-        let life = NodeSignalHandler(logs.logger("node"), system.host)
+        let signalHandler = NodeSignalHandler(logs.logger("node"), system.host)
         for notice in notices { logs.logger("node").warning("\(notice)") }
-        ProcessSignals.onTermination(catchesHangUp: true) { life.react(to: $0) }
+        ProcessSignals.onTermination(catchesHangUp: true) { signalHandler.react(to: $0) }
         var reason: StopSignal.Reason
         repeat {
             let node: Node
             do {
                 try await AutomaticAddress.resolve(&configuration, on: system.host)
                 node = try await Node.start(
-                    configuration, on: system.host, logs: logs, startAgain: { life.requestRestart() },
+                    configuration, on: system.host, logs: logs, startAgain: { signalHandler.requestRestart() },
                     memory: { (ProcessResources.residentByteCount, ProcessResources.memoryByteCount) },
-                    cpu: { ProcessResources.cpuNanoseconds }, die: { life.fail() })
+                    cpu: { ProcessResources.cpuNanoseconds }, die: { signalHandler.fail() })
             } catch {
                 let sentence: String = StartFailure.message(error)
                 logs.logger("node").critical("The node could not start", metadata: ["reason": "\(sentence)"])
@@ -84,12 +84,12 @@ struct NodeCommand: AsyncParsableCommand {
                 }
                 throw (error as? ConfigurationError)?.isPermanent == true ? ExitCode.validationFailure : ExitCode(1)
             }
-            life.started(node)
+            signalHandler.started(node)
             ServiceState.ready.notifyServiceManager()
-            reason = await life.waitForStop()
+            reason = await signalHandler.waitForStop()
             if reason != .restart { ServiceState.stopping.notifyServiceManager() }
             await node.stop()
-            life.stopped()
+            signalHandler.stopped()
         } while reason == .restart
         await system.shutdown()
         if reason == .failure { throw ExitCode(1) }

@@ -17,9 +17,9 @@ struct NodetoolCommand: AsyncParsableCommand {
 
     func run() async throws {
         let system = OperatingSystem(loopCount: 1, diskThreadCount: 1, securing: TLSSupport.securing)
-        let farewell: String? = NodetoolProgram.interruptionMessage(arguments)
+        let interruptionMessage: String? = NodetoolProgram.interruptionMessage(arguments)
         ProcessSignals.onTermination { signal in
-            if case .interrupt = signal, let farewell { Terminal.write("\n\(farewell)\n", to: .error) }
+            if case .interrupt = signal, let interruptionMessage { Terminal.write("\n\(interruptionMessage)\n", to: .error) }
             ProcessResources.exit(signal == .interrupt ? 130 : 143)
         }
         let nearby: [NodetoolProgram.LocalAdminEndpoint] = await ClusterFolder.endpoints(system).map {

@@ -53,13 +53,13 @@ struct SSTableCommand: AsyncParsableCommand {
     private func absolute(_ disk: any Disk) async -> [String] {
         var all: [String] = []
         for path in paths {
-            var place: String = path
+            var resolvedPath: String = path
             if !path.hasPrefix("/"), !path.hasPrefix("-"), let folder = LocalProcess.workingDirectory,
                 (try? await disk.kind(of: path)) ?? nil != nil
             {
-                place = "\(folder)/\(path)"
+                resolvedPath = "\(folder)/\(path)"
             }
-            all.append(place)
+            all.append(resolvedPath)
         }
         return all
     }

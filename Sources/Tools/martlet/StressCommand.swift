@@ -27,7 +27,7 @@ struct StressCommand: AsyncParsableCommand {
             """)
 
     /// The factor by which throughput must improve for the search over thread counts to continue.
-    private static let leastGain = 1.02
+    private static let minimumGain = 1.02
 
     @Argument(parsing: .captureForPassthrough, help: "The cassandra-stress arguments.")
     var words: [String] = []
@@ -71,7 +71,7 @@ struct StressCommand: AsyncParsableCommand {
             }[0]
             reports.append(report)
             let best: Double = reports.dropLast(2).map(\.requestsPerSecond).max() ?? 0
-            let isBetter: Bool = reports.suffix(2).contains { $0.requestsPerSecond > best * Self.leastGain }
+            let isBetter: Bool = reports.suffix(2).contains { $0.requestsPerSecond > best * Self.minimumGain }
             threads = threads < 16 ? threads * 2 : threads * 3 / 2
             guard stress.threads == nil, isBetter, threads <= stress.threadRange.upperBound, !stop.isRequested else {
                 return reports

@@ -69,7 +69,7 @@ import Testing
         report.series = [
             BenchReport.Sample(
                 seconds: 1, requestsPerSecond: 500, errorsPerSecond: 0.5, latencies: BenchReportTests.latencies,
-                serverProcessors: 0.25)
+                serverCPUs: 0.25)
         ]
         report.percentiles = [(50, 10), (99.9, 40)]
         report.environment = BenchReport.RunEnvironment(

@@ -4,46 +4,46 @@ import Testing
 
 @Suite struct PaceTests {
     @Test func requestsAreDueAtEqualIntervalsFromTheStart() {
-        var pace = RequestSchedule(startNanoseconds: 1_000, requestsPerSecond: 1e6)
-        #expect(pace.take(at: 999) == nil)
-        #expect(pace.take(at: 1_000) == 1_000)
-        #expect(pace.take(at: 1_000) == nil)
-        #expect(pace.nextNanoseconds == 2_000)
-        #expect(pace.take(at: 2_000) == 2_000)
+        var schedule = RequestSchedule(startNanoseconds: 1_000, requestsPerSecond: 1e6)
+        #expect(schedule.take(at: 999) == nil)
+        #expect(schedule.take(at: 1_000) == 1_000)
+        #expect(schedule.take(at: 1_000) == nil)
+        #expect(schedule.nextNanoseconds == 2_000)
+        #expect(schedule.take(at: 2_000) == 2_000)
     }
 
     @Test func aLateRequestKeepsItsIntendedTime() {
-        var pace = RequestSchedule(startNanoseconds: 0, requestsPerSecond: 1_000)
+        var schedule = RequestSchedule(startNanoseconds: 0, requestsPerSecond: 1_000)
         var taken: [UInt64] = []
-        while let due = pace.take(at: 5_000_000) { taken.append(due) }
+        while let due = schedule.take(at: 5_000_000) { taken.append(due) }
         #expect(taken == [0, 1_000_000, 2_000_000, 3_000_000, 4_000_000, 5_000_000])
     }
 
     @Test func intervalsThatAreNoWholeNanosecondsDoNotDrift() {
-        var pace = RequestSchedule(startNanoseconds: 0, requestsPerSecond: 3)
+        var schedule = RequestSchedule(startNanoseconds: 0, requestsPerSecond: 3)
         var last: UInt64 = 0
-        for _ in 0..<3_001 { last = pace.take(at: .max / 4) ?? 0 }
+        for _ in 0..<3_001 { last = schedule.take(at: .max / 4) ?? 0 }
         #expect(last == 1_000_000_000_000)
     }
 
     /// From 100 to 300 a second within ten seconds are 2,000 requests, half of them in the last 3.8 seconds.
     @Test(arguments: [(100.0, 300.0), (300.0, 100.0)]) func aRateMayGrowAndFall(_ first: Double, _ last: Double) {
-        var pace = RequestSchedule(startNanoseconds: 5, requestsPerSecond: first, last: (last, .seconds(10)))
-        #expect(abs(pace.backlog(at: 10_000_000_005) - 2_001) <= 1)
+        var schedule = RequestSchedule(startNanoseconds: 5, requestsPerSecond: first, last: (last, .seconds(10)))
+        #expect(abs(schedule.backlog(at: 10_000_000_005) - 2_001) <= 1)
         var count = 0
-        while pace.take(at: 6_180_339_892) != nil { count += 1 }
+        while schedule.take(at: 6_180_339_892) != nil { count += 1 }
         #expect(abs(count - (first < last ? 1_000 : 1_472)) <= 1)
-        while pace.take(at: 10_000_000_005) != nil { count += 1 }
+        while schedule.take(at: 10_000_000_005) != nil { count += 1 }
         #expect(abs(count - 2_001) <= 1)
     }
 
     @Test func theBacklogIsWhatIsDueAndNotTaken() {
-        var pace = RequestSchedule(startNanoseconds: 1_000, requestsPerSecond: 1e6)
-        #expect(pace.backlog(at: 0) == 0)
-        #expect(pace.backlog(at: 1_000) == 1)
-        #expect(pace.backlog(at: 3_500) == 3)
-        _ = pace.take(at: 3_500)
-        #expect(pace.backlog(at: 3_500) == 2)
+        var schedule = RequestSchedule(startNanoseconds: 1_000, requestsPerSecond: 1e6)
+        #expect(schedule.backlog(at: 0) == 0)
+        #expect(schedule.backlog(at: 1_000) == 1)
+        #expect(schedule.backlog(at: 3_500) == 3)
+        _ = schedule.take(at: 3_500)
+        #expect(schedule.backlog(at: 3_500) == 2)
     }
 }
 

@@ -39,9 +39,9 @@ import Testing
         mutating func write(_ numbers: ClosedRange<UInt64>, _ layout: RowLayout, oneRowIn step: UInt64 = 1) throws {
             let rows: ProfileRows = rows(try plan(numbers), layout)
             for number in numbers {
-                for place in 0..<rows.workload.shape.rowCount(of: number)
-                where scattered(number << 8 + place) % step == 0 {
-                    let row: ProfileRows.Row = rows.row(number, place: place)
+                for rowIndex in 0..<rows.workload.shape.rowCount(of: number)
+                where scattered(number << 8 + rowIndex) % step == 0 {
+                    let row: ProfileRows.Row = rows.row(number, rowIndex: rowIndex)
                     stored[Array(row.prefix(rows.keyColumnCount))] = row
                 }
             }

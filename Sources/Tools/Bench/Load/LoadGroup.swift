@@ -30,7 +30,7 @@ struct LoadGroup: Sendable {
         // One loop at a time: a node assigns connections to shards round-robin, so each loop reaches all shards.
         for index in loops.indices.flatMap({ stride(from: $0, to: count, by: loops.count) }) {
             let loopIndex: Int = index % loops.count
-            let made = LaneBox()
+            let laneBox = LaneBox()
             // Each loop continues where the previous one stopped, so that the nodes get equal shares.
             let target: Int = lanes.count % targets.count
             _ = try await PipelinedConnection.connect(
@@ -38,10 +38,10 @@ struct LoadGroup: Sendable {
                 options: targets[target].options(options)
             ) { pipeline in
                 let lane = LoadLane(pipeline, target: target, wantsShard: plan.isTokenAware)
-                made.value.withLock { $0 = lane }
+                laneBox.value.withLock { $0 = lane }
                 return lane
             }
-            guard let lane = made.value.withLock({ $0 }) else { throw ClientError.connectionClosed(nil) }
+            guard let lane = laneBox.value.withLock({ $0 }) else { throw ClientError.connectionClosed(nil) }
             let worker: LoadWorker = workers[loopIndex]
             await loops[loopIndex].value { worker.add(lane) }
             lanes.append((lane, loops[loopIndex]))
@@ -100,25 +100,25 @@ struct LoadGroup: Sendable {
     /// Reopens closed connections.
     ///
     /// - Parameters:
-    ///   - wanted: the node whose connections are reopened; nil for one connection of each stranded worker.
+    ///   - brokenTarget: the node whose connections are reopened; nil for one connection of each stranded worker.
     ///   - target: a responsive node; `targetIndex` is its index.
     ///   - limit: the maximum number of connections per call, so that live connections are serviced too.
-    func reconnect(_ wanted: Int?, to target: LoadTarget, _ targetIndex: Int, limit: Int = 64) async {
+    func reconnect(_ brokenTarget: Int?, to target: LoadTarget, _ targetIndex: Int, limit: Int = 64) async {
         var count = 0
         for (lane, loop) in lanes where count < limit {
-            let isWanted: Bool = await loop.value {
-                wanted == nil ? lane.worker?.isStranded == true : lane.isBroken && lane.target == wanted
+            let needsReconnect: Bool = await loop.value {
+                brokenTarget == nil ? lane.worker?.isStranded == true : lane.isBroken && lane.target == brokenTarget
             }
-            guard isWanted else { continue }
+            guard needsReconnect else { continue }
             count += 1
             // If the node is down again, the next check detects it.
-            let made = try? await PipelinedConnection.connect(
+            let reopened = try? await PipelinedConnection.connect(
                 to: target.address, on: loop, network: network, options: target.options(options)
             ) { pipeline in
                 lane.adopt(pipeline, target: targetIndex)
                 return lane
             }
-            if made != nil { loop.execute { lane.worker?.proceed() } }
+            if reopened != nil { loop.execute { lane.worker?.proceed() } }
         }
     }
 

@@ -17,7 +17,7 @@ struct LoadPhase: Sendable {
     /// How often to check whether the load has finished.
     private static let pollInterval: Duration = .milliseconds(20)
     /// A node that is silent this long is unlikely to return soon. What was measured until then is kept.
-    private static let silenceLimit: UInt64 = 20_000_000_000
+    private static let silenceLimitNanoseconds: UInt64 = 20_000_000_000
     /// The benchmark aborts if this many requests fail before any succeeds.
     private static let abortErrorCount = 1_000
 
@@ -68,7 +68,7 @@ struct LoadPhase: Sendable {
         var checkedAt: UInt64 = host.time.monotonicNanoseconds
         while !progress.isDone {
             try await host.time.sleep(for: LoadPhase.pollInterval)
-            if host.time.monotonicNanoseconds &- checkedAt >= LoadPhase.silenceLimit {
+            if host.time.monotonicNanoseconds &- checkedAt >= LoadPhase.silenceLimitNanoseconds {
                 let more: LoadCounts = await site.group.takeCounts()
                 if more.completedCount == 0, more.sentCounts.isEmpty { site.group.abandon() }
                 counts.add(more)
@@ -109,8 +109,8 @@ struct LoadPhase: Sendable {
             findings.add(counts.findings)
             let now: UInt64 = host.time.monotonicNanoseconds
             if counts.completedCount > 0 { answered = now }
-            let isHopeless: Bool = await site.group.hasStrandedWorker() && stop.isRequested
-            if isHopeless || now &- answered >= LoadPhase.silenceLimit { site.group.abandon() }
+            let cannotFinish: Bool = await site.group.hasStrandedWorker() && stop.isRequested
+            if cannotFinish || now &- answered >= LoadPhase.silenceLimitNanoseconds { site.group.abandon() }
             await site.restoreConnections()
         }
         findings.add(await site.group.takeCounts().findings)
@@ -186,7 +186,7 @@ struct LoadPhase: Sendable {
             let counts: LoadCounts = await site.group.takeCounts()
             let expectsErrors: Bool = plan.ignoresErrors || !name.isEmpty
             if counts.hasProgress || expectsErrors && !counts.sentCounts.isEmpty { answeredAt = now }
-            if now &- answeredAt >= LoadPhase.silenceLimit + requestInterval(rate, extent, after: elapsed) {
+            if now &- answeredAt >= LoadPhase.silenceLimitNanoseconds + requestInterval(rate, extent, after: elapsed) {
                 stop.timeOut()
             }
             measured.counts.add(counts)
@@ -197,7 +197,7 @@ struct LoadPhase: Sendable {
         }
         let (rest, end): (LoadCounts, UInt64) = try await drain(progress, finishesBatches: isShown)
         if end > seconds.startNanoseconds { clock.endNanoseconds = end }
-        measured.add(clock.end())
+        measured.add(clock.resourceUsage())
         measured.backlog += progress.backlog
         let interval: (start: Double, length: Double) = seconds.interval(clock)
         measured.counts.add(rest)
@@ -350,8 +350,8 @@ struct LoadPhase: Sendable {
         // In a comparison, a level that always fails is a result. Failed validations get their advice from the report.
         guard name.isEmpty, !plan.ignoresErrors, counts.errorsByKind[.validation] == nil, counts.completedCount == 0,
             counts.errorCount >= LoadPhase.abortErrorCount,
-            let commonestError = counts.errorMessages.max(by: { $0.value < $1.value })?.key
+            let mostCommonError = counts.errorMessages.max(by: { $0.value < $1.value })?.key
         else { return }
-        throw BenchError("Every request fails: \(commonestError)")
+        throw BenchError("Every request fails: \(mostCommonError)")
     }
 }

@@ -89,12 +89,12 @@ struct LoadSite: Sendable {
         }
     }
 
-    private func reconnect(_ wanted: Int?, to targetIndex: Int) async {
+    private func reconnect(_ brokenTarget: Int?, to targetIndex: Int) async {
         var options: ConnectionOptions = self.options
         options.connectTimeout = .seconds(1)
         // An unresponsive node is retried later.
         guard (try? await LoadSite.prepare(texts, at: targets[targetIndex], options, host)) != nil else { return }
-        await group.reconnect(wanted, to: targets[targetIndex], targetIndex)
+        await group.reconnect(brokenTarget, to: targets[targetIndex], targetIndex)
     }
 }
 
@@ -111,10 +111,10 @@ extension LoadTarget {
         guard let first = found.first(where: { $0.host.count == 4 }) ?? found.first else {
             throw BenchError("The host \"\(name)\" has no address.")
         }
-        guard var wanted = security else { return LoadTarget(address: first, security: nil) }
-        wanted.hostName = name
+        guard var targetSecurity = security else { return LoadTarget(address: first, security: nil) }
+        targetSecurity.hostName = name
         do throws(NetworkError) {
-            return LoadTarget(address: first, security: try await host.network.prepare(wanted))
+            return LoadTarget(address: first, security: try await host.network.prepare(targetSecurity))
         } catch {
             guard case .insecure(let fault) = error else { throw error }
             throw BenchError("TLS cannot be set up: \(fault).")

@@ -7,7 +7,7 @@ package struct CPUClocks: Sendable {
     package var server: (@Sendable () -> UInt64?)?
     /// The processes that `server` counts at the start.
     package var serverProcesses: [Int32] = []
-    /// Why `server` leaves out nodes that may be on this machine.
+    /// Warnings about nodes that may be local but whose CPU time is not measured.
     package var warnings: [String] = []
     /// The CPU time of this process.
     package var client: (@Sendable () -> UInt64)?
@@ -28,15 +28,15 @@ struct PhaseClock {
     var endNanoseconds: UInt64?
     private let time: any TimeSource
     private let clocks: CPUClocks
-    private let server: UInt64?
-    private let client: UInt64?
+    private let serverStartNanoseconds: UInt64?
+    private let clientStartNanoseconds: UInt64?
     private let devices: DeviceCounters?
 
     init(_ time: any TimeSource, _ clocks: CPUClocks) {
         self.time = time
         self.clocks = clocks
-        self.server = clocks.server?()
-        self.client = clocks.client?()
+        self.serverStartNanoseconds = clocks.server?()
+        self.clientStartNanoseconds = clocks.client?()
         self.devices = clocks.devices?()
         self.startNanoseconds = time.monotonicNanoseconds
         self.startWallMicroseconds = time.wallMicroseconds
@@ -48,11 +48,11 @@ struct PhaseClock {
 
     var elapsed: Duration { .nanoseconds(Int64(clamping: time.monotonicNanoseconds &- startNanoseconds)) }
 
-    func end() -> ResourceUsage {
+    func resourceUsage() -> ResourceUsage {
         let elapsed: UInt64 = now &- startNanoseconds
         var used = ResourceUsage(
-            elapsedNanoseconds: elapsed, serverNanoseconds: PhaseClock.difference(server, clocks.server?()),
-            clientNanoseconds: PhaseClock.difference(client, clocks.client?()))
+            elapsedNanoseconds: elapsed, serverNanoseconds: PhaseClock.difference(serverStartNanoseconds, clocks.server?()),
+            clientNanoseconds: PhaseClock.difference(clientStartNanoseconds, clocks.client?()))
         if let devices, let now = clocks.devices?() {
             (used.disk, used.network) = now.use(since: devices, seconds: Double(elapsed) / 1e9)
         }
@@ -69,7 +69,7 @@ struct PhaseClock {
 struct SampleClock {
     private(set) var startNanoseconds: UInt64
     private var cpuTimes: (server: UInt64?, client: UInt64?)
-    /// The duration of the run's earlier turns.
+    /// How long the run was measured before this phase.
     private let offsetSeconds: Double
 
     init(_ clock: PhaseClock, offsetSeconds: Double) {
@@ -91,7 +91,7 @@ struct SampleClock {
         let now: UInt64 = clock.now
         let used: (server: UInt64?, client: UInt64?) = clock.cpuTimes
         let length = Double(max(1, now &- startNanoseconds))
-        func share(_ before: UInt64?, _ after: UInt64?) -> Double? {
+        func coresUsed(_ before: UInt64?, _ after: UInt64?) -> Double? {
             PhaseClock.difference(before, after).map { Double($0) / length }
         }
         defer { (startNanoseconds, cpuTimes) = (now, used) }
@@ -100,7 +100,7 @@ struct SampleClock {
             requestsPerSecond: Double(counts.completedCount) * 1e9 / length,
             errorsPerSecond: Double(counts.errorCount) * 1e9 / length,
             latencies: BenchReport.Latencies(counts.allLatencies),
-            serverProcessors: share(cpuTimes.server, used.server),
-            clientProcessors: share(cpuTimes.client, used.client))
+            serverCPUs: coresUsed(cpuTimes.server, used.server),
+            clientCPUs: coresUsed(cpuTimes.client, used.client))
     }
 }

@@ -19,14 +19,14 @@ struct ShardCoverage {
 
     /// The summary shown to the user.
     var summary: String {
-        let wanted: Int = shardCounts.values.reduce(0, +) * threadCount
-        guard wanted > 0 else { return "routing by node: no node advertises its shards" }
+        let total: Int = shardCounts.values.reduce(0, +) * threadCount
+        guard total > 0 else { return "routing by node: no node advertises its shards" }
         let silentCount: Int = shardCounts.values.count { $0 == 0 }
         let text: String =
             "routing by node and shard"
             + (silentCount > 0 ? ", by node only for \(silentCount) of \(shardCounts.count) nodes" : "")
-        guard connectedShards.count < wanted else { return text }
+        guard connectedShards.count < total else { return text }
         return text
-            + "; only \(connectedShards.count) of \(wanted) thread-shard pairs have a connection: raise --connections"
+            + "; only \(connectedShards.count) of \(total) thread-shard pairs have a connection: raise --connections"
     }
 }

@@ -69,14 +69,14 @@ package struct BenchReport: Sendable, Equatable {
 
         package init(
             seconds: Double, requestsPerSecond: Double, errorsPerSecond: Double, latencies: Latencies,
-            serverProcessors: Double? = nil, clientProcessors: Double? = nil
+            serverCPUs: Double? = nil, clientCPUs: Double? = nil
         ) {
             self.seconds = seconds
             self.requestsPerSecond = requestsPerSecond
             self.errorsPerSecond = errorsPerSecond
             self.latencies = latencies
-            self.serverCPUs = serverProcessors
-            self.clientCPUs = clientProcessors
+            self.serverCPUs = serverCPUs
+            self.clientCPUs = clientCPUs
         }
     }
 
@@ -327,9 +327,9 @@ extension VerificationCounts {
             (wrongCount, "values that were never written"), (staleCount, "stale values"),
             (lostCount, "acknowledged rows not found"), (unreadCount, "rows that could not be read at the end"),
         ]
-        let said: [String] = faults.filter { $0.0 > 0 }.map { "\($0.0) \($0.1)" }
-        if checkedCount == 0, said.isEmpty { return "0 rows" }
-        return "\(checkedCount) rows" + (said.isEmpty ? ", all correct" : ": " + said.joined(separator: ", "))
+        let descriptions: [String] = faults.filter { $0.0 > 0 }.map { "\($0.0) \($0.1)" }
+        if checkedCount == 0, descriptions.isEmpty { return "0 rows" }
+        return "\(checkedCount) rows" + (descriptions.isEmpty ? ", all correct" : ": " + descriptions.joined(separator: ", "))
     }
 
     fileprivate var json: String {
@@ -341,11 +341,11 @@ extension VerificationCounts {
 extension BenchReport.Sample {
     /// An array of seconds, requests/s, errors/s, p50, p99, p99.9, maximum, server CPUs and client CPUs.
     fileprivate var json: String {
-        let figures: [Double?] = [
+        let metrics: [Double?] = [
             seconds, requestsPerSecond, errorsPerSecond, latencies.percentile50, latencies.percentile99,
             latencies.percentile999, latencies.longest,
         ]
-        let parts: [String] = figures.map { $0.map { DecimalText.of($0, places: 1) } ?? "null" }
+        let parts: [String] = metrics.map { $0.map { DecimalText.of($0, places: 1) } ?? "null" }
         let shares: [String] = [serverCPUs, clientCPUs].map { share in
             share.map { DecimalText.of($0, places: 2) } ?? "null"
         }

@@ -23,16 +23,16 @@ struct ProfileRows {
         self.values = workload.values(of: columns)
     }
 
-    func row(_ number: UInt64, place: UInt64) -> Row { values.indices.map { value(of: $0, number, place: place) } }
+    func row(_ number: UInt64, rowIndex: UInt64) -> Row { values.indices.map { value(of: $0, number, rowIndex: rowIndex) } }
 
     /// Returns one row of a partition, always the same for a `draw`.
     func sample(_ number: UInt64, draw: Int) -> Row {
-        row(number, place: workload.shape.randomRowIndex(of: number, scattered(~UInt64(draw))))
+        row(number, rowIndex: workload.shape.randomRowIndex(of: number, scattered(~UInt64(draw))))
     }
 
-    func value(of column: Int, _ number: UInt64, place: UInt64 = 0) -> [UInt8] {
+    func value(of column: Int, _ number: UInt64, rowIndex: UInt64 = 0) -> [UInt8] {
         var writer: ByteWriter = ByteWriter()
-        values[column].write(RequestSeed(row: number, rowIndex: place), now: { 0 }, to: &writer)
+        values[column].write(RequestSeed(row: number, rowIndex: rowIndex), now: { 0 }, to: &writer)
         return Array(writer.array().dropFirst(4))
     }
 

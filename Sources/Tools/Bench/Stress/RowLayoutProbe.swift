@@ -2,8 +2,7 @@ import LoadGeneration
 
 /// Detects whether a profile's table has the legacy row layout, by reading a sample of rows.
 ///
-/// Nothing but its rows says which layout a table has. The evidence is a stored legacy row that its partition number
-/// cannot write in the current layout.
+/// The layout is not recorded anywhere. A table is legacy if it has a row that only the legacy layout generates.
 struct RowLayoutProbe {
     typealias Row = ProfileRows.Row
     /// Returns the row with a primary key: empty if there is none, and nil if no replica is up.
@@ -40,25 +39,25 @@ struct RowLayoutProbe {
             }
     }
 
-    /// A table with both layouts gets the one that finds more rows.
+    /// For a table with both layouts, returns the one that matches more samples.
     func verdict() async throws -> Verdict {
-        var (legacyCount, currentCount, isComplete): (Int, Int, Bool) = (0, 0, true)
+        var (legacyCount, currentCount, hasAllKeys): (Int, Int, Bool) = (0, 0, true)
         // For each kind of evidence, the columns that matched.
         var evidence: Set<[Int]> = []
         var seen: Set<Row> = []
         for (index, number) in sampleNumbers().enumerated() {
             let (old, new): (Row, Row) = (legacy.sample(number, draw: index), current.sample(number, draw: index))
-            guard seen.insert(old).inserted, let oldMatches = try await storedColumns(of: old),
-                let newMatches = try await storedColumns(of: new)
+            guard seen.insert(old).inserted, let oldMatches = try await matchingColumns(of: old),
+                let newMatches = try await matchingColumns(of: new)
             else { continue }
             if oldMatches.count > newMatches.count { legacyCount += 1 }
             if oldMatches.count < newMatches.count { currentCount += 1 }
-            if oldMatches.isEmpty { isComplete = false }
+            if oldMatches.isEmpty { hasAllKeys = false }
             if !evidence.contains(oldMatches), isOnlyLegacy(old, in: oldMatches, number) { evidence.insert(oldMatches) }
         }
         if currentCount == 0, legacyCount >= Self.unanimousCount { return .legacy }
         // A primary key can match by chance, so keys alone count only if none is missing.
-        let columns: Set<Int> = Set(evidence.filter { isComplete || $0.count > current.keyColumnCount }.joined())
+        let columns: Set<Int> = Set(evidence.filter { hasAllKeys || $0.count > current.keyColumnCount }.joined())
         guard !columns.isEmpty, legacyCount >= currentCount else { return .current }
         return current.hasCollidingKeys && columns.allSatisfy(legacy.hasFewValues) ? .inconclusive : .legacy
     }
@@ -67,8 +66,8 @@ struct RowLayoutProbe {
     private func isOnlyLegacy(_ row: Row, in columns: [Int], _ number: UInt64) -> Bool {
         let rowCount: UInt64 = current.workload.shape.rowCount(of: number)
         guard rowCount <= Self.searchLimit else { return false }
-        return !(0..<rowCount).contains { place in
-            columns.allSatisfy { current.value(of: $0, number, place: place) == row[$0] }
+        return !(0..<rowCount).contains { rowIndex in
+            columns.allSatisfy { current.value(of: $0, number, rowIndex: rowIndex) == row[$0] }
         }
     }
 
@@ -89,7 +88,7 @@ struct RowLayoutProbe {
     }
 
     /// Returns the indexes of the columns that the table has with these values; nil if no replica is up.
-    private func storedColumns(of row: Row) async throws -> [Int]? {
+    private func matchingColumns(of row: Row) async throws -> [Int]? {
         guard let stored = try await read(Array(row.prefix(current.keyColumnCount))) else { return nil }
         return stored.indices.filter { stored[$0] == row[$0] }
     }

@@ -71,7 +71,7 @@ struct StressArguments {
     func has(_ option: String) -> Bool { argumentsByOption[option] != nil }
 
     /// Consumes `name=value` or `name(value)` and returns the value; nil if absent.
-    mutating func take(_ name: String, of option: String) -> String? {
+    mutating func consume(_ name: String, of option: String) -> String? {
         guard let found = argumentsByOption[option]?.firstIndex(where: { StressArguments.value(of: $0, name) != nil })
         else {
             return nil
@@ -93,14 +93,14 @@ struct StressArguments {
     }
 
     /// Consumes a flag without a value, and returns whether it was present.
-    mutating func takeFlag(_ names: String..., of option: String) -> Bool {
+    mutating func consumeFlag(_ names: String..., of option: String) -> Bool {
         let found: Int? = argumentsByOption[option]?.firstIndex { names.contains($0.lowercased()) }
         if let found { argumentsByOption[option]?.remove(at: found) }
         return found != nil
     }
 
     /// Consumes the remaining arguments of an option.
-    mutating func takeRest(of option: String) -> [String] {
+    mutating func consumeRemaining(of option: String) -> [String] {
         defer { argumentsByOption[option]?.removeAll() }
         return argumentsByOption[option] ?? []
     }

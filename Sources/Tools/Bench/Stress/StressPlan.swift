@@ -87,15 +87,15 @@ package struct StressPlan: Sendable {
 
     /// - Returns: the default population size.
     private mutating func parseExtent(_ parser: inout StressArguments) throws(BenchError) -> Int64 {
-        let error: String? = parser.take("err<", of: "")
-        let minimumCount: Int64? = try parser.take("n>", of: "").map { (text) throws(BenchError) in
+        let error: String? = parser.consume("err<", of: "")
+        let minimumCount: Int64? = try parser.consume("n>", of: "").map { (text) throws(BenchError) in
             try Self.number(text, "n>")
         }
-        let maximumCount: Int64? = try parser.take("n<", of: "").map { (text) throws(BenchError) in
+        let maximumCount: Int64? = try parser.consume("n<", of: "").map { (text) throws(BenchError) in
             try Self.number(text, "n<")
         }
-        let count: Int64? = try parser.take("n", of: "").map { (text) throws(BenchError) in try Self.number(text, "n") }
-        if let text = parser.take("duration", of: "") {
+        let count: Int64? = try parser.consume("n", of: "").map { (text) throws(BenchError) in try Self.number(text, "n") }
+        if let text = parser.consume("duration", of: "") {
             guard let length = DurationText.parse(text), length > .zero else {
                 throw BenchError("duration must be a time such as 30s, 5m or 1h, not \"\(text)\".")
             }
@@ -115,30 +115,30 @@ package struct StressPlan: Sendable {
             let seconds: ClosedRange<Int> = shortest...max(shortest, Int(maximumCount ?? 200))
             plan.extent = .steady(error: share, seconds: seconds)
         }
-        if parser.takeFlag("no-warmup", "no_warmup", of: "") { plan.warmup = .zero }
-        if let level = parser.take("cl", of: "") { try plan.setConsistency(level) }
-        if let when = parser.take("truncate", of: "")?.lowercased(), when != "never" {
+        if parser.consumeFlag("no-warmup", "no_warmup", of: "") { plan.warmup = .zero }
+        if let level = parser.consume("cl", of: "") { try plan.setConsistency(level) }
+        if let when = parser.consume("truncate", of: "")?.lowercased(), when != "never" {
             guard when == "once" || when == "always" else {
                 throw BenchError("truncate must be never, once or always, not \"\(when)\".")
             }
             plan.truncates = true
             truncatesOnce = when == "once"
         }
-        if let serial = parser.take("serial-cl", of: "") {
+        if let serial = parser.consume("serial-cl", of: "") {
             guard let level = Consistency(named: serial), level.isSerial else {
                 throw BenchError("serial-cl must be SERIAL or LOCAL_SERIAL, not \"\(serial)\".")
             }
             plan.serialConsistency = level
         }
-        for name in ["tries", "clustering", "at-once"] where parser.take(name, of: "") != nil {
+        for name in ["tries", "clustering", "at-once"] where parser.consume(name, of: "") != nil {
             notes.append("\(name) has no effect: requests are sent once, one by one.")
         }
-        plan.ignoresErrors = parser.takeFlag("ignore_errors", "ignore-errors", of: "")
+        plan.ignoresErrors = parser.consumeFlag("ignore_errors", "ignore-errors", of: "")
         return count ?? 1_000_000
     }
 
     private mutating func parseProfile(_ parser: inout StressArguments, _ readFile: ReadFile) throws(BenchError) {
-        guard let path = parser.take("profile", of: "") else { throw BenchError("user needs a profile: profile=FILE.") }
+        guard let path = parser.consume("profile", of: "") else { throw BenchError("user needs a profile: profile=FILE.") }
         for part in path.split(separator: ",") {
             let profile: LoadProfile = try LoadProfile(try readFile(String(part.trimmingPrefix("file://"))))
             guard !plan.profiles.contains(where: { $0.name == profile.name }) else {
@@ -146,7 +146,7 @@ package struct StressPlan: Sendable {
             }
             plan.profiles.append(profile)
         }
-        guard let shares = parser.take("ops", of: "") else {
+        guard let shares = parser.consume("ops", of: "") else {
             throw BenchError("user needs operation ratios: ops(insert=1).")
         }
         plan.operations = try OperationShare.list(shares)
@@ -160,7 +160,7 @@ package struct StressPlan: Sendable {
         let table: StressTable = try parseTable(&parser)
         let shares: [OperationShare] =
             parser.command == "mixed"
-            ? try OperationShare.list(parser.take("ratio", of: "") ?? "read=1,write=1")
+            ? try OperationShare.list(parser.consume("ratio", of: "") ?? "read=1,write=1")
             : [OperationShare(parser.command, 1)]
         for share in shares {
             let command: String = StressArguments.command(named: share.name)
@@ -180,16 +180,16 @@ package struct StressPlan: Sendable {
 
     private mutating func parseTable(_ parser: inout StressArguments) throws(BenchError) -> StressTable {
         var table: StressTable = StressTable(isCounter: false)
-        if let text = parser.take("add", of: "") { table.increment = try ValueDistribution(text) }
-        if let text = parser.take("timestamp", of: "col") {
+        if let text = parser.consume("add", of: "") { table.increment = try ValueDistribution(text) }
+        if let text = parser.consume("timestamp", of: "col") {
             guard let timestamp = Int64(text) else {
                 throw BenchError("-col timestamp= must be a number of microseconds, not \"\(text)\".")
             }
             table.timestamp = timestamp
         }
         ignore(["super", "comparator"], of: "col", &parser, because: "it applies only to Thrift")
-        if let size = parser.take("keysize", of: "") { table.keySize = try Self.number(size, "keysize") }
-        if let count = parser.take("n", of: "col") {
+        if let size = parser.consume("keysize", of: "") { table.keySize = try Self.number(size, "keysize") }
+        if let count = parser.consume("n", of: "col") {
             // The column count may be a distribution. Every row gets its maximum.
             let counts: ValueDistribution =
                 count.contains("(") ? try ValueDistribution(count) : .fixed(try Self.number(count, "-col n"))
@@ -198,18 +198,18 @@ package struct StressPlan: Sendable {
                 notes.append("-col n= is limited: every row has \(table.columns.count) columns.")
             }
         }
-        if let names = parser.take("names", of: "col") {
+        if let names = parser.consume("names", of: "col") {
             table.columns = names.split(separator: ",").map { String($0) }
         }
-        if let size = parser.take("size", of: "col") {
+        if let size = parser.consume("size", of: "col") {
             table.valueSize =
                 size.contains("(") ? try ValueDistribution(size) : .fixed(try Self.number(size, "-col size"))
         }
-        if parser.takeFlag("slice", of: "col") { notes.append("slice has no effect: all columns are read.") }
-        if let name = parser.take("keyspace", of: "schema") { table.keyspace = name }
-        if let text = parser.take("replication", of: "schema") { table.replication = StressTable.options(text) }
-        if let text = parser.take("compaction", of: "schema") { table.compaction = StressTable.options(text) }
-        if let name = parser.take("compression", of: "schema") { table.compression = name }
+        if parser.consumeFlag("slice", of: "col") { notes.append("slice has no effect: all columns are read.") }
+        if let name = parser.consume("keyspace", of: "schema") { table.keyspace = name }
+        if let text = parser.consume("replication", of: "schema") { table.replication = StressTable.options(text) }
+        if let text = parser.consume("compaction", of: "schema") { table.compaction = StressTable.options(text) }
+        if let name = parser.consume("compression", of: "schema") { table.compression = name }
         guard table.keySize <= UInt16.max else { throw BenchError("keysize must be at most \(UInt16.max).") }
         guard table.valueSize.most <= Self.largestRowByteCount / max(1, table.columns.count) else {
             throw BenchError("-col describes rows of more than \(Self.largestRowByteCount >> 20) MiB.")
@@ -222,26 +222,26 @@ package struct StressPlan: Sendable {
 
     private mutating func parsePopulation(_ parser: inout StressArguments, _ size: Int64) throws(BenchError) {
         let isInsertOnly: Bool = plan.operations.allSatisfy { $0.name == "insert" }
-        let name: String = parser.take("generator", of: "pop") ?? "cassandra"
+        let name: String = parser.consume("generator", of: "pop") ?? "cassandra"
         guard let generator = RowGenerator(rawValue: name.lowercased()) else {
             throw BenchError("-pop generator= must be cassandra, scylla or martlet, not \"\(name)\".")
         }
         plan.generator = generator
-        if let text = parser.take("layout", of: "pop") {
+        if let text = parser.consume("layout", of: "pop") {
             guard let layout = RowLayout(rawValue: text.lowercased()) else {
                 throw BenchError("-pop layout= must be auto, current or legacy, not \"\(text)\".")
             }
             plan.rowLayout = layout
         }
-        if parser.take("contents", of: "pop") != nil { notes.append("contents has no effect: rows come in any order.") }
+        if parser.consume("contents", of: "pop") != nil { notes.append("contents has no effect: rows come in any order.") }
         try parseLookback(&parser)
-        let isOnce: Bool = parser.takeFlag("no-wrap", of: "pop")
-        if let text = parser.take("seq", of: "pop") {
+        let isOnce: Bool = parser.consumeFlag("no-wrap", of: "pop")
+        if let text = parser.consume("seq", of: "pop") {
             guard let range = ValueDistribution.range(text), range.lowerBound >= 0 else {
                 throw BenchError("-pop seq= must be a range such as 1..1M, not \"\(text)\".")
             }
             plan.population = .sequential(range, wraps: !isOnce)
-        } else if let text = parser.take("dist", of: "pop") {
+        } else if let text = parser.consume("dist", of: "pop") {
             if plan.lookback != nil { throw BenchError("-pop read-lookback= requires seq=, not dist=.") }
             let numbers: ValueDistribution = try ValueDistribution(text)
             if numbers.isSequence, numbers.least < 0 { throw BenchError("-pop dist=seq() must not start below 0.") }
@@ -259,7 +259,7 @@ package struct StressPlan: Sendable {
     }
 
     private mutating func parseLookback(_ parser: inout StressArguments) throws(BenchError) {
-        guard let text = parser.take("read-lookback", of: "pop") else { return }
+        guard let text = parser.consume("read-lookback", of: "pop") else { return }
         guard plan.profiles.count == 1, plan.insertIndex != nil else {
             throw BenchError("-pop read-lookback= requires a run that writes and uses one table, such as mixed.")
         }
@@ -271,21 +271,21 @@ package struct StressPlan: Sendable {
     }
 
     private mutating func parseInsert(_ parser: inout StressArguments) throws(BenchError) {
-        if parser.take("visits", of: "insert") != nil {
+        if parser.consume("visits", of: "insert") != nil {
             notes.append("visits has no effect: select determines which rows of a partition are written.")
         }
-        if let text = parser.take("revisit", of: "insert") {
+        if let text = parser.consume("revisit", of: "insert") {
             let range: ValueDistribution = try ValueDistribution(text)
             plan.revisitCount = range.most - range.least + 1
             notes.append(
                 "revisit only changes the keys, which match those of cassandra-stress if its range is a power of ten.")
         }
-        if parser.take("row-population-ratio", of: "insert") != nil {
+        if parser.consume("row-population-ratio", of: "insert") != nil {
             notes.append("row-population-ratio has no effect: all columns have values.")
         }
-        let type: String? = parser.take("batchtype", of: "insert")
-        let partitions: String? = parser.take("partitions", of: "insert")
-        let rows: String? = parser.take("select-ratio", of: "insert")
+        let type: String? = parser.consume("batchtype", of: "insert")
+        let partitions: String? = parser.consume("partitions", of: "insert")
+        let rows: String? = parser.consume("select-ratio", of: "insert")
         for index in plan.profiles.indices {
             try plan.profiles[index].replaceInsert(type: type, partitions: partitions, rows: rows)
         }
@@ -296,48 +296,48 @@ package struct StressPlan: Sendable {
     private mutating func parseRate(_ parser: inout StressArguments, _ size: Int64) throws(BenchError) {
         for name in ["throttle", "fixed"] {
             // A rate of 0 means no limit.
-            guard let text = parser.take(name, of: "rate"), text != "0/s", text != "0" else { continue }
+            guard let text = parser.consume(name, of: "rate"), text != "0/s", text != "0" else { continue }
             plan.rate = Double(try Self.number(String(text.prefix { $0 != "/" }), "-rate \(name)"))
         }
-        if let text = parser.take("threads", of: "rate") {
+        if let text = parser.consume("threads", of: "rate") {
             threads = Int(try Self.number(text, "-rate threads"))
         } else if plan.operations.allSatisfy({ $0.name == "insert" }), !parser.has("rate") {
             threads = 200
         }
-        let minimumThreads: Int? = try parser.take("threads>=", of: "rate").map { (text) throws(BenchError) in
+        let minimumThreads: Int? = try parser.consume("threads>=", of: "rate").map { (text) throws(BenchError) in
             Int(try Self.number(text, "threads>="))
         }
-        let maximumThreads: Int? = try parser.take("threads<=", of: "rate").map { (text) throws(BenchError) in
+        let maximumThreads: Int? = try parser.consume("threads<=", of: "rate").map { (text) throws(BenchError) in
             Int(try Self.number(text, "threads<="))
         }
         let fewest: Int = minimumThreads ?? min(4, maximumThreads ?? 4)
         threadRange = fewest...max(fewest, maximumThreads ?? 1_000)
-        _ = parser.takeFlag("auto", of: "rate")
+        _ = parser.consumeFlag("auto", of: "rate")
     }
 
     private mutating func parseMode(_ parser: inout StressArguments) throws(BenchError) {
-        while parser.takeFlag("native", "cql3", "prepared", of: "mode") {}
-        if parser.takeFlag("unprepared", "simplenative", of: "mode") {
+        while parser.consumeFlag("native", "cql3", "prepared", of: "mode") {}
+        if parser.consumeFlag("unprepared", "simplenative", of: "mode") {
             notes.append("Statements are always prepared, regardless of -mode.")
         }
-        if let text = parser.take("protocolversion", of: "mode"), text.uppercased() != "NEWEST_SUPPORTED" {
+        if let text = parser.consume("protocolversion", of: "mode"), text.uppercased() != "NEWEST_SUPPORTED" {
             try plan.setVersion(UInt8(clamping: try Self.number(text, "protocolVersion")))
         }
-        if let text = parser.take("compression", of: "mode") { try plan.setCompression(text) }
-        let user: String? = parser.take("user", of: "mode")
-        let password: String? = parser.take("password", of: "mode")
+        if let text = parser.consume("compression", of: "mode") { try plan.setCompression(text) }
+        let user: String? = parser.consume("user", of: "mode")
+        let password: String? = parser.consume("password", of: "mode")
         if let user { plan.credentials = Credentials(user: user, password: password ?? "") }
-        for name in ["connectionsPerHost", "maxPending"] where parser.take(name, of: "mode") != nil {
+        for name in ["connectionsPerHost", "maxPending"] where parser.consume(name, of: "mode") != nil {
             notes.append("\(name) has no effect: the number of threads determines the connections.")
         }
-        if parser.take("auth-provider", of: "mode") != nil { notes.append("auth-provider has no effect.") }
+        if parser.consume("auth-provider", of: "mode") != nil { notes.append("auth-provider has no effect.") }
     }
 
     private mutating func parseNodes(_ parser: inout StressArguments, _ readFile: ReadFile) throws(BenchError) {
-        plan.isTokenAware = !parser.takeFlag("whitelist", of: "node")
-        plan.dataCenter = parser.take("datacenter", of: "node")
+        plan.isTokenAware = !parser.consumeFlag("whitelist", of: "node")
+        plan.dataCenter = parser.consume("datacenter", of: "node")
         var nodes: [String] = []
-        let path: String? = parser.take("file", of: "node")
+        let path: String? = parser.consume("file", of: "node")
         if let path {
             let bytes: [UInt8] = try readFile(path)
             let text: String
@@ -346,11 +346,11 @@ package struct StressPlan: Sendable {
             } catch { throw BenchError("\(path) cannot be read: \(error).") }
             nodes = text.split(whereSeparator: \.isWhitespace).map { String($0) }
         }
-        nodes += parser.takeRest(of: "node").flatMap { $0.split(separator: ",").map { String($0) } }
+        nodes += parser.consumeRemaining(of: "node").flatMap { $0.split(separator: ",").map { String($0) } }
         if let path, nodes.isEmpty { throw BenchError("\(path) lists no nodes.") }
-        let modePort: String? = parser.take("port", of: "mode")
-        let port: String? = parser.take("native", of: "port") ?? modePort
-        _ = parser.take("jmx", of: "port")
+        let modePort: String? = parser.consume("port", of: "mode")
+        let port: String? = parser.consume("native", of: "port") ?? modePort
+        _ = parser.consume("jmx", of: "port")
         if let port, UInt16(port) == nil { throw BenchError("-port native= must be a port, not \"\(port)\".") }
         if nodes.isEmpty, port != nil { nodes = ["127.0.0.1"] }
         if !nodes.isEmpty {
@@ -374,12 +374,12 @@ package struct StressPlan: Sendable {
             if String(decoding: bytes, as: UTF8.self).contains("-----BEGIN ") { return bytes }
             throw BenchError("\(path) is not a PEM file. To convert a Java keystore, run: \(conversion)")
         }
-        guard let truststore = parser.take("truststore", of: "transport") else {
+        guard let truststore = parser.consume("truststore", of: "transport") else {
             throw BenchError("-transport requires truststore=FILE, with the CA certificates in PEM.")
         }
         var security: ClientSecurity = ClientSecurity()
         security.trusted = try read(truststore, conversion: "keytool -list -rfc -keystore FILE > ca.pem")
-        if let path = parser.take("keystore", of: "transport") {
+        if let path = parser.consume("keystore", of: "transport") {
             let bytes: [UInt8] = try read(
                 path,
                 conversion: "keytool -importkeystore -srckeystore FILE -destkeystore new.p12 "
@@ -396,34 +396,34 @@ package struct StressPlan: Sendable {
     }
 
     private mutating func parseOutput(_ parser: inout StressArguments) {
-        reportPath = parser.take("file", of: "graph")
+        reportPath = parser.consume("file", of: "graph")
         ignore(["title", "revision", "op"], of: "graph", &parser, because: "runs are named by their settings")
-        histogramLog = parser.take("hdrfile", of: "log")
+        histogramLog = parser.consume("hdrfile", of: "log")
         plan.keepsHistograms = histogramLog != nil
-        printsSummary = !parser.takeFlag("no-summary", of: "log")
-        _ = parser.takeFlag("no-settings", of: "log")
-        for name in ["level", "interval", "file"] where parser.take(name, of: "log") != nil {
+        printsSummary = !parser.consumeFlag("no-summary", of: "log")
+        _ = parser.consumeFlag("no-settings", of: "log")
+        for name in ["level", "interval", "file"] where parser.consume(name, of: "log") != nil {
             notes.append("-log \(name)= has no effect: one line per second goes to standard output.")
         }
         ignore(
             ["output-frequency", "header-frequency", "output-type"], of: "reporting", &parser,
             because: "there is one line per second")
         ignore(["user", "password"], of: "jmx", &parser, because: "garbage collection is not measured")
-        if !parser.takeRest(of: "tokenrange").isEmpty {
+        if !parser.consumeRemaining(of: "tokenrange").isEmpty {
             notes.append("-tokenrange has no effect: each token range query reads one page from a random token.")
         }
     }
 
     private mutating func parseErrors(_ parser: inout StressArguments) {
-        if parser.takeFlag("ignore", of: "errors") { plan.ignoresErrors = true }
-        plan.validatesReads = !parser.takeFlag("skip-read-validation", of: "errors")
+        if parser.consumeFlag("ignore", of: "errors") { plan.ignoresErrors = true }
+        plan.validatesReads = !parser.consumeFlag("skip-read-validation", of: "errors")
         ignore(["retries"], of: "errors", &parser, because: "requests are sent once")
     }
 
     private mutating func ignore(
         _ names: [String], of option: String, _ parser: inout StressArguments, because reason: String
     ) {
-        for name in names where parser.take(name, of: option) != nil {
+        for name in names where parser.consume(name, of: option) != nil {
             notes.append("-\(option) \(name)= has no effect: \(reason).")
         }
     }

@@ -74,7 +74,7 @@ package enum StressText {
     /// Formats a number with commas as thousands separators.
     private static func grouped(_ number: Int) -> String {
         var digits: [Character] = Array(String(number))
-        for place in stride(from: digits.count - 3, to: 0, by: -3) { digits.insert(",", at: place) }
+        for index in stride(from: digits.count - 3, to: 0, by: -3) { digits.insert(",", at: index) }
         return String(digits)
     }
 

@@ -103,9 +103,9 @@ struct QueryWorkload {
     private func distinctRows(_ question: String, columnCount: Int) async throws -> [[[UInt8]?]] {
         var found: [[[UInt8]?]] = []
         var seen: Set<[[UInt8]?]> = []
-        for place in 0..<Self.sampleTokenCount {
+        for sampleIndex in 0..<Self.sampleTokenCount {
             // Begin at the start of the ring, so that a small table is sampled completely.
-            let token: Int64 = place == 0 ? .min + 1 : Int64(bitPattern: scattered((plan.seed ?? 1) &+ UInt64(place)))
+            let token: Int64 = sampleIndex == 0 ? .min + 1 : Int64(bitPattern: scattered((plan.seed ?? 1) &+ UInt64(sampleIndex)))
             for row in try await control.query(question, values: [token]).rows {
                 let values: [[UInt8]?] = (0..<columnCount).map { row.bytes(at: $0) }
                 if seen.insert(values).inserted { found.append(values) }

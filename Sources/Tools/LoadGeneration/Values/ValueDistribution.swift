@@ -43,7 +43,7 @@ package struct ValueDistribution: Sendable, Equatable {
     /// Hot: one multiplication for a uniform distribution.
     package func value(_ bits: UInt64) -> Int64 {
         if isFixed { return least }
-        let found: Int64 = straightValue(bits)
+        let found: Int64 = uninvertedValue(bits)
         return isInverted ? least + (most - found) : found
     }
 
@@ -59,12 +59,12 @@ package struct ValueDistribution: Sendable, Equatable {
         case .sequence: found = least + random.seed % (most - least + 1)
         case .gaussian(let mean, let deviation): found = clamped(deviation * random.firstGaussian() + mean)
         case .exponential(let mean): found = clamped(Double(least) + (mean * random.nextExponential()).rounded(.down))
-        case .extreme, .quantizedExtreme: found = straightValue(UInt64(random.nextDouble() * 0x1p53) << 11)
+        case .extreme, .quantizedExtreme: found = uninvertedValue(UInt64(random.nextDouble() * 0x1p53) << 11)
         }
         return isInverted ? least + (most - found) : found
     }
 
-    private func straightValue(_ bits: UInt64) -> Int64 {
+    private func uninvertedValue(_ bits: UInt64) -> Int64 {
         // The parser guarantees that ranges are shorter than 2^63.
         let count = UInt64(most - least) + 1
         switch shape {

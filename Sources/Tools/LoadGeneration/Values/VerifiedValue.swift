@@ -22,8 +22,8 @@ package enum VerifiedValue {
     static func version(of value: UnsafeRawBufferPointer, index: Int, number: UInt64) -> Int64? {
         guard value.count >= minimumByteCount, let version = digits(value, at: 0), let found = digits(value, at: 16)
         else { return nil }
-        let wanted: UInt64 = checksum(number, index, Int64(bitPattern: version))
-        guard found == wanted else { return nil }
+        let expected: UInt64 = checksum(number, index, Int64(bitPattern: version))
+        guard found == expected else { return nil }
         let characters: [UInt8] = RandomBytes.characters
         var characterIndex = Int(truncatingIfNeeded: found) & (characters.count - 1)
         for byte in value[minimumByteCount...] {

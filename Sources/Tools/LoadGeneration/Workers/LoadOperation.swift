@@ -136,12 +136,12 @@ package final class LoadOperation: Sendable {
             one.row = sequence.row(partition, after: seed.row)
             one.randomBits = scattered(seed.randomBits &+ partition)
             let rowCount: UInt64 = shape.rowCount(of: one.row)
-            let wanted: UInt64 = plan.rowCount(of: rowCount, one.randomBits)
-            // Divide the partition into `wanted` equal parts and pick one row from each.
-            let part: UInt64 = rowCount / wanted
-            let sentCount: UInt64 = min(wanted, UInt64(max(0, start - statementCount)))
+            let selectedCount: UInt64 = plan.rowCount(of: rowCount, one.randomBits)
+            // Divide the partition into `selectedCount` equal parts and pick one row from each.
+            let part: UInt64 = rowCount / selectedCount
+            let sentCount: UInt64 = min(selectedCount, UInt64(max(0, start - statementCount)))
             statementCount += Int(sentCount)
-            for index in sentCount..<wanted {
+            for index in sentCount..<selectedCount {
                 defer { statementCount += 1 }
                 if writer.count - head >= Self.batchByteLimit || written.rows == Int(UInt16.max) {
                     written.next = statementCount

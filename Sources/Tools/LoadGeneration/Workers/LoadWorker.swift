@@ -188,11 +188,11 @@ package final class LoadWorker: @unchecked Sendable {
         if let rest = slot.rest {
             counts.batchPartCount &+= 1
             return send(
-                slot.operation, slot.seed, since: slot.sinceNanoseconds, begunBy: slot.initialOperation, on: lane, load,
+                slot.operation, slot.seed, since: slot.sinceNanoseconds, initialOperation: slot.initialOperation, on: lane, load,
                 after: LoadOperation.WrittenBatch(rows: slot.rows, partitions: slot.partitions, next: rest))
         }
         guard let following = operation.following else { return false }
-        return send(following, next, since: slot.sinceNanoseconds, begunBy: slot.initialOperation, on: lane, load)
+        return send(following, next, since: slot.sinceNanoseconds, initialOperation: slot.initialOperation, on: lane, load)
     }
 
     /// Cold: reads `[applied]`, the first column of a conditional statement's result.
@@ -234,7 +234,7 @@ package final class LoadWorker: @unchecked Sendable {
                 since = load.schedule?.take(at: now) ?? due
             }
             let next: (operation: Int, seed: RequestSeed) = load.next()
-            guard send(next.operation, next.seed, since: since, begunBy: next.operation, on: lane, load) else {
+            guard send(next.operation, next.seed, since: since, initialOperation: next.operation, on: lane, load) else {
                 return load.putBack(next.operation, next.seed)
             }
         }
@@ -249,12 +249,12 @@ package final class LoadWorker: @unchecked Sendable {
     }
 
     private func send(
-        _ index: Int, _ wanted: RequestSeed, since: UInt64, begunBy: Int, on lane: LoadLane, _ load: WorkerLoad,
+        _ index: Int, _ initialSeed: RequestSeed, since: UInt64, initialOperation: Int, on lane: LoadLane, _ load: WorkerLoad,
         after earlier: LoadOperation.WrittenBatch = LoadOperation.WrittenBatch()
     ) -> Bool {
         let start: Int = earlier.next ?? 0
         let operation: LoadOperation = load.operations[index]
-        var seed: RequestSeed = wanted
+        var seed: RequestSeed = initialSeed
         let statement: Int = operation.statement(seed)
         let bound: BoundStatement = operation.statements[statement]
         if let checker = load.checker, !bound.verified.isEmpty {
@@ -278,7 +278,7 @@ package final class LoadWorker: @unchecked Sendable {
         counts.noteSent(to: lane.target)
         lane.note(
             LoadLane.Slot(
-                sinceNanoseconds: since, seed: seed, operation: index, statement: statement, initialOperation: begunBy,
+                sinceNanoseconds: since, seed: seed, operation: index, statement: statement, initialOperation: initialOperation,
                 loadNumber: loadNumber, rows: earlier.rows + written.rows,
                 partitions: earlier.partitions + written.partitions,
                 rest: written.next),
@@ -292,7 +292,7 @@ package final class LoadWorker: @unchecked Sendable {
     /// Returns the least busy connection to a replica, preferring the row's shard. Falls back to any connection.
     private func route(_ token: Token?, _ routes: RouteTable, _ lane: LoadLane) -> LoadLane {
         let replicas: [Int] = token.map { routes.targets(of: $0) } ?? []
-        var (best, least): (LoadLane?, Int) = (nil, .max)
+        var (best, lowestCost): (LoadLane?, Int) = (nil, .max)
         // The search starts at another connection each time, or the first replica would win every tie.
         turn = turn + 1 < lanes.count ? turn + 1 : 0
         for step in turn..<(turn + lanes.count) {
@@ -302,7 +302,7 @@ package final class LoadWorker: @unchecked Sendable {
             // A node without shards is as good as the right shard.
             let isElsewhere: Bool = token.flatMap { other.shard?.owns($0) } == false
             let cost: Int = other.inFlightCount + (isElsewhere ? other.pipeline.inFlightLimit : 0)
-            if cost < least { (best, least) = (other, cost) }
+            if cost < lowestCost { (best, lowestCost) = (other, cost) }
         }
         return best ?? freeLane(lane.pipeline.inFlightLimit) ?? lane
     }

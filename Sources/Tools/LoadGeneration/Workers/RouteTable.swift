@@ -13,9 +13,9 @@ package final class RouteTable: Sendable {
     /// - Parameter targets: the nodes, by target index.
     package init(_ topology: ClusterTopology, keyspace: String, targets: [ClusterNode]) {
         let ends: [Token] = topology.nodes.flatMap(\.tokens).sorted()
-        let places: [Int?] = topology.nodes.map { node in targets.firstIndex { $0.address == node.address } }
+        let targetIndexes: [Int?] = topology.nodes.map { node in targets.firstIndex { $0.address == node.address } }
         self.ends = ends
-        self.replicaTargets = ends.map { end in topology.replicas(of: end, keyspace: keyspace).compactMap { places[$0] }
+        self.replicaTargets = ends.map { end in topology.replicas(of: end, keyspace: keyspace).compactMap { targetIndexes[$0] }
         }
     }
 

@@ -33,7 +33,7 @@ package final class WorkerLoad: @unchecked Sendable {
     /// Keyed by a request's random bits, which identify it.
     private var retryCounts: [UInt64: Int] = [:]
     /// The last row generated for the partition being preloaded, and the number of rows that remain.
-    private var place: (seed: RequestSeed, restCount: UInt64) = (RequestSeed(), 0)
+    private var preloadPosition: (seed: RequestSeed, remainingRowCount: UInt64) = (RequestSeed(), 0)
 
     package init(operations: [LoadOperation], sequence: RequestSequence, inFlight: Int, remainingCount: Int = .max) {
         self.operations = operations
@@ -43,16 +43,16 @@ package final class WorkerLoad: @unchecked Sendable {
     }
 
     /// Whether there is nothing more to send.
-    var isDone: Bool { remainingCount == 0 && unsent.isEmpty && place.restCount == 0 }
+    var isDone: Bool { remainingCount == 0 && unsent.isEmpty && preloadPosition.remainingRowCount == 0 }
 
     /// Returns the operation of the next request and the seed of its values.
     func next() -> (operation: Int, seed: RequestSeed) {
         if let again = unsent.popLast() { return again }
-        if place.restCount > 0 {
-            place.restCount -= 1
-            place.seed.rowIndex += 1
-            place.seed.randomBits = scattered(place.seed.randomBits)
-            return (0, place.seed)
+        if preloadPosition.remainingRowCount > 0 {
+            preloadPosition.remainingRowCount -= 1
+            preloadPosition.seed.rowIndex += 1
+            preloadPosition.seed.randomBits = scattered(preloadPosition.seed.randomBits)
+            return (0, preloadPosition.seed)
         }
         remainingCount &-= 1
         let choice: RequestSequence.Choice = choose()
@@ -67,7 +67,7 @@ package final class WorkerLoad: @unchecked Sendable {
             seed.row = checker.own(seed.row)
         }
         if isPreload {
-            place = (seed, operation.shape.rowCount(of: seed.row) - 1)
+            preloadPosition = (seed, operation.shape.rowCount(of: seed.row) - 1)
         } else if !operation.shape.isSingle {
             seed.rowIndex = operation.shape.randomRowIndex(of: seed.row, scattered(seed.randomBits))
         }

@@ -48,6 +48,6 @@ enum AuditCommands {
 
     private static let archiving: [NodetoolCommand.Option] = [
         .init(["--archive-command"], value: "COMMAND", "Rejected: archive commands are not supported."),
-        .init(["--max-archive-retries"], value: "N", "Archiving is not supported.", isNeedless: true),
+        .init(["--max-archive-retries"], value: "N", "Archiving is not supported.", isUnnecessary: true),
     ]
 }

@@ -60,7 +60,7 @@ enum GuardrailCommands {
     }
 
     private static func show(_ call: NodetoolCall) async throws(AdminClientError) -> NodetoolOutput {
-        var wanted: [String] = categories
+        var selectedCategories: [String] = categories
         if let category = call.value("-c") {
             guard categories.contains(category) else {
                 throw .invalid("The category must be one of \(categories.joined(separator: ", ")), not \(category).")
@@ -68,10 +68,10 @@ enum GuardrailCommands {
             guard call.operands.isEmpty else {
                 throw .invalid("Do not specify additional arguments when --category/-c is set.")
             }
-            wanted = [category]
+            selectedCategories = [category]
         }
         let found: [Entry] = try await entries(call)
-        let shown: [Entry] = wanted.flatMap { category in found.filter { $0.category == category } }
+        let shown: [Entry] = selectedCategories.flatMap { category in found.filter { $0.category == category } }
         var rows: [(name: String, value: String)] = []
         for entry in shown {
             let name: String = call.has("--expand") ? entry.name : entry.group

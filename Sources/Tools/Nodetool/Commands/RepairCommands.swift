@@ -35,14 +35,14 @@ enum RepairCommands {
             .init(["--progress"], "Print progress to standard error even if it is not a terminal."),
             .init(["--no-progress"], "Do not print progress."),
             .init(["--background"], "Return once the repair has started; 'repair_admin' shows its progress."),
-            .init(["-tr", "--trace"], "'repair_admin' shows the details of a repair.", isNeedless: true),
-            .init(["-pl", "--pull"], "Rows are streamed to every replica that lacks them.", isNeedless: true),
-            .init(["-os", "--optimise-streams"], "Only rows that differ are streamed.", isNeedless: true),
+            .init(["-tr", "--trace"], "'repair_admin' shows the details of a repair.", isUnnecessary: true),
+            .init(["-pl", "--pull"], "Rows are streamed to every replica that lacks them.", isUnnecessary: true),
+            .init(["-os", "--optimise-streams"], "Only rows that differ are streamed.", isUnnecessary: true),
             .init(
                 ["-iuk", "--ignore-unreplicated-keyspaces"], "Keyspaces with replication factor 1 are always skipped.",
-                isNeedless: true),
+                isUnnecessary: true),
             .init(
-                ["-skip-paxos", "--skip-paxos"], "Lightweight transactions need no separate repair.", isNeedless: true),
+                ["-skip-paxos", "--skip-paxos"], "Lightweight transactions need no separate repair.", isUnnecessary: true),
         ]
     ) { (call) throws(AdminClientError) in
         try RepairCommands.checkOptions(call)
@@ -162,11 +162,11 @@ enum RepairCommands {
     ) async throws(AdminClientError) -> OperationReport {
         let isShown: Bool = !call.has("--no-progress") && (call.canRedraw || call.has("--progress"))
         let progress: ProgressLine? = isShown ? ProgressLine(call.writeError) : nil
-        let hasBegun: Atomic<Bool> = Atomic(false)
+        let hasStarted: Atomic<Bool> = Atomic(false)
         defer { progress?.erase() }
         do throws(AdminClientError) {
             return try await call.client.operate(path, query) { report in
-                hasBegun.store(true, ordering: .relaxed)
+                hasStarted.store(true, ordering: .relaxed)
                 guard report.state == .running else { return }
                 if call.canRedraw, let line = RepairText.shortProgress(report) {
                     progress?.draw(line)
@@ -175,7 +175,7 @@ enum RepairCommands {
                 }
             }
         } catch {
-            guard hasBegun.load(ordering: .relaxed), isResumable(call.arguments) else { throw error }
+            guard hasStarted.load(ordering: .relaxed), isResumable(call.arguments) else { throw error }
             throw .failed(error.description + resumeAdvice)
         }
     }

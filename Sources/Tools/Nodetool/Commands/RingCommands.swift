@@ -15,7 +15,7 @@ enum RingCommands {
     }
 
     private static let resolving = NodetoolCommand.Option(
-        ["-r", "--resolve-ip"], "Nodes are always shown by IP address.", isNeedless: true)
+        ["-r", "--resolve-ip"], "Nodes are always shown by IP address.", isUnnecessary: true)
 
     private static let nodes: [NodetoolCommand] = [
         NodetoolCommand(

@@ -111,10 +111,10 @@ enum SettingCommands {
                 ]
             ) { (call) throws(AdminClientError) in
                 let setting: JSONValue = try await value(rate.setting, call)
-                let figure: String = SettingValue.inUnit(
+                let valueText: String = SettingValue.inUnit(
                     setting["value"].plainText, rate.unit, isPrecise: call.has("-d"))
-                let shown: String = figure == "0" ? "unlimited" : [figure, rate.unit].joined(separator: " ")
-                let text: String = shown.hasSuffix(" ") ? "\(figure) links/s" : shown
+                let shown: String = valueText == "0" ? "unlimited" : [valueText, rate.unit].joined(separator: " ")
+                let text: String = shown.hasSuffix(" ") ? "\(valueText) links/s" : shown
                 return NodetoolOutput(setting, "\(rate.title): \(text)\n")
             },
             NodetoolCommand(

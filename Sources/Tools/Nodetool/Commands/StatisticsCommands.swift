@@ -54,11 +54,11 @@ enum StatisticsCommands {
         let client = try await call.withTimeout(for: duration)
         let json: JSONValue = try await client.get("/toppartitions", query)
         let known: [String] = ["READS", "WRITES", "WRITE_SIZE"]
-        let wanted: [String] = call.value("-a").map { $0.split(separator: ",").map { $0.uppercased() } } ?? known
-        guard wanted.allSatisfy(known.contains) else {
+        let requested: [String] = call.value("-a").map { $0.split(separator: ",").map { $0.uppercased() } } ?? known
+        guard requested.allSatisfy(known.contains) else {
             throw .invalid("The samplers are \(known.joined(separator: ", ")).")
         }
-        return NodetoolOutput(json, PartitionText.top(json, wanted))
+        return NodetoolOutput(json, PartitionText.top(json, requested))
     }
 
     private static let requests: [NodetoolCommand] = [

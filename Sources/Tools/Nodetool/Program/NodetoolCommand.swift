@@ -12,11 +12,11 @@ package struct NodetoolCommand: Sendable, Equatable {
         /// Whether the option is accepted only for compatibility with Cassandra. `help` then says why it has no effect.
         let isIgnored: Bool
 
-        init(_ names: [String], value: String? = nil, _ help: String, isNeedless: Bool = false) {
+        init(_ names: [String], value: String? = nil, _ help: String, isUnnecessary: Bool = false) {
             self.names = names
             self.value = value
             self.help = help
-            self.isIgnored = isNeedless
+            self.isIgnored = isUnnecessary
         }
     }
 

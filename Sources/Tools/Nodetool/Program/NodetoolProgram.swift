@@ -89,7 +89,7 @@ package struct NodetoolProgram: Sendable {
     }
 
     private func run(_ command: NodetoolCommand, _ arguments: NodetoolArguments) async -> Int32 {
-        for remark in arguments.warnings { writeError("nodetool: \(remark)\n") }
+        for warning in arguments.warnings { writeError("nodetool: \(warning)\n") }
         switch command.action {
         case .unnecessary(let sentence):
             show(NodetoolOutput(.record(["message": .string(sentence)]), sentence + "\n"), arguments.format)

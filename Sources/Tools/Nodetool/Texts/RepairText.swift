@@ -13,8 +13,8 @@ enum RepairText {
     static func progress(_ report: OperationReport) -> String? {
         if let activity = report.activity, activity.hasPrefix("Waiting") { return activity }
         let parts: [Substring] = (report.activity ?? "").split(separator: " ")
-        guard let words = progress(activity: report.activity ?? ""), let share = Int(parts[1]) else { return nil }
-        return "\(bar(share, width: barWidth)) \(report.done)/\(report.total) ranges, \(words)"
+        guard let progressText = progress(activity: report.activity ?? ""), let share = Int(parts[1]) else { return nil }
+        return "\(bar(share, width: barWidth)) \(report.done)/\(report.total) ranges, \(progressText)"
     }
 
     /// The same for a narrow terminal, with the most important figures first; nil before the repair has started.
@@ -23,9 +23,9 @@ enum RepairText {
         guard progress(activity: report.activity ?? "") != nil, let share = Int(parts[1]) else { return nil }
         var line: String = "\(bar(share, width: shortBarWidth)) \(report.done)/\(report.total) ranges"
         if parts.count > 5, let left = Int(parts[5]) { line += ", \(duration(left)) left" }
-        for figure in [", \(parts[2]) rows", ", \(parts[3]) streamed"]
-        where line.count + figure.count <= ProgressLine.width {
-            line += figure
+        for detail in [", \(parts[2]) rows", ", \(parts[3]) streamed"]
+        where line.count + detail.count <= ProgressLine.width {
+            line += detail
         }
         return line
     }

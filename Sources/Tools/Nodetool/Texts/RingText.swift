@@ -55,13 +55,13 @@ enum RingText {
         var text = "\n"
         for datacenter in report.datacenters {
             let nodes: [RingNode] = report.nodes.filter { $0.datacenter == datacenter }
-            var places: [(token: Int64, node: RingNode)] = nodes.flatMap { node in node.tokens.map { ($0, node) } }
-            places.sort { $0.token < $1.token }
+            var ringEntries: [(token: Int64, node: RingNode)] = nodes.flatMap { node in node.tokens.map { ($0, node) } }
+            ringEntries.sort { $0.token < $1.token }
             text += "Datacenter: \(datacenter)\n==========\n"
             text += line(["Address", "Rack", "Status", "State", "Load", "Owns", "Token"])
             // The ring wraps around: its last token precedes its first.
-            text += places.count > 1 ? line(["", "", "", "", "", "", String(places[places.count - 1].token)]) : "\n"
-            for (token, node) in places {
+            text += ringEntries.count > 1 ? line(["", "", "", "", "", "", String(ringEntries[ringEntries.count - 1].token)]) : "\n"
+            for (token, node) in ringEntries {
                 let load: String = node.loadByteCount.map(NumberText.byteCount) ?? "?"
                 let owned: String = node.owned.map { NumberText.percent($0, places: 2) } ?? "?"
                 text += line([

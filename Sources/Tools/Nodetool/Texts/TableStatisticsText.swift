@@ -22,26 +22,26 @@ struct TableSelection {
     /// Returns the response with `tables_sorted` if a sort key is set.
     func applied(to json: JSONValue) throws(AdminClientError) -> JSONValue {
         guard let key else { return json }
-        var tables: [(name: String, figures: JSONValue)] = []
+        var tables: [(name: String, metrics: JSONValue)] = []
         for keyspace in json.members {
             for table in keyspace.value["tables"].members {
                 tables.append(("\(keyspace.name).\(table.name)", table.value))
             }
         }
         if let first = tables.first, key != "full_table_name", key != "table_name" {
-            guard first.figures.members.contains(where: { $0.name == key }) else {
+            guard first.metrics.members.contains(where: { $0.name == key }) else {
                 throw .invalid(
                     "argument for sort must be one of: full_table_name, "
-                        + first.figures.members.map(\.name).joined(separator: ", "))
+                        + first.metrics.members.map(\.name).joined(separator: ", "))
             }
         }
         tables.sort { left, right in
             if key == "full_table_name" || key == "table_name" { return left.name < right.name }
-            let a: Double = left.figures[key].decimalValue
-            let b: Double = right.figures[key].decimalValue
+            let a: Double = left.metrics[key].decimalValue
+            let b: Double = right.metrics[key].decimalValue
             return a != b ? a > b : left.name < right.name
         }
-        let shown = tables.prefix(limit ?? tables.count).map { JSONValue.Member(name: $0.name, value: $0.figures) }
+        let shown = tables.prefix(limit ?? tables.count).map { JSONValue.Member(name: $0.name, value: $0.metrics) }
         return .record([
             "total_number_of_tables": json["total_number_of_tables"], "tables_sorted": .object(Array(shown)),
         ])
@@ -54,7 +54,7 @@ enum TableStatisticsText {
         case count, bytes, milliseconds, ratio, decimal
     }
 
-    private static let figures: [(label: String, key: String, form: Form)] = [
+    private static let metrics: [(label: String, key: String, form: Form)] = [
         ("SSTable count", "sstable_count", .count),
         ("Max SSTable size", "max_sstable_size", .bytes),
         ("Space used (live)", "space_used_live", .bytes),
@@ -114,7 +114,7 @@ enum TableStatisticsText {
     }
 
     private static func lines(_ table: JSONValue, _ isHuman: Bool, margin: String) -> String {
-        figures.map { figure in
+        metrics.map { figure in
             let value: JSONValue = table[figure.key]
             let shown: String
             switch figure.form {

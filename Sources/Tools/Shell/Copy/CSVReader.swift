@@ -69,13 +69,13 @@ package struct CSVReader {
     /// Whether a quoted field contains a quote that is not escaped, which COPY TO never writes.
     private var hasUnescapedQuotes: Bool = false
     /// The first line on which the escape character precedes a character that needs none, as in `C:\temp`.
-    private var needlessEscapeLine: Int?
+    private var redundantEscapeLine: Int?
     /// The first line with text after a closing quote, as in `"Big" Jim`. Those quotes are dropped.
     private(set) var droppedQuoteLine: Int?
 
     var hasEscapes: Bool { firstEscapeLine != nil }
     /// The first line with an escape character that was probably meant as text.
-    var strayEscapeLine: Int? { needlessEscapeLine ?? (hasUnescapedQuotes ? firstEscapeLine : nil) }
+    var strayEscapeLine: Int? { redundantEscapeLine ?? (hasUnescapedQuotes ? firstEscapeLine : nil) }
 
     package init(_ dialect: CSVDialect) {
         self.dialect = dialect
@@ -116,7 +116,7 @@ package struct CSVReader {
         }
         if isFinished, state == .plainEscape {
             firstEscapeLine = firstEscapeLine ?? line
-            needlessEscapeLine = needlessEscapeLine ?? line
+            redundantEscapeLine = redundantEscapeLine ?? line
         }
         if isFinished, state == .quoted || state == .quotedEscape { unclosedQuoteLine = quoteLine }
         return isFinished && unclosedQuoteLine == nil ? takeRow() : nil
@@ -159,8 +159,8 @@ package struct CSVReader {
             }
         case .plainEscape, .quotedEscape:
             firstEscapeLine = firstEscapeLine ?? line
-            if needlessEscapeLine == nil, byte != dialect.escape, byte != dialect.quote, byte != dialect.delimiter {
-                needlessEscapeLine = byte == UInt8(ascii: "\n") || byte == UInt8(ascii: "\r") ? line - 1 : line
+            if redundantEscapeLine == nil, byte != dialect.escape, byte != dialect.quote, byte != dialect.delimiter {
+                redundantEscapeLine = byte == UInt8(ascii: "\n") || byte == UInt8(ascii: "\r") ? line - 1 : line
             }
             field.append(byte)
             state = state == .plainEscape ? .plain : .quoted

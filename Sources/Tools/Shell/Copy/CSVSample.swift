@@ -14,9 +14,9 @@ struct CSVSample: Sendable {
     private var isComplete: Bool = true
 
     mutating func append(_ text: [UInt8]) {
-        let room: Int = CSVSample.byteLimit - bytes.count
-        bytes += text.prefix(room)
-        if text.count > room { isComplete = false }
+        let remainingByteCount: Int = CSVSample.byteLimit - bytes.count
+        bytes += text.prefix(remainingByteCount)
+        if text.count > remainingByteCount { isComplete = false }
     }
 
     /// The first complete rows, including the header.

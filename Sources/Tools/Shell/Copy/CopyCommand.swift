@@ -28,17 +28,17 @@ package struct CopyCommand: Equatable, Sendable {
     package static func parse(
         _ text: String, defaults: ShellConfiguration = ShellConfiguration(""), keyspace: String? = nil
     ) -> Result<CopyCommand, Fault>? {
-        let words: [CopyLexeme] = CopyLexeme.split(text)
-        guard case .name(let first)? = words.first, first.lowercased() == "copy" else { return nil }
-        var parser = CopyParser(words: CopyLexeme.split(TextSpans(text).withoutComments))
+        let lexemes: [CopyLexeme] = CopyLexeme.split(text)
+        guard case .name(let first)? = lexemes.first, first.lowercased() == "copy" else { return nil }
+        var parser = CopyParser(lexemes: CopyLexeme.split(TextSpans(text).withoutComments))
         return Result { () throws(Fault) in try parser.command(defaults, sessionKeyspace: keyspace) }
     }
 
     /// Whether a text is a COPY FROM STDIN, even one with invalid options.
     package static func readsInput(_ text: String) -> Bool {
         guard text.drop(while: \.isWhitespace).prefix(4).lowercased() == "copy" else { return false }
-        let words: [CopyLexeme] = CopyLexeme.split(TextSpans(text).withoutComments.lowercased())
-        return zip(words, words.dropFirst()).contains { $0 == .name("from") && $1 == .name("stdin") }
+        let lexemes: [CopyLexeme] = CopyLexeme.split(TextSpans(text).withoutComments.lowercased())
+        return zip(lexemes, lexemes.dropFirst()).contains { $0 == .name("from") && $1 == .name("stdin") }
     }
 }
 
@@ -50,24 +50,24 @@ private enum CopyLexeme: Equatable {
     case symbol(Unicode.Scalar)
 
     static func split(_ text: String) -> [CopyLexeme] {
-        var words: [CopyLexeme] = []
+        var lexemes: [CopyLexeme] = []
         var rest: Substring.UnicodeScalarView = text.unicodeScalars[...]
         while let first = rest.first {
             if first.properties.isWhitespace {
                 rest = rest.dropFirst()
             } else if first == "'" || first == "\"" {
                 let inner: String = takeQuoted(&rest, first)
-                words.append(first == "'" ? .string(inner) : .quotedName(inner))
+                lexemes.append(first == "'" ? .string(inner) : .quotedName(inner))
             } else if first.properties.isXIDContinue || first == "-" {
                 let word: Substring.UnicodeScalarView = rest.prefix { $0.properties.isXIDContinue || $0 == "-" }
-                words.append(.name(String(word)))
+                lexemes.append(.name(String(word)))
                 rest = rest.dropFirst(word.count)
             } else {
-                words.append(.symbol(first))
+                lexemes.append(.symbol(first))
                 rest = rest.dropFirst()
             }
         }
-        return words
+        return lexemes
     }
 
     private static func takeQuoted(_ rest: inout Substring.UnicodeScalarView, _ quote: Unicode.Scalar) -> String {
@@ -86,7 +86,7 @@ private enum CopyLexeme: Equatable {
 }
 
 private struct CopyParser {
-    let words: [CopyLexeme]
+    let lexemes: [CopyLexeme]
     var index = 1
 
     mutating func command(_ defaults: ShellConfiguration, sessionKeyspace: String?) throws(CopyCommand.Fault)
@@ -112,7 +112,7 @@ private struct CopyParser {
             throw fault()
         }
         var path: String?
-        if index < words.count, case .string(let text) = words[index] {
+        if index < lexemes.count, case .string(let text) = lexemes[index] {
             path = text
             index += 1
         } else if !acceptWord(direction == .to ? "stdout" : "stdin") {
@@ -123,7 +123,7 @@ private struct CopyParser {
             repeat { try option(&options, direction) } while acceptWord("and")
         }
         _ = accept(.symbol(";"))
-        guard index == words.count else { throw fault() }
+        guard index == lexemes.count else { throw fault() }
         let settings: [String: String] = defaults.copyOptions(
             direction, table: "\(keyspace ?? sessionKeyspace ?? "").\(table)")
         guard settings["dryrun"] == nil else {
@@ -150,14 +150,14 @@ private struct CopyParser {
     private mutating func option(
         _ options: inout CopyOptions, _ direction: CopyCommand.Direction
     ) throws(CopyCommand.Fault) {
-        guard index < words.count, case .name(let name) = words[index] else { throw fault() }
+        guard index < lexemes.count, case .name(let name) = lexemes[index] else { throw fault() }
         index += 1
-        guard accept(.symbol("=")), index < words.count else { throw fault() }
+        guard accept(.symbol("=")), index < lexemes.count else { throw fault() }
         let value: String
-        switch words[index] {
+        switch lexemes[index] {
         case .name(var text):
             // A decimal number is split into three lexemes.
-            if index + 2 < words.count, words[index + 1] == .symbol("."), case .name(let more) = words[index + 2] {
+            if index + 2 < lexemes.count, lexemes[index + 1] == .symbol("."), case .name(let more) = lexemes[index + 2] {
                 text += "." + more
                 index += 2
             }
@@ -175,9 +175,9 @@ private struct CopyParser {
     }
 
     private mutating func name() throws(CopyCommand.Fault) -> String {
-        guard index < words.count else { throw fault() }
+        guard index < lexemes.count else { throw fault() }
         defer { index += 1 }
-        switch words[index] {
+        switch lexemes[index] {
         case .name(let name): return name.lowercased()
         case .quotedName(let name): return name
         default: throw fault()
@@ -185,13 +185,13 @@ private struct CopyParser {
     }
 
     private mutating func accept(_ word: CopyLexeme) -> Bool {
-        guard index < words.count, words[index] == word else { return false }
+        guard index < lexemes.count, lexemes[index] == word else { return false }
         index += 1
         return true
     }
 
-    private mutating func acceptWord(_ wanted: String) -> Bool {
-        guard index < words.count, case .name(let name) = words[index], name.lowercased() == wanted else {
+    private mutating func acceptWord(_ expected: String) -> Bool {
+        guard index < lexemes.count, case .name(let name) = lexemes[index], name.lowercased() == expected else {
             return false
         }
         index += 1

@@ -18,7 +18,7 @@ struct CopyCounts {
     /// The rows that failed, in a format that the same command can import.
     private var failedRows: CSVWriter
     /// The distinct errors in order of appearance, each with its count and first location.
-    private var reasons: [(text: String, count: Int, place: String?)] = []
+    private var reasons: [(text: String, count: Int, location: String?)] = []
 
     /// - Parameter header: the column names, if the files have a header.
     init(_ options: CopyOptions, header: [String]?) {
@@ -27,12 +27,12 @@ struct CopyCounts {
         self.failedRows = CSVWriter(options.dialect)
     }
 
-    mutating func reject(_ fields: [CSVField], _ fault: CopyValues.Fault, at place: String) {
+    mutating func reject(_ fields: [CSVField], _ fault: CopyValues.Fault, at location: String) {
         parseErrors += 1
-        reject(fields, "ParseError - \(fault.message)", at: place)
+        reject(fields, "ParseError - \(fault.message)", at: location)
     }
 
-    mutating func reject(_ fields: [CSVField], _ fullReason: String, at place: String?) {
+    mutating func reject(_ fields: [CSVField], _ fullReason: String, at location: String?) {
         if !options.isDryRun {
             if let header, !hasTakenRows, failedRows.bytes.isEmpty { failedRows.write(header) }
             failedRows.write(fields: fields)
@@ -41,7 +41,7 @@ struct CopyCounts {
         if let index = reasons.firstIndex(where: { $0.text == reason }) {
             reasons[index].count += 1
         } else if reasons.count < CopyCounts.messageLimit {
-            reasons.append((text: reason, count: 1, place: place))
+            reasons.append((text: reason, count: 1, location: location))
         }
     }
 
@@ -62,8 +62,8 @@ struct CopyCounts {
         let verb: String = options.isDryRun ? "Cannot import" : "Failed to import"
         let otherCount: Int = parseErrors + insertErrors - reasons.reduce(0) { $0 + $1.count }
         let listed: [String] = reasons.map { reason in
-            let place: String = reason.place.map { reason.count > 1 ? ", first in \($0)" : ", in \($0)" } ?? ""
-            return "\(verb) \(reason.count) rows: \(reason.text)\(place)"
+            let location: String = reason.location.map { reason.count > 1 ? ", first in \($0)" : ", in \($0)" } ?? ""
+            return "\(verb) \(reason.count) rows: \(reason.text)\(location)"
         }
         return listed + (otherCount > 0 ? ["The errors of \(otherCount) more rows are not shown."] : [])
     }

@@ -4,7 +4,7 @@ import Environment
 struct CopyErrorFile {
     private static let bufferByteLimit: Int = 64 * 1_024
     /// The maximum number of error files that can be renamed within one second.
-    private static let setAsideLimit: Int = 1_000
+    private static let rotationLimit: Int = 1_000
 
     let path: String
     /// Whether the file may be an input that is opened later. Then it is replaced only at the end.
@@ -25,7 +25,7 @@ struct CopyErrorFile {
     mutating func write(_ rows: [UInt8], in session: isolated any CopySession) async {
         guard failure == nil else { return }
         do {
-            if !isStarted { try await setAside(in: session) }
+            if !isStarted { try await rotate(in: session) }
             isStarted = true
             try session.files.append(rows, to: path)
         } catch {
@@ -34,7 +34,7 @@ struct CopyErrorFile {
     }
 
     /// Renames an earlier error file, which may hold the only copy of its rows. Skips directories, pipes and devices.
-    private func setAside(in session: isolated any CopySession) async throws {
+    private func rotate(in session: isolated any CopySession) async throws {
         let kind: DiskEntryKind? = try await session.host.disk.kind(of: path)
         // Pipes and devices have no size, but /dev/stderr can be a link to a regular file.
         if kind == .directory || kind == .file(byteCount: 0) || path.hasPrefix("/dev/std") { return }
@@ -47,7 +47,7 @@ struct CopyErrorFile {
                     session.printLine("Renaming existing \(path) to \(target)")
                 }
                 return
-            } catch DiskError.alreadyExists where number < CopyErrorFile.setAsideLimit {
+            } catch DiskError.alreadyExists where number < CopyErrorFile.rotationLimit {
                 continue
             }
         }

@@ -60,9 +60,9 @@ struct CopyExport: Sendable {
         while true {
             let state: [UInt8]? = page.pagingState
             sent.pagingState = state
-            let wanted: QueryOptions = sent
+            let nextPageOptions: QueryOptions = sent
             // The server reads the next page while this one is written.
-            async let following: QueryResult? = state == nil ? nil : readPage(wanted, backoff)
+            async let following: QueryResult? = state == nil ? nil : readPage(nextPageOptions, backoff)
             for row in page.rows {
                 var fields: [CSVField] = []
                 for (index, column) in row.columns.enumerated() {

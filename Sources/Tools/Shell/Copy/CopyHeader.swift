@@ -130,10 +130,10 @@ struct CopyHeader {
     private func column(named text: String) -> CopyColumn? {
         let name: String = String(CopyValues.trimmed(text.unicodeScalars[...]))
         if let same = tableColumns.first(where: { $0.isNamed(name) }) { return same }
-        let alike: [CopyColumn] = tableColumns.filter {
+        let candidates: [CopyColumn] = tableColumns.filter {
             $0.name.lowercased().utf8.elementsEqual(name.lowercased().utf8)
         }
-        if alike.count == 1 { return alike[0] }
+        if candidates.count == 1 { return candidates[0] }
         // Whitespace is ignored when matching skipped names.
         func bare(_ name: String) -> [Unicode.Scalar] { name.unicodeScalars.filter { !$0.properties.isWhitespace } }
         let match: String? = skipped.sorted().first { bare($0) == bare(text) }

@@ -59,15 +59,15 @@ struct CopyInput {
     }
 
     /// The location of the last row read.
-    var location: String { place(ofLine: reader.rowLine) }
+    var location: String { locationText(ofLine: reader.rowLine) }
 
     private var path: String? {
         if case .files(let files) = source, files.indices.contains(fileIndex) { files[fileIndex].path } else { nil }
     }
 
-    private func place(ofLine line: Int) -> String { CopyInput.place(ofLine: line, in: path) }
+    private func locationText(ofLine line: Int) -> String { CopyInput.locationText(ofLine: line, in: path) }
 
-    private static func place(ofLine line: Int, in path: String?) -> String {
+    private static func locationText(ofLine line: Int, in path: String?) -> String {
         "line \(line) of " + (path.map { "'\($0)'" } ?? "the input")
     }
 
@@ -81,7 +81,7 @@ struct CopyInput {
             counts.read += 1
             if counts.read > options.skippedRows {
                 let (line, path): (Int, String?) = (reader.rowLine, path)
-                warnings.note(fields, rows, at: CopyInput.place(ofLine: line, in: path))
+                warnings.note(fields, rows, at: CopyInput.locationText(ofLine: line, in: path))
                 return fields
             }
             counts.skipped += 1
@@ -95,10 +95,10 @@ struct CopyInput {
             let row: [CSVField]? = reader.nextFields()
             if reader.hasEscapes, options.dialect.escapesWithBackslash { hasEscapes = true }
             if let line = reader.strayEscapeLine, warnings.strayEscapeLocation == nil {
-                warnings.strayEscapeLocation = place(ofLine: line)
+                warnings.strayEscapeLocation = locationText(ofLine: line)
             }
             if let line = reader.droppedQuoteLine, warnings.droppedQuoteLocation == nil {
-                warnings.droppedQuoteLocation = place(ofLine: line)
+                warnings.droppedQuoteLocation = locationText(ofLine: line)
             }
             if let row { return ordered(padding.removed(from: row)) }
             if isFinished {
@@ -107,7 +107,7 @@ struct CopyInput {
                     try Task.checkCancellation()
                     let remedy: String = CopySetting.clause([CopyWarnings.literalBackslashes])
                     throw CopyCommand.Fault(
-                        message: "The quote in \(place(ofLine: line)) is not closed; the rest was not "
+                        message: "The quote in \(locationText(ofLine: line)) is not closed; the rest was not "
                             + (options.isDryRun ? "checked." : "imported.")
                             + (hasEscapes ? " If backslashes are ordinary text, use \(remedy)." : ""))
                 }

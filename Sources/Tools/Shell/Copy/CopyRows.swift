@@ -56,8 +56,8 @@ struct CopyRows {
         self.partitionKeyIndexes = statement.markers.partitionKeyIndexes.map { Int($0) }
         for (marker, index) in zip(statement.markers.columns, CopyTable.markerOrder(columns)) {
             let column: CopyColumn = columns[index]
-            let place: Int = table.columns.firstIndex(of: column) ?? index
-            markers.append((index: place, type: marker.type, column: column))
+            let columnIndex: Int = table.columns.firstIndex(of: column) ?? index
+            markers.append((index: columnIndex, type: marker.type, column: column))
         }
     }
 

@@ -199,7 +199,7 @@ extension CopySession {
         var errorFile: CopyErrorFile = await CopyErrorFile(
             path: expanded(options.errorPath ?? "import_\(table.keyspace)_\(table.name).err"), inputPaths: input.paths,
             disk: host.disk)
-        let earlierComplaintCount: Int = errorCount
+        let earlierErrorCount: Int = errorCount
         let fault: (any Error)? = await withTaskCancellationHandler {
             await copyRows(&input, source, writing, options, &counts, &progress, &errorFile)
         } onCancel: {
@@ -208,7 +208,7 @@ extension CopySession {
         printText(progress.lastReport())
         await reportImport(&counts, progress, table, options, input, &errorFile)
         if let fault { throw fault }
-        if input.isStandardInput, errorCount == earlierComplaintCount {
+        if input.isStandardInput, errorCount == earlierErrorCount {
             InputRows(inputLines: inputLines).end(hasFailed: false, in: self, isRow: source.isRow)
         }
     }
@@ -315,9 +315,9 @@ extension CopySession {
             printLine("Add DRYRUN = true to detect the options that the file needs.")
         }
         if counts.isInterrupted {
-            let way: String =
+            let resumeAdvice: String =
                 input.isStandardInput ? "" : "; use WITH SKIPROWS = \(max(counts.read, options.skippedRows)) to resume"
-            reportError("Interrupted: \(progress.rowCount) rows were imported, the rest was not read\(way).")
+            reportError("Interrupted: \(progress.rowCount) rows were imported, the rest was not read\(resumeAdvice).")
         }
         printLine(
             "\(progress.rowCount) rows imported from \(input.fileCount) files in \(progress.duration) "

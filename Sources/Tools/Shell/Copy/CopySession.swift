@@ -16,11 +16,14 @@ package protocol CopySession: Actor {
     var stopsOnError: Bool { get }
     /// Whether statements come from standard input, rather than from a file or the command line.
     var readsStatementsFromInput: Bool { get }
-    /// Whether results go to standard output, and that can no longer be written.
+    /// Whether writing results to standard output has failed.
     var isOutputLost: Bool { get }
 
+    /// Shows a result, or appends it to the CAPTURE file.
     func show(_ text: String)
+    /// Prints an informational line. With CSV or JSON output, it goes to standard error.
     func printLine(_ text: String)
+    /// Like `printLine`, without the newline.
     func printText(_ text: String)
     func reportError(_ text: String)
 }
@@ -37,28 +40,28 @@ extension CopySession {
             terminal.writeError("Warning: these COPY options have no effect: \(names.uppercased()).\n")
         }
         do {
-            let known: [CopyColumn] = try await copyColumns(keyspace, command.table, client)
-            if known.isEmpty { return reportError("Table \(keyspace).\(command.table) not found.") }
+            let tableColumns: [CopyColumn] = try await copyColumns(keyspace, command.table, client)
+            if tableColumns.isEmpty { return reportError("Table \(keyspace).\(command.table) not found.") }
             var columns: [CopyColumn] = []
             for name in command.columns {
-                guard let column = known.first(where: { $0.isNamed(name) }) else {
+                guard let column = tableColumns.first(where: { $0.isNamed(name) }) else {
                     return reportError("Invalid column name \(name)")
                 }
                 columns.append(column)
             }
             var table = CopyTable(
-                keyspace: keyspace, name: command.table, columns: columns.isEmpty ? known : columns,
-                partitionKey: known.filter { $0.kind == .partitionKey }.map(\.name))
+                keyspace: keyspace, name: command.table, columns: columns.isEmpty ? tableColumns : columns,
+                partitionKey: tableColumns.filter { $0.kind == .partitionKey }.map(\.name))
             switch command.direction {
             case .to:
-                // Opened as a file, redirected output would be overwritten by the summary.
+                // Do not reopen standard output: if it is redirected, the summary would overwrite the rows.
                 let isOutput: Bool = ["/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"].contains(command.path)
                 let path: String? = isOutput ? nil : command.path.map { expanded($0) }
                 try await CopyExport(client: client, table: table, path: path, options: command.options).run(in: self)
             case .from:
                 table.isSerial = try await SerialTables.read(client).mayContain(table.name, in: keyspace)
                 let header = CopyHeader(
-                    table: table.shownName, tableColumns: known, listed: columns,
+                    table: table.shownName, tableColumns: tableColumns, listed: columns,
                     skipped: command.options.skippedColumns)
                 if command.options.isDryRun {
                     let dryRun: CopyDryRun = CopyDryRun(client: client, table: table, header: header, prefix: prefix)

@@ -7,17 +7,17 @@ package struct CopyValues: Sendable {
     private let formatter: ValueFormatter
 
     package init(_ options: CopyOptions) {
-        var painter = ValueFormatter(isColored: false)
-        painter.isExact = true
-        painter.floatPrecision = options.floatPrecision ?? painter.floatPrecision
-        painter.doublePrecision = options.doublePrecision ?? painter.doublePrecision
-        painter.roundsFloats = options.floatPrecision != nil
-        painter.roundsDoubles = options.doublePrecision != nil
-        painter.trueText = options.trueText
-        painter.falseText = options.falseText
-        painter.timeFormat = options.timeFormat ?? TimeFormat("%Y-%m-%d %H:%M:%S.%f%z")
+        var formatter = ValueFormatter(isColored: false)
+        formatter.isExact = true
+        formatter.floatPrecision = options.floatPrecision ?? formatter.floatPrecision
+        formatter.doublePrecision = options.doublePrecision ?? formatter.doublePrecision
+        formatter.roundsFloats = options.floatPrecision != nil
+        formatter.roundsDoubles = options.doublePrecision != nil
+        formatter.trueText = options.trueText
+        formatter.falseText = options.falseText
+        formatter.timeFormat = options.timeFormat ?? TimeFormat("%Y-%m-%d %H:%M:%S.%f%z")
         self.options = options
-        self.formatter = painter
+        self.formatter = formatter
     }
 
     // MARK: Export

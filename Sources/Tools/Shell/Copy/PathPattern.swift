@@ -54,9 +54,9 @@ struct PathPattern {
                 let names: [String]
                 if PathPattern.isPattern(part) {
                     // An unreadable directory contributes no files.
-                    let place: String =
+                    let directory: String =
                         folder.isEmpty ? "." : folder == "/" ? "/" : String(folder.unicodeScalars.dropLast())
-                    names = (try? await disk.list(place)) ?? []
+                    names = (try? await disk.list(directory)) ?? []
                 } else {
                     names = [part]
                 }
@@ -81,35 +81,35 @@ struct PathPattern {
     /// Whether a name matches one component of a pattern. Hidden files match only an explicit leading dot.
     static func matches(_ name: [Unicode.Scalar], _ pattern: [Unicode.Scalar]) -> Bool {
         if name.first == ".", pattern.first != "." { return false }
-        var (index, place): (Int, Int) = (0, 0)
+        var (index, patternIndex): (Int, Int) = (0, 0)
         // The position of the last star, and how much of the name it has consumed.
-        var star: (place: Int, index: Int)?
+        var star: (patternIndex: Int, index: Int)?
         while index < name.count {
-            if place < pattern.count, pattern[place] == "*" {
-                star = (place, index)
-                place += 1
-            } else if let next = step(name[index], pattern, place) {
+            if patternIndex < pattern.count, pattern[patternIndex] == "*" {
+                star = (patternIndex, index)
+                patternIndex += 1
+            } else if let next = step(name[index], pattern, patternIndex) {
                 index += 1
-                place = next
+                patternIndex = next
             } else if let last = star {
-                star = (last.place, last.index + 1)
+                star = (last.patternIndex, last.index + 1)
                 index = last.index + 1
-                place = last.place + 1
+                patternIndex = last.patternIndex + 1
             } else {
                 return false
             }
         }
-        return pattern[place...].allSatisfy { $0 == "*" }
+        return pattern[patternIndex...].allSatisfy { $0 == "*" }
     }
 
     /// Matches one character. Returns the next pattern position, or nil on a mismatch.
-    private static func step(_ character: Unicode.Scalar, _ pattern: [Unicode.Scalar], _ place: Int) -> Int? {
-        guard place < pattern.count else { return nil }
-        if pattern[place] == "?" { return place + 1 }
-        guard pattern[place] == "[", let end = pattern[(place + 1)...].dropFirst().firstIndex(of: "]") else {
-            return pattern[place] == character ? place + 1 : nil
+    private static func step(_ character: Unicode.Scalar, _ pattern: [Unicode.Scalar], _ patternIndex: Int) -> Int? {
+        guard patternIndex < pattern.count else { return nil }
+        if pattern[patternIndex] == "?" { return patternIndex + 1 }
+        guard pattern[patternIndex] == "[", let end = pattern[(patternIndex + 1)...].dropFirst().firstIndex(of: "]") else {
+            return pattern[patternIndex] == character ? patternIndex + 1 : nil
         }
-        var letters: ArraySlice<Unicode.Scalar> = pattern[(place + 1)..<end]
+        var letters: ArraySlice<Unicode.Scalar> = pattern[(patternIndex + 1)..<end]
         let isInverted: Bool = letters.first == "!"
         if isInverted { letters = letters.dropFirst() }
         var isInside = false

@@ -21,16 +21,16 @@ package struct UnreadableText: Error, Equatable, Sendable {
     package func message(choice: (TextEncoding) -> String) -> String {
         let digits: String = String(fault.byte, radix: 16, uppercase: true)
         let byte: String = "the byte 0x" + (fault.byte < 16 ? "0" : "") + digits
-        let place = "line \(fault.line), column \(fault.column)"
+        let location = "line \(fault.line), column \(fault.column)"
         switch likely {
-        case .corruptUTF8: return "it is UTF-8 with an invalid sequence: \(place) has \(byte); correct it there"
+        case .corruptUTF8: return "it is UTF-8 with an invalid sequence: \(location) has \(byte); correct it there"
         case .known(let encoding):
-            return "\(place): \(byte) is not \(fault.encoding.rawValue); the text is probably \(encoding.rawValue); "
+            return "\(location): \(byte) is not \(fault.encoding.rawValue); the text is probably \(encoding.rawValue); "
                 + "use \(choice(encoding))"
         case .unsupported:
-            return "\(place): \(byte) is not \(fault.encoding.rawValue); save the text as UTF-8, because Shift-JIS, "
+            return "\(location): \(byte) is not \(fault.encoding.rawValue); save the text as UTF-8, because Shift-JIS, "
                 + "GB18030 and similar encodings are not supported"
-        case nil: return "\(place): \(byte) is not \(fault.encoding.rawValue)"
+        case nil: return "\(location): \(byte) is not \(fault.encoding.rawValue)"
         }
     }
 }

@@ -21,14 +21,14 @@ package enum HelpText {
     ///
     /// A part of several names, such as `DROP` or `INDEX`, gives the syntax of each.
     package static func text(_ topic: String) -> String? {
-        let wanted: String = String(topic.uppercased().map { $0 == "_" ? " " : $0 })
-        if let exact = all.first(where: { $0.name == wanted }) { return exact.page }
-        let related: [HelpTopic] = all.filter { " \($0.name) ".contains(" \(wanted) ") }
+        let topicName: String = String(topic.uppercased().map { $0 == "_" ? " " : $0 })
+        if let exact = all.first(where: { $0.name == topicName }) { return exact.page }
+        let related: [HelpTopic] = all.filter { " \($0.name) ".contains(" \(topicName) ") }
         if related.count > 1 {
             return related.map(\.syntax).joined(separator: "\n")
                 + "\n\nFor details, name one statement, as in HELP \(related[0].name)."
         }
-        return (all.first { $0.aliases.contains(wanted) } ?? related.first)?.page
+        return (all.first { $0.aliases.contains(topicName) } ?? related.first)?.page
     }
 
     /// The pages for the arguments of HELP, which name one topic or one each; nil if a topic is unknown.

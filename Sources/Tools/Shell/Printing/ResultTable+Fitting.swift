@@ -39,8 +39,8 @@ extension ResultTable {
         for column in widths.indices.sorted(by: { widths[$0] > widths[$1] }) where excess > 0 {
             let words: [Substring] = rows.flatMap { $0[column].plain.split(separator: " ") }
             let longest: Int = min(words.map { DisplayWidth.of(String($0)) }.max() ?? 0, ResultTable.unbrokenWidth)
-            let least: Int = max(names[column].width, longest, ResultTable.wrappedColumnWidth)
-            let saved: Int = max(0, min(excess, widths[column] - least))
+            let minimumWidth: Int = max(names[column].width, longest, ResultTable.wrappedColumnWidth)
+            let saved: Int = max(0, min(excess, widths[column] - minimumWidth))
             widths[column] -= saved
             excess -= saved
         }

@@ -12,7 +12,7 @@ extension ResultTable {
             default: painter.name(column.name)
             }
         }
-        var drawn: [[StyledText]] = []
+        var formattedRows: [[StyledText]] = []
         for row in rows {
             var values: [StyledText] = []
             for (index, column) in rows.columns.enumerated() {
@@ -22,8 +22,8 @@ extension ResultTable {
                     values.append(painter.null)
                 }
             }
-            drawn.append(values)
+            formattedRows.append(values)
         }
-        self.init(names: names, rows: drawn)
+        self.init(names: names, rows: formattedRows)
     }
 }

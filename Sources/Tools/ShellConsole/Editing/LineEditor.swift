@@ -259,11 +259,11 @@ package struct LineEditor: Sendable {
     private mutating func showHistory(older: Bool) {
         let count: Int = history.entries.count
         let current: Int = historyIndex ?? count
-        let wanted: Int = older ? current - 1 : current + 1
-        guard wanted >= 0, wanted <= count, wanted != current else { return }
+        let targetIndex: Int = older ? current - 1 : current + 1
+        guard targetIndex >= 0, targetIndex <= count, targetIndex != current else { return }
         if historyIndex == nil { stash = text }
-        historyIndex = wanted == count ? nil : wanted
-        text = wanted == count ? stash : Array(history.entries[wanted])
+        historyIndex = targetIndex == count ? nil : targetIndex
+        text = targetIndex == count ? stash : Array(history.entries[targetIndex])
         cursor = text.count
     }
 

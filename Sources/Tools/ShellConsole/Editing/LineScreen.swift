@@ -19,34 +19,34 @@ package struct LineScreen: Sendable {
         let width: Int = max(2, columns)
         var output: String = cursorRow > 0 ? "\u{1B}[\(cursorRow)A" : ""
         output += "\r\u{1B}[J" + prompt
-        var place = (row: 0, column: 0)
-        for character in prompt { LineScreen.advance(&place, DisplayWidth.of(character), width) }
-        var cursorPlace = place
+        var position = (row: 0, column: 0)
+        for character in prompt { LineScreen.advance(&position, DisplayWidth.of(character), width) }
+        var cursorPosition = position
         for (index, character) in text.enumerated() {
-            if index == cursor { cursorPlace = place }
+            if index == cursor { cursorPosition = position }
             guard let scalar = character.unicodeScalars.first, scalar.value < 0x20 || scalar.value == 0x7F else {
-                LineScreen.advance(&place, DisplayWidth.of(character), width)
+                LineScreen.advance(&position, DisplayWidth.of(character), width)
                 output.append(character)
                 continue
             }
             // The terminal would interpret a control character.
-            for shown in LineScreen.visible(scalar, column: place.column) {
-                LineScreen.advance(&place, 1, width)
+            for shown in LineScreen.visible(scalar, column: position.column) {
+                LineScreen.advance(&position, 1, width)
                 output.append(shown)
             }
         }
-        if cursor >= text.count { cursorPlace = place }
+        if cursor >= text.count { cursorPosition = position }
         // At the right margin, a terminal defers the wrap until the next character.
-        if place.column == width {
+        if position.column == width {
             output += "\r\n"
-            place = (row: place.row + 1, column: 0)
+            position = (row: position.row + 1, column: 0)
         }
-        if cursorPlace.column == width { cursorPlace = (row: cursorPlace.row + 1, column: 0) }
-        if place.row > cursorPlace.row { output += "\u{1B}[\(place.row - cursorPlace.row)A" }
+        if cursorPosition.column == width { cursorPosition = (row: cursorPosition.row + 1, column: 0) }
+        if position.row > cursorPosition.row { output += "\u{1B}[\(position.row - cursorPosition.row)A" }
         output += "\r"
-        if cursorPlace.column > 0 { output += "\u{1B}[\(cursorPlace.column)C" }
-        cursorRow = cursorPlace.row
-        lastRow = place.row
+        if cursorPosition.column > 0 { output += "\u{1B}[\(cursorPosition.column)C" }
+        cursorRow = cursorPosition.row
+        lastRow = position.row
         return output
     }
 
@@ -70,8 +70,8 @@ package struct LineScreen: Sendable {
         return "^" + String(Character(Unicode.Scalar(UInt8(truncatingIfNeeded: scalar.value) ^ 0x40)))
     }
 
-    private static func advance(_ place: inout (row: Int, column: Int), _ count: Int, _ width: Int) {
-        if place.column + count > width { place = (row: place.row + 1, column: 0) }
-        place.column += count
+    private static func advance(_ position: inout (row: Int, column: Int), _ count: Int, _ width: Int) {
+        if position.column + count > width { position = (row: position.row + 1, column: 0) }
+        position.column += count
     }
 }

@@ -260,10 +260,10 @@ struct InteractiveLoop {
                 screen.draw(prompt: prompt, text: shown, cursor: shown.count, columns: terminal.columnCount ?? 80))
             terminal.write(screen.finish())
             return .line(line)
-        case .rejected(let words):
+        case .rejected(let message):
             draw(prompt)
             terminal.write(screen.finish())
-            terminal.writeError(words + "\n")
+            terminal.writeError(message + "\n")
             return nil
         case .interrupted:
             terminal.write(screen.finish())

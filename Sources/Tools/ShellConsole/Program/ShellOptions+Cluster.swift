@@ -10,17 +10,17 @@ extension ShellOptions {
         guard let addresses = try? await host.network.resolve(hostName, port: port) else {
             throw ClientError.unknownHost(hostName)
         }
-        var wanted: ClusterOptions = ClusterOptions()
-        wanted.connection.version = version
-        wanted.connection.credentials = credentials
-        wanted.connection.connectTimeout = connectTimeout
-        wanted.connection.requestTimeout = requestTimeout
-        wanted.reconnection.limit = .seconds(10)
+        var clusterOptions: ClusterOptions = ClusterOptions()
+        clusterOptions.connection.version = version
+        clusterOptions.connection.credentials = credentials
+        clusterOptions.connection.connectTimeout = connectTimeout
+        clusterOptions.connection.requestTimeout = requestTimeout
+        clusterOptions.reconnection.limit = .seconds(10)
         if usesTLS {
-            wanted.connection.security = try await security.prepare(
+            clusterOptions.connection.security = try await security.prepare(
                 for: hostName, verifiesAddresses: addresses.contains { $0.hostText == hostName }, home: home, files,
                 host)
         }
-        return CQLSession(try await ClusterSession.connect(to: addresses, options: wanted, host: host))
+        return CQLSession(try await ClusterSession.connect(to: addresses, options: clusterOptions, host: host))
     }
 }

@@ -18,8 +18,8 @@ extension ShellOptions {
     {
         if let name = file["connection", "hostname"] { hostName = name }
         if let number = try number(file, "connection", "port", 1...65_535) { port = UInt16(number) }
-        if let limit = try seconds(file, "connection", "timeout", least: 0.001) { connectTimeout = limit }
-        if let limit = try seconds(file, "connection", "request_timeout", least: 0.001) { requestTimeout = limit }
+        if let limit = try seconds(file, "connection", "timeout", minimum: 0.001) { connectTimeout = limit }
+        if let limit = try seconds(file, "connection", "request_timeout", minimum: 0.001) { requestTimeout = limit }
         if let word = file["connection", "ssl"] {
             // A misspelled value must not cause a password to be sent in plaintext.
             guard let isOn = ShellConfiguration.boolean(word) else {
@@ -35,7 +35,7 @@ extension ShellOptions {
         if let format = file.timeFormat { timeFormat = format }
         if let digits = try number(file, "ui", "float_precision", 1...100) { floatPrecision = digits }
         if let digits = try number(file, "ui", "double_precision", 1...100) { doublePrecision = digits }
-        if let limit = try seconds(file, "tracing", "max_trace_wait", least: 0) { traceWaitLimit = limit }
+        if let limit = try seconds(file, "tracing", "max_trace_wait", minimum: 0) { traceWaitLimit = limit }
         configuration = file
         var unused: [String] = file.ignoredSettings
         if let name = file["ui", "timezone"], readZone(name, findZone: findZone) {
@@ -47,10 +47,10 @@ extension ShellOptions {
     }
 
     private func seconds(
-        _ file: ShellConfiguration, _ section: String, _ name: String, least: Double
+        _ file: ShellConfiguration, _ section: String, _ name: String, minimum: Double
     ) throws(ConfigurationFault) -> Duration? {
         guard let text = file[section, name] else { return nil }
-        guard let number = Double(text), number >= least, number <= 1_000_000 else {
+        guard let number = Double(text), number >= minimum, number <= 1_000_000 else {
             throw ShellOptions.invalidValue(text, section, name)
         }
         return .seconds(number)

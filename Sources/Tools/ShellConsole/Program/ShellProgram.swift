@@ -58,8 +58,8 @@ package enum ShellProgram {
             let origin: String? = options.login.origin
             return ErrorText.text(error) + (origin.map { "; the password came from \($0)" } ?? "")
         case let error as ClientError:
-            let words: String = error.description
-            return words.contains("TLS") && !options.usesTLS ? words + "; use --ssl" : words
+            let errorText: String = error.description
+            return errorText.contains("TLS") && !options.usesTLS ? errorText + "; use --ssl" : errorText
         default: return ErrorText.text(error)
         }
     }

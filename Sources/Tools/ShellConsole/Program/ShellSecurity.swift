@@ -56,24 +56,24 @@ package struct ShellSecurity: Equatable, Sendable {
     package func prepare(
         for hostName: String, verifiesAddresses: Bool = false, home: String?, _ files: any ShellFiles, _ host: Host
     ) async throws -> any TransportSecurity {
-        var wanted = ClientSecurity()
-        wanted.hostName = verifiesAddresses ? nil : hostName
+        var security = ClientSecurity()
+        security.hostName = verifiesAddresses ? nil : hostName
         if !validates {
-            wanted.verification = .none
+            security.verification = .none
         } else if !checksHost {
-            wanted.verification = .certificate
+            security.verification = .certificate
         }
         if validates, let path = trustFile(for: hostName) {
-            wanted.trusted = try ShellSecurity.read(path, home, files)
+            security.trusted = try ShellSecurity.read(path, home, files)
         }
         // As in cqlsh, a single file may contain both the certificate and the key.
         if let certificate = certificateFile ?? keyFile, let key = keyFile ?? certificateFile {
-            wanted.identity = TransportIdentity(
+            security.identity = TransportIdentity(
                 certificateChain: try ShellSecurity.read(certificate, home, files),
                 privateKey: try ShellSecurity.read(key, home, files))
         }
         do throws(NetworkError) {
-            return try await host.network.prepare(wanted)
+            return try await host.network.prepare(security)
         } catch {
             guard case .insecure(let fault) = error else { throw error }
             throw ShellOptions.ConfigurationFault(message: message(fault, hostName))

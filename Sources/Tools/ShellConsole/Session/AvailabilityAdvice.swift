@@ -29,7 +29,7 @@ struct AvailabilityAdvice {
         guard let first = rows.first else { return [] }
         let failed: Row? = try rows.first { try $0["consistency", as: String.self] == level?.name }
         var lines: [String] = []
-        if let failed, let level, try failed["note", as: String.self] == nil { lines += try need(level, failed) }
+        if let failed, let level, try failed["note", as: String.self] == nil { lines += try requirementLines(level, failed) }
         var hasFaults: Bool = false
         for (column, label) in [("down", "Down"), ("silent", "Not responding"), ("read_only", "Refusing writes")] {
             guard let nodes = try first[column, as: [String].self], !nodes.isEmpty else { continue }
@@ -44,7 +44,7 @@ struct AvailabilityAdvice {
         return lines + (try alternatives(rows, isConditional: first["conditional", as: Bool.self] == true))
     }
 
-    private func need(_ level: Consistency, _ row: Row) throws -> [String] {
+    private func requirementLines(_ level: Consistency, _ row: Row) throws -> [String] {
         guard let required = try row["required", as: Int32.self], let usable = try row["usable", as: Int32.self],
             let replicas = try row["replicas", as: [String].self]
         else { return [] }

@@ -22,11 +22,11 @@ struct PlanTree {
             let branch: String = branches[index]
             let hasChildren: Bool = index + 1 < branches.count && branches[index + 1].count > branch.count
             let indent: String = String(branch.map { "│├".contains($0) ? "│" : " " }) + (hasChildren ? "│  " : "   ")
-            let figures: [String] = zip(table.names, row).dropFirst(2).filter { $1.plain != "null" }
+            let metrics: [String] = zip(table.names, row).dropFirst(2).filter { $1.plain != "null" }
                 .map { "\($0.plain): \($1.styled)" }
             let title: String =
                 ResultTable.trimmingTrailingSpaces(String(row[0].plain.dropFirst(branch.count)))
-                + (figures.isEmpty ? "" : "  (\(figures.joined(separator: ", ")))")
+                + (metrics.isEmpty ? "" : "  (\(metrics.joined(separator: ", ")))")
             for (number, line) in TextLayout(title).wrapped(to: width - indent.count).enumerated() {
                 text += (number == 0 ? branch : indent) + line.styled + "\n"
             }

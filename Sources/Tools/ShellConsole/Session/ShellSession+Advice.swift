@@ -25,10 +25,10 @@ extension ShellSession {
     private func advice(on error: any Error, _ statement: String) async -> String? {
         switch error {
         case CQLError.syntaxError(let message):
-            let place: String? = StatementAdvice.onSyntax(message, of: StatementSecrets.redacted(statement))
+            let syntaxAdvice: String? = StatementAdvice.onSyntax(message, of: StatementSecrets.redacted(statement))
             let words: [Substring] = statement.lowercased().split { !$0.isLetter }
-            guard message.hasPrefix("line 0:"), words.first == "select", !words.contains("from") else { return place }
-            return (place.map { $0 + "\n" } ?? "") + "SELECT requires a table, such as SELECT now() FROM system.local;"
+            guard message.hasPrefix("line 0:"), words.first == "select", !words.contains("from") else { return syntaxAdvice }
+            return (syntaxAdvice.map { $0 + "\n" } ?? "") + "SELECT requires a table, such as SELECT now() FROM system.local;"
         case CQLError.invalid(let message):
             guard let missing = StatementAdvice.Missing(message) else { return nil }
             if errorLocation == nil { schema = SchemaNames(client) }
@@ -77,7 +77,7 @@ extension ShellSession {
             let parts: [Substring] = table.split(separator: ".")
             guard parts.count == 2 else { return nil }
             let kinds: [String: String] = await schema.columnKinds(keyspace: String(parts[0]), table: String(parts[1]))
-            if let words = StatementAdvice.onName(name, among: kinds.keys.sorted()) { return words }
+            if let nameAdvice = StatementAdvice.onName(name, among: kinds.keys.sorted()) { return nameAdvice }
             return kinds.isEmpty ? nil : "The columns are \(kinds.keys.sorted().joined(separator: ", "))."
         }
     }

@@ -59,11 +59,11 @@ extension ShellSession {
         case .login(let name, let password): await logIn(name, password)
         case .history(let limit):
             printText(historyEntries.suffix(limit ?? 50).map { $0 + "\n" }.joined())
-        case .improper(let name): reportError("Improper \(name) command." + improperAdvice(name))
+        case .improper(let name): reportError("Improper \(name) command." + usageAdvice(name))
         }
     }
 
-    private func improperAdvice(_ name: String) -> String {
+    private func usageAdvice(_ name: String) -> String {
         switch name {
         case "CONSISTENCY": " The levels are \(Vocabulary.levels.joined(separator: ", "))."
         case "SERIAL CONSISTENCY": " The levels are SERIAL and LOCAL_SERIAL."
@@ -143,11 +143,11 @@ extension ShellSession {
         } catch {
             return reportError("Could not open '\(full)': \(error)")
         }
-        let place: String? = errorLocation
+        let outerLocation: String? = errorLocation
         sourceDepth += 1
         _ = await runScript(contents, source: full, isArgument: false)
         sourceDepth -= 1
-        errorLocation = place
+        errorLocation = outerLocation
     }
 
     /// Bounds the nesting of SOURCE, for a file that sources itself.
@@ -167,9 +167,9 @@ extension ShellSession {
             return reportError("LOGIN needs a password: LOGIN \(name) '<password>'")
         }
         do {
-            let made = try await makeClient(Credentials(user: name, password: secret), keyspace: client?.keyspace)
+            let newClient = try await makeClient(Credentials(user: name, password: secret), keyspace: client?.keyspace)
             client?.close()
-            client = made
+            client = newClient
             user = name
         } catch {
             reportError(ErrorText.text(error))

@@ -12,11 +12,11 @@ extension ShellSession {
     /// Lists the entries of a path's directory. Directories end with a slash.
     private func filePaths(_ prefix: String) async -> [String] {
         let folder = String(prefix.reversed().drop { $0 != "/" }.reversed())
-        let place: String = folder.isEmpty ? "." : expanded(folder)
-        guard let names = try? await host.disk.list(place) else { return [] }
+        let directory: String = folder.isEmpty ? "." : expanded(folder)
+        guard let names = try? await host.disk.list(directory) else { return [] }
         var paths: [String] = []
         for name in names where (folder + name).hasPrefix(prefix) && (!name.hasPrefix(".") || prefix.hasSuffix(".")) {
-            let isFolder: Bool = (try? await host.disk.kind(of: place + "/" + name)) == .directory
+            let isFolder: Bool = (try? await host.disk.kind(of: directory + "/" + name)) == .directory
             paths.append(folder + name + (isFolder ? "/" : ""))
         }
         return paths

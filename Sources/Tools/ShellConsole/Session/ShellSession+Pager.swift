@@ -3,8 +3,8 @@ import Shell
 
 /// Chooses between `$PAGER` and the built-in pager.
 extension ShellSession {
-    func startPager(isWanted: Bool) {
-        pager = isWanted ? Pager(terminal, running: running) : nil
+    func startPager(isEnabled: Bool) {
+        pager = isEnabled ? Pager(terminal, running: running) : nil
         let command: String = terminal.environmentVariable("PAGER") ?? ""
         heldOutput = pager == nil || command.allSatisfy(\.isWhitespace) ? nil : ExternalPagerBuffer(command: command)
     }

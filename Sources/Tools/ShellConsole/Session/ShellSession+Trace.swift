@@ -19,10 +19,10 @@ extension ShellSession {
                 return true
             }
             if trace.microseconds == nil, !isPartial {
-                let words: String =
+                let message: String =
                     "Statement trace did not complete within \(options.traceWaitLimit.components.seconds) seconds; "
                     + "trace data may be incomplete."
-                showSupplement((isColored ? TextColor.red.around(words) : words) + "\n")
+                showSupplement((isColored ? TextColor.red.around(message) : message) + "\n")
             }
             let table: ResultTable = try await reader.table(identifier, trace)
             let title: String =

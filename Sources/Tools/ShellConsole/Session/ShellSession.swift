@@ -98,11 +98,11 @@ package actor ShellSession: CopySession {
         do {
             client = try await makeClient(options.login.credentials, keyspace: options.keyspace)
         } catch ClientError.authenticationRequired(let className) {
-            guard options.login.credentials == nil, let asked = promptForCredentials() else {
+            guard options.login.credentials == nil, let entered = promptForCredentials() else {
                 throw ClientError.authenticationRequired(className: className)
             }
-            client = try await makeClient(asked, keyspace: options.keyspace)
-            user = asked.user
+            client = try await makeClient(entered, keyspace: options.keyspace)
+            user = entered.user
         }
     }
 
@@ -116,26 +116,26 @@ package actor ShellSession: CopySession {
     }
 
     func makeClient(_ credentials: Credentials?, keyspace: String?) async throws -> CQLSession {
-        var wanted = SessionOptions()
-        wanted.connection.version = options.version
-        wanted.connection.credentials = credentials
+        var sessionOptions = SessionOptions()
+        sessionOptions.connection.version = options.version
+        sessionOptions.connection.credentials = credentials
         if options.usesTLS {
-            wanted.connection.security = try await options.security.prepare(
+            sessionOptions.connection.security = try await options.security.prepare(
                 for: options.hostName, home: terminal.environmentVariable("HOME"), files, host)
         }
-        wanted.connection.connectTimeout = options.connectTimeout
-        wanted.connection.requestTimeout = options.requestTimeout
-        wanted.connection.driverName = "Martlet shell"
-        wanted.connection.driverVersion = options.shellVersion
-        let made = try await CQLSession.connect(
-            toHost: options.hostName, port: options.port, options: wanted, host: host)
+        sessionOptions.connection.connectTimeout = options.connectTimeout
+        sessionOptions.connection.requestTimeout = options.requestTimeout
+        sessionOptions.connection.driverName = "Martlet shell"
+        sessionOptions.connection.driverVersion = options.shellVersion
+        let newClient = try await CQLSession.connect(
+            toHost: options.hostName, port: options.port, options: sessionOptions, host: host)
         do {
-            if let keyspace { _ = try await made.query("USE \(CQLIdentifier.quoted(keyspace))") }
+            if let keyspace { _ = try await newClient.query("USE \(CQLIdentifier.quoted(keyspace))") }
         } catch {
-            made.close()
+            newClient.close()
             throw error
         }
-        return made
+        return newClient
     }
 
     /// Closes the connection.
@@ -224,7 +224,7 @@ package actor ShellSession: CopySession {
     package func run(_ entry: ScriptReader.Entry, source: String?) async -> Outcome {
         errorLocation = source.map { "\($0):\(entry.line):" }
         let before: Int = errorCount
-        startPager(isWanted: isInteractive && source == nil && settings.isPaging && options.resultFormat == .table)
+        startPager(isEnabled: isInteractive && source == nil && settings.isPaging && options.resultFormat == .table)
         let prefix: LevelPrefix? = LevelPrefix(entry.text)
         let readsRows: Bool = CopyCommand.readsInput(prefix?.statement ?? entry.text)
         if readsRows { inputRows.begin(in: self) }
@@ -328,16 +328,16 @@ package actor ShellSession: CopySession {
         releaseHeldOutput()
         errorCount += 1
         if settings.stopsOnError { stoppingErrorCount += 1 }
-        let words: String = (errorLocation ?? "") + text
-        terminal.writeError((isColored ? TextColor.red.around(words) : words) + "\n")
+        let errorText: String = (errorLocation ?? "") + text
+        terminal.writeError((isColored ? TextColor.red.around(errorText) : errorText) + "\n")
     }
 
     var formatter: ValueFormatter {
-        var painter = ValueFormatter(isColored: isColored && capturePath == nil)
-        painter.timeFormat = options.timeFormat(isAtPrompt: isInteractive && screenWidth != nil)
-        painter.floatPrecision = options.floatPrecision
-        painter.doublePrecision = options.doublePrecision
-        return painter
+        var configured = ValueFormatter(isColored: isColored && capturePath == nil)
+        configured.timeFormat = options.timeFormat(isAtPrompt: isInteractive && screenWidth != nil)
+        configured.floatPrecision = options.floatPrecision
+        configured.doublePrecision = options.doublePrecision
+        return configured
     }
 
     package var readsStatementsFromInput: Bool { options.statements == nil && options.file == nil }

@@ -11,8 +11,8 @@ package enum StatementAdvice {
     /// - Returns: nil if the message has no location.
     package static func onSyntax(_ message: String, of statement: String) -> String? {
         guard message.hasPrefix("line ") else { return nil }
-        let place: [Substring] = message.dropFirst(5).prefix { $0 != " " }.split(separator: ":")
-        guard place.count == 2, let line = Int(place[0]), let column = Int(place[1]) else { return nil }
+        let position: [Substring] = message.dropFirst(5).prefix { $0 != " " }.split(separator: ":")
+        guard position.count == 2, let line = Int(position[0]), let column = Int(position[1]) else { return nil }
         let lines: [Substring] = statement.split(omittingEmptySubsequences: false) { $0 == "\n" || $0 == "\r\n" }
         let isEnd: Bool = line == 0
         let hasPassword: Bool = StatementSecrets.containsSecrets(statement)
@@ -71,9 +71,9 @@ package enum StatementAdvice {
         if let keyword, !isSimilar(word, keyword) { return "Expected here: \(keyword)" }
         let known: [String] = Vocabulary.keywords + Vocabulary.statementStarts
         guard word.count > 2, !known.contains(word.uppercased()) else { return nil }
-        guard let meant = keyword ?? EditDistance.nearest(to: word.uppercased(), among: known), isSimilar(word, meant)
+        guard let intended = keyword ?? EditDistance.nearest(to: word.uppercased(), among: known), isSimilar(word, intended)
         else { return nil }
-        return "Did you mean \(meant)?"
+        return "Did you mean \(intended)?"
     }
 
     /// Returns the word after `expecting` in readable form: `K_FROM` becomes FROM.

@@ -48,11 +48,11 @@ import Testing
             [0x31, 0x2C, 0xBC, 0xAD, 0xBF, 0xEF, 0x0A, 0x32, 0x2C, 0xBA, 0xCE, 0xBB, 0xEA, 0x0A],
         ] as [[UInt8]])
     func textOfEastAsiaIsNotCalledWestern(bytes: [UInt8]) throws {
-        let words: String = try advice(bytes)
+        let text: String = try advice(bytes)
         #expect(
-            words.contains("save the text as UTF-8, because Shift-JIS, GB18030 and similar encodings are not supported")
+            text.contains("save the text as UTF-8, because Shift-JIS, GB18030 and similar encodings are not supported")
         )
-        #expect(!words.contains("--encoding"))
+        #expect(!text.contains("--encoding"))
     }
 
     @Test(

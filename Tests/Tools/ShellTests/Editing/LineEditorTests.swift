@@ -92,11 +92,11 @@ import Testing
         var edited = editor("Zo")
         for byte: UInt8 in [0xEB, 0x6E] { #expect(edited.feed(byte) == nil) }
         #expect(String(edited.text) == "Zo\u{FFFD}n")
-        guard case .rejected(let words)? = edited.feed(0x0D) else {
+        guard case .rejected(let message)? = edited.feed(0x0D) else {
             Issue.record("the line was taken")
             return
         }
-        #expect(words.contains("0xEB") && String(edited.text) == "Zo\u{FFFD}n")
+        #expect(message.contains("0xEB") && String(edited.text) == "Zo\u{FFFD}n")
         for byte in "\u{7F}\u{7F}ën".utf8 { _ = edited.feed(byte) }
         #expect(edited.feed(0x0D) == .accepted("Zoën"))
     }
@@ -125,11 +125,11 @@ import Testing
         var edited = editor("a")
         var last: LineEditor.Action?
         for byte in Array("\u{1B}[200~one\ntw".utf8) + [0xEB] + Array("\u{1B}[201~".utf8) { last = edited.feed(byte) }
-        guard case .rejected(let words)? = last else {
+        guard case .rejected(let message)? = last else {
             Issue.record("the paste was taken")
             return
         }
-        #expect(words.contains("line 2, column 3") && String(edited.text) == "a")
+        #expect(message.contains("line 2, column 3") && String(edited.text) == "a")
     }
 
     @Test func historiesAreBoundedAndKeepOneOfEqualNeighbours() {

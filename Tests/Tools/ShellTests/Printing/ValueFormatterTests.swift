@@ -5,9 +5,9 @@ import Testing
 
 @Suite struct ValueFormatterTests {
     private func shown(_ bytes: [UInt8]?, _ type: CQLType, isColored: Bool = false) -> StyledText {
-        let painter = ValueFormatter(isColored: isColored)
-        guard let bytes else { return painter.null }
-        return painter.text(of: bytes.span.bytes, type: type)
+        let formatter = ValueFormatter(isColored: isColored)
+        guard let bytes else { return formatter.null }
+        return formatter.text(of: bytes.span.bytes, type: type)
     }
 
     private func shown(literal: String, _ type: CQLType) throws -> String {
