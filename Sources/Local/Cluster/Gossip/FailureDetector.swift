@@ -31,7 +31,7 @@ package struct FailureDetector: Sendable {
         var newest: Heartbeat?
         var detector: PhiAccrualDetector?
         /// The final heartbeat of a peer that announced its shutdown. Only a newer one can mark it up again.
-        var stoppedAt: Heartbeat?
+        var finalHeartbeat: Heartbeat?
         var openPingCount = 0
         var unansweredCount = 0
         /// The remaining pings for a peer that is down but has shown a new heartbeat.
@@ -44,7 +44,7 @@ package struct FailureDetector: Sendable {
     /// The number of pings sent to a peer that may have come back, and the number of unanswered pings after which a
     /// peer with a broken connection is marked down.
     private static let returnPingCount = 6
-    private static let brokenSilenceCount = 3
+    private static let unansweredLimitAfterBreak = 3
     /// A tick this late means that the local process was paused, so the silence of peers proves nothing.
     private static let pauseNanoseconds: UInt64 = 2_500_000_000
     private static let pauseGraceNanoseconds: UInt64 = 5_000_000_000
@@ -55,8 +55,8 @@ package struct FailureDetector: Sendable {
     /// Sorted by ID.
     private var peers: [Peer] = []
     private var lastTick: UInt64?
-    private var graceUntil: UInt64 = 0
-    private var lastWave: UInt64?
+    private var graceEndNanoseconds: UInt64 = 0
+    private var lastPingRoundNanoseconds: UInt64?
 
     package init(phiThreshold: Double = 8) {
         self.phiThreshold = phiThreshold
@@ -89,11 +89,11 @@ package struct FailureDetector: Sendable {
 
     /// Sets the peers to monitor. New peers start as down and are pinged.
     package mutating func setPeers(_ ids: [NodeID]) -> [Action] {
-        let wanted: [NodeID] = Set(ids).sorted()
+        let sortedIDs: [NodeID] = Set(ids).sorted()
         var actions: [Action] = []
         var next: [Peer] = []
         var rest: ArraySlice<Peer> = peers[...]
-        for id in wanted {
+        for id in sortedIDs {
             while let first = rest.first, first.id < id { rest.removeFirst() }
             if let first = rest.first, first.id == id {
                 next.append(first)
@@ -104,7 +104,7 @@ package struct FailureDetector: Sendable {
                 next.append(peer)
             }
         }
-        let gone: Set<NodeID> = Set(peers.map(\.id)).subtracting(wanted)
+        let gone: Set<NodeID> = Set(peers.map(\.id)).subtracting(sortedIDs)
         for peer in peers where gone.contains(peer.id) && peer.isUp { actions.append(.markDown(peer.id)) }
         peers = next
         return actions
@@ -135,7 +135,7 @@ package struct FailureDetector: Sendable {
         guard let index = index(of: id) else { return [] }
         peers[index].openPingCount = max(0, peers[index].openPingCount - 1)
         if let newest = peers[index].newest, heartbeat < newest, heartbeat.generation != newest.generation { return [] }
-        if let stopped = peers[index].stoppedAt, heartbeat <= stopped { return [] }
+        if let stopped = peers[index].finalHeartbeat, heartbeat <= stopped { return [] }
         var actions: [Action] = []
         if peers[index].isUp, let newest = peers[index].newest, newest.generation != heartbeat.generation {
             peers[index].isUp = false
@@ -145,7 +145,7 @@ package struct FailureDetector: Sendable {
         peers[index].unansweredCount = 0
         peers[index].pingsLeft = 0
         peers[index].isConnectionBroken = false
-        peers[index].stoppedAt = nil
+        peers[index].finalHeartbeat = nil
         if peers[index].isUp {
             peers[index].detector?.arrived(beat: heartbeat.milliseconds, at: now)
             return actions
@@ -164,7 +164,7 @@ package struct FailureDetector: Sendable {
         peers[index].openPingCount = max(0, peers[index].openPingCount - 1)
         peers[index].unansweredCount += 1
         guard peers[index].isUp, peers[index].isConnectionBroken,
-            peers[index].unansweredCount >= FailureDetector.brokenSilenceCount
+            peers[index].unansweredCount >= FailureDetector.unansweredLimitAfterBreak
         else { return [] }
         return [markDown(index)]
     }
@@ -174,7 +174,7 @@ package struct FailureDetector: Sendable {
         guard let index = index(of: id) else { return [] }
         if let newest = peers[index].newest, heartbeat < newest { return [] }
         peers[index].newest = heartbeat
-        peers[index].stoppedAt = heartbeat
+        peers[index].finalHeartbeat = heartbeat
         peers[index].pingsLeft = 0
         return peers[index].isUp ? [markDown(index)] : []
     }
@@ -192,7 +192,7 @@ package struct FailureDetector: Sendable {
     /// Checks all peers for silence. Must be called every half second.
     package mutating func tick(at now: UInt64) -> [Action] {
         if let lastTick, now > lastTick, now - lastTick >= FailureDetector.pauseNanoseconds {
-            graceUntil = now + FailureDetector.pauseGraceNanoseconds
+            graceEndNanoseconds = now + FailureDetector.pauseGraceNanoseconds
         }
         lastTick = now
         var actions: [Action] = []
@@ -205,7 +205,7 @@ package struct FailureDetector: Sendable {
             }
             let age: UInt64 = detector.ageNanoseconds(at: now)
             let isSilent: Bool = age >= silenceLimitNanoseconds || detector.phi(at: now) > phiThreshold
-            if isSilent && now >= graceUntil {
+            if isSilent && now >= graceEndNanoseconds {
                 actions.append(markDown(index))
             } else if age >= suspicionNanoseconds || peers[index].isConnectionBroken {
                 FailureDetector.requestPing(&peers[index], &actions)
@@ -219,7 +219,7 @@ package struct FailureDetector: Sendable {
     /// Whether a heartbeat is newer than both the newest known one and the peer's shutdown announcement.
     private func isNewer(_ heartbeat: Heartbeat, of peer: Peer) -> Bool {
         if let newest = peer.newest, heartbeat <= newest { return false }
-        if let stopped = peer.stoppedAt, heartbeat <= stopped { return false }
+        if let stopped = peer.finalHeartbeat, heartbeat <= stopped { return false }
         return true
     }
 
@@ -232,9 +232,9 @@ package struct FailureDetector: Sendable {
 
     /// Pings all down peers, at most once a second. One peer coming back may mean that a network split has healed.
     private mutating func pingDownPeers(at now: UInt64, _ actions: inout [Action]) {
-        if let lastWave, now < lastWave + FailureDetector.secondNanoseconds { return }
-        lastWave = now
-        for index in peers.indices where !peers[index].isUp && peers[index].stoppedAt == nil {
+        if let lastPingRoundNanoseconds, now < lastPingRoundNanoseconds + FailureDetector.secondNanoseconds { return }
+        lastPingRoundNanoseconds = now
+        for index in peers.indices where !peers[index].isUp && peers[index].finalHeartbeat == nil {
             FailureDetector.requestPing(&peers[index], &actions)
         }
     }

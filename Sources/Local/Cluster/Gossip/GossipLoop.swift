@@ -43,10 +43,10 @@ package final class GossipLoop: @unchecked Sendable {
     private let background: any Background
     private let loop: any Loop
     private let settings: Settings
-    private let startedAt: UInt64
+    private let startNanoseconds: UInt64
 
     private var state: GossipState
-    private var watch: FailureDetector
+    private var detector: FailureDetector
     private var generator: SeededGenerator
     /// Sorted. Excludes the local node and nodes that have left.
     private var peers: [NodeID] = []
@@ -70,9 +70,9 @@ package final class GossipLoop: @unchecked Sendable {
         self.background = host.background
         self.loop = host.loops[0]
         self.settings = settings
-        self.startedAt = host.time.monotonicNanoseconds
+        self.startNanoseconds = host.time.monotonicNanoseconds
         self.state = GossipState(local: local, generation: generation)
-        self.watch = FailureDetector(phiThreshold: settings.phiThreshold)
+        self.detector = FailureDetector(phiThreshold: settings.phiThreshold)
         self.generator = SeededGenerator(seed: host.entropy.next())
         register()
     }
@@ -88,8 +88,8 @@ package final class GossipLoop: @unchecked Sendable {
             peers = Set(present.map(\.id)).sorted()
             seeds = Set(present.filter { seedAddresses.contains($0.internode) }.map(\.id)).sorted()
             state.setMembers(peers)
-            let actions: [FailureDetector.Action] = watch.setPeers(peers)
-            carryOut(actions)
+            let actions: [FailureDetector.Action] = detector.setPeers(peers)
+            perform(actions)
         }
     }
 
@@ -102,7 +102,7 @@ package final class GossipLoop: @unchecked Sendable {
     package func connectionBroke(_ id: NodeID) {
         onLoop { [self] in
             guard isRunning else { return }
-            carryOut(watch.connectionBroke(id))
+            perform(detector.connectionBroke(id))
         }
     }
 
@@ -118,14 +118,14 @@ package final class GossipLoop: @unchecked Sendable {
             isRunning = true
             if state.own[.statusWithPort] == nil || state.own.hasStopped { state.set(.statusWithPort, "NORMAL") }
             beat()
-            for id in peers { sayHello(to: id) }
+            for id in peers { sendHello(to: id) }
             work = background.run("gossip", on: loop) { [weak self] in await self?.run() }
         }
     }
 
     /// Announces the shutdown to all members, then stops gossip and failure detection. `start` resumes both.
     package func stop() async {
-        let farewells: [any BackgroundWork] = await loop.value { [self] in
+        let goodbyeTasks: [any BackgroundWork] = await loop.value { [self] in
             guard isRunning else { return [] }
             isRunning = false
             work?.cancel()
@@ -133,13 +133,13 @@ package final class GossipLoop: @unchecked Sendable {
             beat()
             state.set(.statusWithPort, EndpointState.stoppedStatus)
             let bytes: [UInt8] = message(states: [state.own]).bytes
-            return watch.up.map { id in
+            return detector.up.map { id in
                 background.run("goodbye", on: loop) { [messenger] in
-                    await GossipLoop.sayGoodbye(bytes, to: id, through: messenger)
+                    await GossipLoop.sendGoodbye(bytes, to: id, through: messenger)
                 }
             }
         }
-        for farewell in farewells { await farewell.wait() }
+        for task in goodbyeTasks { await task.wait() }
     }
 
     // MARK: Inspection
@@ -151,7 +151,7 @@ package final class GossipLoop: @unchecked Sendable {
 
     /// Returns the failure detector's view of every peer, sorted by ID (`nodetool failuredetector`).
     package func health() async -> [FailureDetector.Health] {
-        await loop.value { [self] in watch.health(at: time.monotonicNanoseconds) }
+        await loop.value { [self] in detector.health(at: time.monotonicNanoseconds) }
     }
 
     package func currentCounters() async -> Counters {
@@ -169,7 +169,7 @@ package final class GossipLoop: @unchecked Sendable {
         while isRunning {
             if isRound { round() }
             isRound.toggle()
-            carryOut(watch.tick(at: time.monotonicNanoseconds))
+            perform(detector.tick(at: time.monotonicNanoseconds))
             do throws(CancellationError) {
                 try await time.sleep(for: GossipLoop.halfRound)
             } catch {
@@ -181,8 +181,8 @@ package final class GossipLoop: @unchecked Sendable {
     private func round() {
         counters.rounds += 1
         beat()
-        let up: [NodeID] = watch.up
-        let down: [NodeID] = watch.down
+        let up: [NodeID] = detector.up
+        let down: [NodeID] = detector.down
         var chosen: [NodeID] = []
         if !up.isEmpty { chosen.append(up[generator.below(up.count)]) }
         if !down.isEmpty, generator.chance(Double(down.count) / Double(up.count + 1)) {
@@ -213,19 +213,19 @@ package final class GossipLoop: @unchecked Sendable {
     private func synAnswered(_ bytes: [UInt8], by id: NodeID) {
         guard let answer = decoded(bytes), isRunning else { return }
         merge(answer.states, from: id)
-        carryOut(watch.answered(id, answer.heartbeat, at: time.monotonicNanoseconds))
-        let wanted: [EndpointState] = state.states(wantedBy: answer.digests)
-        if !wanted.isEmpty { messenger.send(.gossipAck, message(states: wanted).bytes, to: id) }
+        perform(detector.answered(id, answer.heartbeat, at: time.monotonicNanoseconds))
+        let requested: [EndpointState] = state.states(requestedBy: answer.digests)
+        if !requested.isEmpty { messenger.send(.gossipAck, message(states: requested).bytes, to: id) }
     }
 
-    private func sayHello(to id: NodeID) {
+    private func sendHello(to id: NodeID) {
         let hello: [UInt8] = message(states: [state.own]).bytes
         background.run("hello", on: loop) { [weak self, messenger, settings] in
             do {
                 let bytes = try await messenger.request(.hello, hello, to: id, timeout: settings.responseTimeout)
                 guard let self, let answer = decoded(bytes), isRunning else { return }
                 merge(answer.states, from: id)
-                carryOut(watch.answered(id, answer.heartbeat, at: time.monotonicNanoseconds))
+                perform(detector.answered(id, answer.heartbeat, at: time.monotonicNanoseconds))
             } catch {
                 // The peer is down, or will learn of this node through gossip and ping it.
             }
@@ -238,16 +238,16 @@ package final class GossipLoop: @unchecked Sendable {
             do {
                 let bytes = try await messenger.request(.ping, request, to: id, timeout: settings.responseTimeout)
                 guard let self else { return }
-                guard let answer = decoded(bytes), isRunning else { return carryOut(watch.unanswered(id)) }
-                carryOut(watch.answered(id, answer.heartbeat, at: time.monotonicNanoseconds))
+                guard let answer = decoded(bytes), isRunning else { return perform(detector.unanswered(id)) }
+                perform(detector.answered(id, answer.heartbeat, at: time.monotonicNanoseconds))
             } catch {
                 guard let self else { return }
-                carryOut(watch.unanswered(id))
+                perform(detector.unanswered(id))
             }
         }
     }
 
-    private static func sayGoodbye(_ bytes: [UInt8], to id: NodeID, through messenger: any Messenger) async {
+    private static func sendGoodbye(_ bytes: [UInt8], to id: NodeID, through messenger: any Messenger) async {
         for _ in 0..<goodbyeCount {
             do {
                 _ = try await messenger.request(.goodbye, bytes, to: id, timeout: goodbyeTimeout)
@@ -276,9 +276,9 @@ package final class GossipLoop: @unchecked Sendable {
             counters.rejectedNonMembers += 1
             throw Refusal(code: GossipLoop.notAMemberCode, reason: "the sender is not a member")
         }
-        let news: GossipMessage
+        let gossip: GossipMessage
         do throws(DecodingError) {
-            news = try GossipMessage(incoming.body)
+            gossip = try GossipMessage(incoming.body)
         } catch {
             counters.malformedMessages += 1
             throw error
@@ -286,23 +286,23 @@ package final class GossipLoop: @unchecked Sendable {
         let now: UInt64 = time.monotonicNanoseconds
         switch incoming.verb {
         case .gossipSyn:
-            let answer: GossipState.Answer = state.answer(to: news.digests, nowSeconds: time.wallSeconds)
-            carryOut(watch.heartbeatReceived(incoming.sender, news.heartbeat, at: now))
-            return message(digests: answer.wanted, states: answer.states).bytes
+            let answer: GossipState.Answer = state.answer(to: gossip.digests, nowSeconds: time.wallSeconds)
+            perform(detector.heartbeatReceived(incoming.sender, gossip.heartbeat, at: now))
+            return message(digests: answer.requested, states: answer.states).bytes
         case .gossipAck:
-            merge(news.states, from: incoming.sender)
-            carryOut(watch.heartbeatReceived(incoming.sender, news.heartbeat, at: now))
+            merge(gossip.states, from: incoming.sender)
+            perform(detector.heartbeatReceived(incoming.sender, gossip.heartbeat, at: now))
             return []
         case .hello:
-            merge(news.states, from: incoming.sender)
-            carryOut(watch.heartbeatReceived(incoming.sender, news.heartbeat, at: now))
+            merge(gossip.states, from: incoming.sender)
+            perform(detector.heartbeatReceived(incoming.sender, gossip.heartbeat, at: now))
             return message(states: [state.own]).bytes
         case .goodbye:
-            merge(news.states.filter { $0.id == incoming.sender }, from: incoming.sender)
-            carryOut(watch.stopped(incoming.sender, news.heartbeat))
+            merge(gossip.states.filter { $0.id == incoming.sender }, from: incoming.sender)
+            perform(detector.stopped(incoming.sender, gossip.heartbeat))
             return message().bytes
         default:
-            carryOut(watch.heartbeatReceived(incoming.sender, news.heartbeat, at: now))
+            perform(detector.heartbeatReceived(incoming.sender, gossip.heartbeat, at: now))
             return message().bytes
         }
     }
@@ -315,7 +315,7 @@ package final class GossipLoop: @unchecked Sendable {
 
     /// The time since this object was created, which happens once per generation.
     private var milliseconds: UInt64 {
-        (time.monotonicNanoseconds &- startedAt) / 1_000_000
+        (time.monotonicNanoseconds &- startNanoseconds) / 1_000_000
     }
 
     /// Builds a message with the current heartbeat.
@@ -341,9 +341,9 @@ package final class GossipLoop: @unchecked Sendable {
         for event in state.merge(states, from: sender, nowSeconds: time.wallSeconds) {
             switch event {
             case .heartbeat(let id, let heartbeat):
-                carryOut(watch.heartbeatReceived(id, heartbeat, at: now))
+                perform(detector.heartbeatReceived(id, heartbeat, at: now))
             case .stopped(let id, let heartbeat):
-                carryOut(watch.stopped(id, heartbeat))
+                perform(detector.stopped(id, heartbeat))
             case .refused:
                 counters.refusedGenerations += 1
             case .changed(let id, let key):
@@ -353,11 +353,11 @@ package final class GossipLoop: @unchecked Sendable {
         }
     }
 
-    private func carryOut(_ actions: [FailureDetector.Action]) {
+    private func perform(_ actions: [FailureDetector.Action]) {
         for action in actions {
             switch action {
             case .ping(let id):
-                if isRunning { ping(id) } else { carryOut(watch.unanswered(id)) }
+                if isRunning { ping(id) } else { perform(detector.unanswered(id)) }
             case .markUp(let id): liveness.set(id, alive: true)
             case .markDown(let id): liveness.set(id, alive: false)
             }

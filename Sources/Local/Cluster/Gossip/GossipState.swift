@@ -34,7 +34,7 @@ package struct GossipState: Sendable {
 
     /// The response to a syn.
     package struct Answer: Hashable, Sendable {
-        package var wanted: [GossipDigest] = []
+        package var requested: [GossipDigest] = []
         package var states: [EndpointState] = []
 
         package init() {}
@@ -124,39 +124,39 @@ package struct GossipState: Sendable {
     /// Responds to a syn with the states that the sender lacks and digests of the states that this node lacks.
     package mutating func answer(to digests: [GossipDigest], nowSeconds: Int64) -> Answer {
         var answer = Answer()
-        var lacking: [(lag: UInt64, state: EndpointState)] = []
-        let told: [GossipDigest] = digests.sorted { $0.id < $1.id }
+        var deltas: [(lag: UInt64, state: EndpointState)] = []
+        let sortedDigests: [GossipDigest] = digests.sorted { $0.id < $1.id }
         var seen: [NodeID] = []
-        for digest in told where GossipState.contains(members, digest.id) && seen.last != digest.id {
+        for digest in sortedDigests where GossipState.contains(members, digest.id) && seen.last != digest.id {
             seen.append(digest.id)
             if digest.id == local {
                 supersedeStaleSelf(generation: digest.generation, version: digest.version, nowSeconds: nowSeconds)
             }
             guard let known = self[digest.id] else {
-                answer.wanted.append(GossipDigest(id: digest.id, generation: 0, version: 0))
+                answer.requested.append(GossipDigest(id: digest.id, generation: 0, version: 0))
                 continue
             }
             let generation: Int32 = known.heartbeat.generation
             if digest.generation < generation {
-                lacking.append((.max, known))
+                deltas.append((.max, known))
             } else if digest.generation > generation {
                 guard !isTooFarAhead(digest.generation, nowSeconds) else { continue }
-                answer.wanted.append(GossipDigest(id: digest.id, generation: digest.generation, version: 0))
+                answer.requested.append(GossipDigest(id: digest.id, generation: digest.generation, version: 0))
             } else if digest.version < known.version {
-                lacking.append((UInt64(known.version - digest.version), known.changes(since: digest.version)))
+                deltas.append((UInt64(known.version - digest.version), known.changes(since: digest.version)))
             } else if digest.version > known.version {
-                answer.wanted.append(GossipDigest(id: digest.id, generation: generation, version: known.version))
+                answer.requested.append(GossipDigest(id: digest.id, generation: generation, version: known.version))
             }
         }
-        for state in endpoints where !GossipState.contains(seen, state.id) { lacking.append((.max, state)) }
-        answer.states = GossipState.fitting(lacking)
+        for state in endpoints where !GossipState.contains(seen, state.id) { deltas.append((.max, state)) }
+        answer.states = GossipState.fitting(deltas)
         return answer
     }
 
     /// Returns the requested states, each with the entries newer than the version in its digest.
-    package func states(wantedBy wanted: [GossipDigest]) -> [EndpointState] {
+    package func states(requestedBy requested: [GossipDigest]) -> [EndpointState] {
         var states: [(lag: UInt64, state: EndpointState)] = []
-        for digest in wanted.sorted(by: { $0.id < $1.id }) {
+        for digest in requested.sorted(by: { $0.id < $1.id }) {
             guard let known = self[digest.id], states.last?.state.id != digest.id else { continue }
             if digest.generation == known.heartbeat.generation {
                 guard digest.version < known.version else { continue }
@@ -176,8 +176,8 @@ package struct GossipState: Sendable {
         var events: [Event] = []
         for state in states.sorted(by: { $0.id < $1.id }) where GossipState.contains(members, state.id) {
             let generation: Int32 = state.heartbeat.generation
-            let isVouchedFor: Bool = state.id == sender || self[state.id]?.heartbeat.generation == generation
-            if !isVouchedFor, isTooFarAhead(generation, nowSeconds) {
+            let isTrusted: Bool = state.id == sender || self[state.id]?.heartbeat.generation == generation
+            if !isTrusted, isTooFarAhead(generation, nowSeconds) {
                 events.append(.refused(state.id, generation: generation))
             } else if state.id == local {
                 supersedeStaleSelf(generation: generation, version: state.version, nowSeconds: nowSeconds)
@@ -188,27 +188,27 @@ package struct GossipState: Sendable {
         return events
     }
 
-    private mutating func merge(_ news: EndpointState, _ events: inout [Event]) {
-        let index: Int = GossipState.insertionIndex(of: news.id, in: endpoints)
-        let isKnown: Bool = index < endpoints.count && endpoints[index].id == news.id
+    private mutating func merge(_ remote: EndpointState, _ events: inout [Event]) {
+        let index: Int = GossipState.insertionIndex(of: remote.id, in: endpoints)
+        let isKnown: Bool = index < endpoints.count && endpoints[index].id == remote.id
         let former: EndpointState? = isKnown ? endpoints[index] : nil
-        let isSameLife: Bool = former?.heartbeat.generation == news.heartbeat.generation
+        let isSameGeneration: Bool = former?.heartbeat.generation == remote.heartbeat.generation
         if let former {
-            if news.heartbeat.generation < former.heartbeat.generation { return }
-            if isSameLife && news.version <= former.version { return }
+            if remote.heartbeat.generation < former.heartbeat.generation { return }
+            if isSameGeneration && remote.version <= former.version { return }
         }
-        var merged: EndpointState = isSameLife ? (former ?? news) : EndpointState(news)
-        merged.version = news.version
-        merged.heartbeat = max(merged.heartbeat, news.heartbeat)
-        for entry in news.entries { merged.put(entry) }
+        var merged: EndpointState = isSameGeneration ? (former ?? remote) : EndpointState(remote)
+        merged.version = remote.version
+        merged.heartbeat = max(merged.heartbeat, remote.heartbeat)
+        for entry in remote.entries { merged.put(entry) }
         if isKnown { endpoints[index] = merged } else { endpoints.insert(merged, at: index) }
         if merged.hasStopped {
-            events.append(.stopped(news.id, merged.heartbeat))
+            events.append(.stopped(remote.id, merged.heartbeat))
         } else {
-            events.append(.heartbeat(news.id, merged.heartbeat))
+            events.append(.heartbeat(remote.id, merged.heartbeat))
         }
         for entry in merged.entries where former?[entry.key] != entry.value {
-            events.append(.changed(news.id, entry.key))
+            events.append(.changed(remote.id, entry.key))
         }
     }
 
@@ -221,12 +221,12 @@ package struct GossipState: Sendable {
     /// Returns as many states as fit in one message, preferring those that lag most. A state is never split, because
     /// the receiver assumes that its version covers all its entries.
     private static func fitting(_ states: [(lag: UInt64, state: EndpointState)]) -> [EndpointState] {
-        var room: Int = messageByteLimit
+        var remainingByteCount: Int = messageByteLimit
         var chosen: [EndpointState] = []
         let ordered = states.sorted { ($1.lag, $0.state.id) < ($0.lag, $1.state.id) }
         for (_, state) in ordered {
-            room -= state.estimatedByteCount
-            if room < 0 && !chosen.isEmpty { break }
+            remainingByteCount -= state.estimatedByteCount
+            if remainingByteCount < 0 && !chosen.isEmpty { break }
             chosen.append(state)
         }
         return chosen.sorted { $0.id < $1.id }
@@ -260,7 +260,7 @@ package struct GossipState: Sendable {
 
 extension EndpointState {
     /// Starts a new generation without any entries of the previous one.
-    fileprivate init(_ news: EndpointState) {
-        self.init(id: news.id, heartbeat: news.heartbeat, version: news.version)
+    fileprivate init(_ remote: EndpointState) {
+        self.init(id: remote.id, heartbeat: remote.heartbeat, version: remote.version)
     }
 }

@@ -21,9 +21,9 @@ package struct NodeHealth: Hashable, Sendable, CustomStringConvertible {
 
     package init() {}
 
-    package subscript(lack: Impairment) -> String? {
-        get { reasons[lack] }
-        set { reasons[lack] = newValue }
+    package subscript(impairment: Impairment) -> String? {
+        get { reasons[impairment] }
+        set { reasons[impairment] = newValue }
     }
 
     package var isHealthy: Bool { reasons.isEmpty }
@@ -70,21 +70,21 @@ package struct NodeHealth: Hashable, Sendable, CustomStringConvertible {
     /// `OK`, or one line per impairment in the form `name: reason`.
     package var text: String {
         if isHealthy { return NodeHealth.healthyText }
-        return Impairment.allCases.compactMap { lack in
-            guard let reason = reasons[lack] else { return nil }
+        return Impairment.allCases.compactMap { impairment in
+            guard let reason = reasons[impairment] else { return nil }
             let line: String = reason.replacing("\n", with: " ")
             let short: String = String(decoding: line.utf8.prefix(NodeHealth.reasonByteCount), as: UTF8.self)
-            return "\(lack.rawValue): \(short)"
+            return "\(impairment.rawValue): \(short)"
         }.joined(separator: "\n")
     }
 
     /// Parses the value that a peer published. Unknown impairments come from a newer release and are ignored.
     package init(_ text: String) {
         for line in text.split(separator: "\n") {
-            guard let colon = line.firstIndex(of: ":"), let lack = Impairment(rawValue: String(line[..<colon])) else {
+            guard let colon = line.firstIndex(of: ":"), let impairment = Impairment(rawValue: String(line[..<colon])) else {
                 continue
             }
-            reasons[lack] = String(line[line.index(after: colon)...].drop { $0 == " " })
+            reasons[impairment] = String(line[line.index(after: colon)...].drop { $0 == " " })
         }
     }
 }

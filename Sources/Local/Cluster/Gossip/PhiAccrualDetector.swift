@@ -25,17 +25,17 @@ package struct PhiAccrualDetector: Sendable {
     private var nextIndex = 0
     private var sum: UInt64 = PhiAccrualDetector.initialIntervalNanoseconds
     /// When the last heartbeat arrived.
-    package private(set) var arrivedAt: UInt64
+    package private(set) var lastArrivalNanoseconds: UInt64
     /// The newest heartbeat, in milliseconds of the sender's clock.
-    package private(set) var newestBeat: UInt64
+    package private(set) var newestHeartbeatMilliseconds: UInt64
     /// The smallest offset between the local clock and the sender's, in the current and in the previous period.
     private var difference: Int64
     private var previousDifference: Int64
     private var periodStart: UInt64
 
     package init(beat: UInt64, at now: UInt64) {
-        self.arrivedAt = now
-        self.newestBeat = beat
+        self.lastArrivalNanoseconds = now
+        self.newestHeartbeatMilliseconds = beat
         self.difference = PhiAccrualDetector.difference(beat, now)
         self.previousDifference = difference
         self.periodStart = now
@@ -43,11 +43,11 @@ package struct PhiAccrualDetector: Sendable {
 
     /// Records a heartbeat. One that is not newer than the newest is ignored.
     package mutating func arrived(beat: UInt64, at now: UInt64) {
-        guard beat > newestBeat, now >= arrivedAt else { return }
-        let interval: UInt64 = now - arrivedAt
+        guard beat > newestHeartbeatMilliseconds, now >= lastArrivalNanoseconds else { return }
+        let interval: UInt64 = now - lastArrivalNanoseconds
         if interval <= PhiAccrualDetector.initialIntervalNanoseconds { remember(interval) }
-        arrivedAt = now
-        newestBeat = beat
+        lastArrivalNanoseconds = now
+        newestHeartbeatMilliseconds = beat
         if now - periodStart >= PhiAccrualDetector.periodNanoseconds {
             periodStart = now
             previousDifference = difference
@@ -63,14 +63,14 @@ package struct PhiAccrualDetector: Sendable {
 
     /// Returns phi. The probability of the current silence is 10^-phi.
     package func phi(at now: UInt64) -> Double {
-        guard now > arrivedAt else { return 0 }
-        return Double(now - arrivedAt) / max(PhiAccrualDetector.shortestMeanNanoseconds, meanIntervalNanoseconds)
+        guard now > lastArrivalNanoseconds else { return 0 }
+        return Double(now - lastArrivalNanoseconds) / max(PhiAccrualDetector.shortestMeanNanoseconds, meanIntervalNanoseconds)
             * PhiAccrualDetector.scale
     }
 
     /// Returns the time since the newest known heartbeat was created.
     package func ageNanoseconds(at now: UInt64) -> UInt64 {
-        let age: Int64 = PhiAccrualDetector.difference(newestBeat, now) &- min(difference, previousDifference)
+        let age: Int64 = PhiAccrualDetector.difference(newestHeartbeatMilliseconds, now) &- min(difference, previousDifference)
         return age > 0 ? UInt64(age) : 0
     }
 

@@ -10,7 +10,7 @@ package enum InternodeEncryption: String, Sendable, CaseIterable {
     case all
 
     /// Whether traffic between two nodes must be encrypted. An unknown location (nil) counts as remote.
-    func covers(_ one: PeerDirectory.Place?, _ other: PeerDirectory.Place?) -> Bool {
+    func covers(_ one: PeerDirectory.Location?, _ other: PeerDirectory.Location?) -> Bool {
         switch self {
         case .none: return false
         case .all: return true

@@ -44,8 +44,8 @@ struct MovedPeers {
     /// Sets the members. An address that has changed in the metadata supersedes an observed one.
     mutating func update(_ members: [Member]) -> [Member] {
         self.members = members
-        addresses = addresses.filter { node, place in
-            members.contains { $0.id == node && $0.internode == place.known }
+        addresses = addresses.filter { node, entry in
+            members.contains { $0.id == node && $0.internode == entry.known }
         }
         return present
     }
@@ -66,7 +66,7 @@ struct MovedPeers {
     private var present: [Member] {
         members.map { member in
             var member: Member = member
-            if let place = addresses[member.id] { member.internode = place.seen }
+            if let entry = addresses[member.id] { member.internode = entry.seen }
             return member
         }
     }
@@ -74,21 +74,21 @@ struct MovedPeers {
 
 /// The addresses and locations of the members: an immutable table that all loops share.
 final class PeerDirectory: Sendable {
-    struct Place: Equatable, Sendable {
+    struct Location: Equatable, Sendable {
         let address: SocketAddress
         let datacenter: String
         let rack: String
     }
 
-    let locations: [NodeID: Place]
+    let locations: [NodeID: Location]
 
     init(_ members: [Member]) {
-        var places: [NodeID: Place] = [:]
+        var locations: [NodeID: Location] = [:]
         for member in members where member.state != .left {
-            places[member.id] = Place(
+            locations[member.id] = Location(
                 address: member.internode, datacenter: member.datacenter, rack: member.rack)
         }
-        self.locations = places
+        self.locations = locations
     }
 }
 
@@ -102,7 +102,7 @@ final class MessageContext: Sendable {
     let epoch = Atomic<UInt64>(0)
     /// Called when a member has a later epoch than this node.
     let memberIsAhead = Hook<@Sendable (UInt64) -> Void>()
-    private let heldIdentity: Mutex<MessageIdentity>
+    private let lockedIdentity: Mutex<MessageIdentity>
     private let handlers = Mutex<[UInt8: Handler]>([:])
 
     init(host: Host, identity: MessageIdentity, settings: MessageSettings, callbacks: MessageCallbacks) {
@@ -112,12 +112,12 @@ final class MessageContext: Sendable {
         self.host = host
         self.settings = settings
         self.callbacks = callbacks
-        self.heldIdentity = Mutex(identity)
+        self.lockedIdentity = Mutex(identity)
     }
 
     var identity: MessageIdentity {
-        get { heldIdentity.withLock { $0 } }
-        set { heldIdentity.withLock { $0 = newValue } }
+        get { lockedIdentity.withLock { $0 } }
+        set { lockedIdentity.withLock { $0 = newValue } }
     }
 
     func setHandler(_ verb: Verb, _ handler: @escaping Handler) {

@@ -27,10 +27,10 @@ package struct MessageIdentity: Equatable, Sendable {
         self.known = known
     }
 
-    func hello(to wanted: NodeID, lane: Lane, epoch: UInt64) -> Hello {
+    func hello(to expectedPeer: NodeID, lane: Lane, epoch: UInt64) -> Hello {
         Hello(
             written: written, known: known, lane: lane, clusterName: clusterName, clusterID: clusterID, sender: node,
-            wanted: wanted, address: address, epoch: epoch)
+            expectedPeer: expectedPeer, address: address, epoch: epoch)
     }
 
     /// Decides whether to accept the peer that sent `hello`.
@@ -52,22 +52,22 @@ package struct MessageIdentity: Equatable, Sendable {
                     reason: "This node belongs to cluster '\(clusterName)', not '\(hello.clusterName)'"))
         }
         if let refusal = validate(cluster: hello.clusterID) { return .refusal(refusal) }
-        guard hello.wanted == .none || hello.wanted == node else {
+        guard hello.expectedPeer == .none || hello.expectedPeer == node else {
             return .refusal(
                 HandshakeRefusal(
-                    code: HandshakeRefusal.wrongNode, reason: "The node here is \(node), not \(hello.wanted)"))
+                    code: HandshakeRefusal.wrongNode, reason: "The node here is \(node), not \(hello.expectedPeer)"))
         }
         return .welcome(Welcome(formats: min(hello.known, known), node: node, clusterID: clusterID, epoch: epoch))
     }
 
     /// Checks that the responder is the expected, compatible node. Returns the reason if it is not.
-    package func validate(_ welcome: Welcome, wanted: NodeID) -> HandshakeRefusal? {
+    package func validate(_ welcome: Welcome, expectedPeer: NodeID) -> HandshakeRefusal? {
         guard welcome.formats >= written, welcome.formats <= known else {
             return MessageIdentity.outdated("the node \(welcome.node)", welcome.formats, written)
         }
-        guard welcome.node != .none, wanted == .none || welcome.node == wanted else {
+        guard welcome.node != .none, expectedPeer == .none || welcome.node == expectedPeer else {
             return HandshakeRefusal(
-                code: HandshakeRefusal.wrongNode, reason: "The node there is \(welcome.node), not \(wanted)")
+                code: HandshakeRefusal.wrongNode, reason: "The node there is \(welcome.node), not \(expectedPeer)")
         }
         return validate(cluster: welcome.clusterID)
     }

@@ -31,12 +31,12 @@ package final class MessageService: Messenger, Sendable {
     /// Starts listening on the identity's address. Messages may arrive from then on.
     package func start() async throws(NetworkError) {
         let shards: [ShardMessages] = self.shards
-        let made = try await context.host.network.listen(
+        let bound = try await context.host.network.listen(
             at: context.identity.address, on: context.host.loops, security: context.settings.inboundSecurity
         ) { loop in
             PeerConnection(accepting: shards[loop.index])
         }
-        listener.withLock { $0 = made }
+        listener.withLock { $0 = bound }
     }
 
     package var address: SocketAddress? { listener.withLock { $0?.address } }

@@ -60,5 +60,5 @@ package protocol Messenger: Sendable {
 
     /// Registers the handler of a verb, which runs on loop 0. The response to a one-way message is discarded. Must be
     /// called at startup, before messages arrive.
-    func handle(_ verb: Verb, _ body: @escaping @Sendable (IncomingMessage) async throws -> [UInt8])
+    func handle(_ verb: Verb, _ handler: @escaping @Sendable (IncomingMessage) async throws -> [UInt8])
 }

@@ -10,7 +10,7 @@ import Primitives
 final class PeerConnection: ConnectionHandler, @unchecked Sendable {
     private enum Phase {
         /// Waiting for the peer's `Hello`, or for the response to ours.
-        case greeting
+        case handshaking
         case open
         case ended
     }
@@ -21,7 +21,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
     private let isOutbound: Bool
     private let attempt: UInt32
     private(set) var connection: (any Connection)?
-    private var phase: Phase = .greeting
+    private var phase: Phase = .handshaking
     private var frames = FrameReader(frameByteCount: 0)
     private var isPaused = false
     /// The number of bytes already handled in the first buffered frame, if reading paused inside it.
@@ -48,29 +48,29 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
         let settings: MessageSettings = shard.context.settings
         if isOutbound {
             guard let link, link.attempt == attempt, link.state == .connecting else { return close() }
-            var greeting = ByteWriter(capacity: 512)
-            shard.hello(to: link).write(to: &greeting)
-            connection.send(&greeting)
+            var helloBytes = ByteWriter(capacity: 512)
+            shard.hello(to: link).write(to: &helloBytes)
+            connection.send(&helloBytes)
         } else {
             guard shard.admit(self) else { return close() }
         }
-        let patience: Duration = isOutbound ? settings.connectTimeout : settings.helloTimeout
-        timer = shard.loop.schedule(after: patience) { [self] in
-            if phase == .greeting { abort() }
+        let timeout: Duration = isOutbound ? settings.connectTimeout : settings.helloTimeout
+        timer = shard.loop.schedule(after: timeout) { [self] in
+            if phase == .handshaking { abort() }
         }
     }
 
     func received(_ bytes: UnsafeRawBufferPointer) -> Int {
         var used = 0
-        if phase == .greeting {
+        if phase == .handshaking {
             shard.beginReading()
             used = readHandshake(bytes)
         }
         guard phase == .open else { return phase == .ended ? bytes.count : used }
         shard.beginReading()
         if isOutbound, let link {
-            link.unansweredSince = 0
-            shard.heard(link.peer)
+            link.unansweredSinceNanoseconds = 0
+            shard.noteActivity(link.peer)
         }
         while phase == .open, !isPaused {
             switch frames.next(UnsafeRawBufferPointer(rebasing: bytes[used...])) {
@@ -197,7 +197,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
         let refusal: HandshakeRefusal
         switch answer {
         case .welcome(let welcome):
-            if let reason = shard.identity(for: link).validate(welcome, wanted: link.peer) {
+            if let reason = shard.identity(for: link).validate(welcome, expectedPeer: link.peer) {
                 refusal = reason
             } else {
                 open(link.limits)
@@ -215,7 +215,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
         var bytes = ByteWriter(capacity: 512)
         answer.write(to: &bytes)
         connection?.send(&bytes)
-        guard phase == .greeting else { return }  // the send found the connection closed
+        guard phase == .handshaking else { return }  // the send found the connection closed
         switch answer {
         case .welcome:
             let link: PeerLink = shard.makeAccepted(hello, self)

@@ -37,8 +37,8 @@ extension PeerLink {
     func opened(_ connection: PeerConnection, _ welcome: Welcome) {
         if role == .addressed { peer = welcome.node }
         wire = connection
-        unansweredSince = 0
-        shard.heard(peer)
+        unansweredSinceNanoseconds = 0
+        shard.noteActivity(peer)
         state = .open
         openedAtNanoseconds = shard.now
         traffic.counts.connections &+= 1
@@ -79,7 +79,7 @@ extension PeerLink {
     /// Resets the link to the disconnected state and fails its pending requests.
     func dropConnection(_ failure: MessageFailure) {
         wire = nil
-        unansweredSince = 0
+        unansweredSinceNanoseconds = 0
         traffic.counts.undelivered &+= UInt64(waiting.count)
         clearOutput()
         switch role {
@@ -111,18 +111,18 @@ extension PeerLink {
     /// Handles a request timeout. If nothing at all has arrived for a while, a device between the nodes may have
     /// dropped the connection silently. It is then closed, and the next request opens a new one.
     func requestExpired(at now: UInt64) {
-        guard role == .outgoing, state == .open, unansweredSince != 0 else { return }
-        let silence: UInt64 = now &- unansweredSince
-        if silence >= PeerLink.noticedSilence { shard.noteSilence(of: peer) }
-        guard silence >= (lane == .bulk ? PeerLink.longestBulkSilence : PeerLink.longestSilence) else { return }
+        guard role == .outgoing, state == .open, unansweredSinceNanoseconds != 0 else { return }
+        let silence: UInt64 = now &- unansweredSinceNanoseconds
+        if silence >= PeerLink.silenceThresholdNanoseconds { shard.noteSilence(of: peer) }
+        guard silence >= (lane == .bulk ? PeerLink.bulkSilenceLimitNanoseconds : PeerLink.silenceLimitNanoseconds) else { return }
         close(.unreachable(peer))
     }
 
     /// How long a peer may be silent, in nanoseconds. After the first limit it is tried last, and after the second its
     /// connection is closed. The third replaces the second on the bulk lane, whose requests take longer.
-    private static let noticedSilence: UInt64 = 1_000_000_000
-    private static let longestSilence: UInt64 = 3_000_000_000
-    private static let longestBulkSilence: UInt64 = 30_000_000_000
+    private static let silenceThresholdNanoseconds: UInt64 = 1_000_000_000
+    private static let silenceLimitNanoseconds: UInt64 = 3_000_000_000
+    private static let bulkSilenceLimitNanoseconds: UInt64 = 30_000_000_000
 
     /// Delays the next connection attempt by exponential backoff with jitter.
     private func backOff() {

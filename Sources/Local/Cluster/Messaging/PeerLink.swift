@@ -63,7 +63,7 @@ public final class PeerLink: @unchecked Sendable {
     var retryAtNanoseconds: UInt64 = 0
     var openedAtNanoseconds: UInt64 = 0
     /// When the first request since the last sign of the peer was sent, or 0 if there is none.
-    var unansweredSince: UInt64 = 0
+    var unansweredSinceNanoseconds: UInt64 = 0
 
     init(
         _ shard: ShardMessages, _ role: Role, peer: NodeID, lane: Lane, address: SocketAddress?, index: Int32,
@@ -102,7 +102,7 @@ public final class PeerLink: @unchecked Sendable {
             return .overloaded
         }
         shard.awaitDeadline(deadline)
-        if unansweredSince == 0 { unansweredSince = now }
+        if unansweredSinceNanoseconds == 0 { unansweredSinceNanoseconds = now }
         start(verb.rawValue, 0, id, timeoutMilliseconds, deadline, placement: placement)
         return .ready
     }
@@ -176,7 +176,7 @@ public final class PeerLink: @unchecked Sendable {
     public func abandon() {
         require(messageStart >= 0, "a message is begun before it is abandoned")
         let id: UInt64 = messageID
-        if !isAnswer { _ = shard.requests.take(id) }
+        if !isAnswer { _ = shard.requests.remove(id) }
         dropMessage()
     }
 
@@ -248,8 +248,8 @@ public final class PeerLink: @unchecked Sendable {
         if role == .local { return false }
         let isAnswer: Bool = self.isAnswer
         // A response uses the connection of its request as long as it fits.
-        let isFit: Bool = byteCount <= limits.messageByteCount
-        if isFit, isAnswer || lane == .bulk { return false }
+        let isWithinLimit: Bool = byteCount <= limits.messageByteCount
+        if isWithinLimit, isAnswer || lane == .bulk { return false }
         let id: UInt64 = messageID
         let message: [UInt8] = output.withUnsafeBytes { [UInt8]($0[messageStart...]) }
         dropMessage()

@@ -15,7 +15,7 @@ import Primitives
 /// array would check for uniqueness on each of a request's dozen writes. `slotIndex(of:)` validates IDs from outside.
 package final class RequestTable {
     /// The contents of a slot that was freed.
-    package struct Taken {
+    package struct Removed {
         package let receiver: any ReplyReceiver
         package let tag: UInt64
         package let link: Int32
@@ -90,13 +90,13 @@ package final class RequestTable {
         if UInt(bitPattern: Int(link)) >= UInt(links.count) { growLinks(for: link) }
         guard count < limit, Int(links[Int(link)].count) < limitPerLink else { return 0 }
         if count == 0 { tick = now >> RequestTable.tickShift }
-        let index: Int32 = takeFree()
+        let index: Int32 = allocateSlot()
         let slotNumber = Int(index)
         slots[slotNumber].receiver = receiver
         slots[slotNumber].tag = tag
         slots[slotNumber].deadlineTick = max(RequestTable.tick(of: deadline), tick)
-        enterBucket(index)
-        enter(index, link)
+        addToBucket(index)
+        addToLink(index, link)
         count &+= 1
         return UInt64(slots[slotNumber].generation) << 32 | UInt64(loopIndex) << 24 | UInt64(slotNumber)
     }
@@ -108,13 +108,13 @@ package final class RequestTable {
     }
 
     /// Removes a request. Returns nil if there is none with this ID.
-    package func take(_ id: UInt64) -> Taken? {
+    package func remove(_ id: UInt64) -> Removed? {
         guard let slotNumber = slotIndex(of: id) else { return nil }
         return free(Int32(truncatingIfNeeded: slotNumber))
     }
 
     /// Removes any one request of a link. Returns nil if the link has none.
-    package func takeAny(of link: Int32) -> Taken? {
+    package func removeAny(of link: Int32) -> Removed? {
         guard link >= 0, Int(link) < links.count, links[Int(link)].first >= 0 else { return nil }
         return free(links[Int(link)].first)
     }
@@ -124,12 +124,12 @@ package final class RequestTable {
         guard let slotNumber = slotIndex(of: id) else { return }
         if UInt(bitPattern: Int(link)) >= UInt(links.count) { growLinks(for: link) }
         let index = Int32(truncatingIfNeeded: slotNumber)
-        leaveLink(index)
-        enter(index, link)
+        removeFromLink(index)
+        addToLink(index, link)
     }
 
     /// Removes one expired request. Returns nil if there is none.
-    package func takeExpired(now: UInt64) -> Taken? {
+    package func removeExpired(now: UInt64) -> Removed? {
         let current: UInt64 = now >> RequestTable.tickShift
         guard count > 0 else { return nil }
         // One revolution of the wheel visits every bucket.
@@ -165,7 +165,7 @@ package final class RequestTable {
         return slotNumber
     }
 
-    private func takeFree() -> Int32 {
+    private func allocateSlot() -> Int32 {
         if firstFree >= 0 {
             let index: Int32 = firstFree
             firstFree = slots[Int(index)].next
@@ -192,10 +192,10 @@ package final class RequestTable {
         buffer = larger
     }
 
-    private func free(_ index: Int32) -> Taken? {
+    private func free(_ index: Int32) -> Removed? {
         let slotNumber = Int(index)
-        leaveBucket(index)
-        let link: Int32 = leaveLink(index)
+        removeFromBucket(index)
+        let link: Int32 = removeFromLink(index)
         guard let receiver = slots[slotNumber].receiver.take() else { return nil }
         slots[slotNumber].link = -1
         // Never 0, so that no id is 0.
@@ -203,10 +203,10 @@ package final class RequestTable {
         slots[slotNumber].next = firstFree
         firstFree = index
         count &-= 1
-        return Taken(receiver: receiver, tag: slots[slotNumber].tag, link: link)
+        return Removed(receiver: receiver, tag: slots[slotNumber].tag, link: link)
     }
 
-    private func enterBucket(_ index: Int32) {
+    private func addToBucket(_ index: Int32) {
         let bucket = Int(slots[Int(index)].deadlineTick & RequestTable.bucketMask)
         let next: Int32 = buckets[bucket]
         slots[Int(index)].next = next
@@ -215,7 +215,7 @@ package final class RequestTable {
         buckets[bucket] = index
     }
 
-    private func leaveBucket(_ index: Int32) {
+    private func removeFromBucket(_ index: Int32) {
         let next: Int32 = slots[Int(index)].next
         let previous: Int32 = slots[Int(index)].previous
         if next >= 0 { slots[Int(next)].previous = previous }
@@ -226,7 +226,7 @@ package final class RequestTable {
         }
     }
 
-    private func enter(_ index: Int32, _ link: Int32) {
+    private func addToLink(_ index: Int32, _ link: Int32) {
         let next: Int32 = links[Int(link)].first
         slots[Int(index)].link = link
         slots[Int(index)].nextOfLink = next
@@ -237,7 +237,7 @@ package final class RequestTable {
     }
 
     @discardableResult
-    private func leaveLink(_ index: Int32) -> Int32 {
+    private func removeFromLink(_ index: Int32) -> Int32 {
         let link: Int32 = slots[Int(index)].link
         let next: Int32 = slots[Int(index)].nextOfLink
         let previous: Int32 = slots[Int(index)].previousOfLink

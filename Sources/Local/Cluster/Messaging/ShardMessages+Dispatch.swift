@@ -18,7 +18,7 @@ extension ShardMessages {
         let replyAddress = ReplyAddress(
             loopIndex: Int32(truncatingIfNeeded: loopIndex), link: link.index, serial: link.serial,
             verbNumber: header.verbNumber, trace: 0, id: header.id, deadlineNanoseconds: deadline)
-        if header.epoch > actedEpoch, postpones(header, body, link, replyAddress) { return }
+        if header.epoch > appliedEpoch, postpones(header, body, link, replyAddress) { return }
         admit(header, body, link, replyAddress)
     }
 
@@ -27,11 +27,11 @@ extension ShardMessages {
     {
         if header.epoch < requiredEpoch, refusesAsStale(header, replyAddress) { return }
         if header.isTraced { return dispatchTraced(body, link, replyAddress) }
-        carryOut(body, link, replyAddress)
+        invokeHandler(body, link, replyAddress)
     }
 
     @inline(__always)
-    func carryOut(_ body: UnsafeRawBufferPointer, _ link: PeerLink, _ replyAddress: ReplyAddress) {
+    func invokeHandler(_ body: UnsafeRawBufferPointer, _ link: PeerLink, _ replyAddress: ReplyAddress) {
         if let handler = handler(of: replyAddress.verbNumber), let verb = Verb(rawValue: replyAddress.verbNumber) {
             handler.received(verb, from: link.peer, body: unsafe RawSpan(_unsafeBytes: body), reply: replyAddress)
         } else {
@@ -90,24 +90,24 @@ extension ShardMessages {
     ) {
         let sent: Int32 = requests.link(of: header.id)
         // Only the node that the request was sent to may respond.
-        guard sent >= 0, sent == index || links[sent]?.peer == node, let taken = requests.take(header.id) else {
+        guard sent >= 0, sent == index || links[sent]?.peer == node, let removed = requests.remove(header.id) else {
             counter.counts.lateResponses &+= 1
             return
         }
-        guard let own = header.isTraced ? extractTraceEvents(of: body, for: taken.receiver) : body else {
+        guard let own = header.isTraced ? extractTraceEvents(of: body, for: removed.receiver) : body else {
             counter.counts.failedRequests &+= 1
             let failure = MessageFailure.malformed(node, "The trace events are corrupt")
-            return taken.receiver.failed(taken.tag, from: node, failure)
+            return removed.receiver.failed(removed.tag, from: node, failure)
         }
         let span = unsafe RawSpan(_unsafeBytes: own)
         if header.isFailure {
             counter.counts.failedRequests &+= 1
             let failure: (code: UInt16, reason: String) = FailureBody.read(span)
-            taken.receiver.failed(
-                taken.tag, from: node, .refused(node, code: failure.code, reason: failure.reason))
+            removed.receiver.failed(
+                removed.tag, from: node, .refused(node, code: failure.code, reason: failure.reason))
         } else {
             counter.counts.answeredRequests &+= 1
-            taken.receiver.replied(taken.tag, from: node, body: span)
+            removed.receiver.replied(removed.tag, from: node, body: span)
         }
     }
 
@@ -138,8 +138,8 @@ extension ShardMessages {
 
     /// Responds with a failure: a code that the verb defines, and a message.
     public func fail(_ replyAddress: ReplyAddress, code: UInt16, reason: String) {
-        guard isHere(replyAddress) else {
-            siblings.first { $0.isHere(replyAddress) }?.run { $0.fail(replyAddress, code: code, reason: reason) }
+        guard ownsConnection(replyAddress) else {
+            siblings.first { $0.ownsConnection(replyAddress) }?.run { $0.fail(replyAddress, code: code, reason: reason) }
             return
         }
         guard let link = beginReply(replyAddress, MessageHeader.response | MessageHeader.failure) else { return }
@@ -194,8 +194,8 @@ extension ShardMessages {
                 replyAddress, code: TransportFailure.tooLarge, reason: "The response cannot be sent: \(failure)")
         }
         loop.execute { [self] in
-            guard let taken = requests.take(id) else { return }
-            taken.receiver.failed(taken.tag, from: link.peer, failure)
+            guard let removed = requests.remove(id) else { return }
+            removed.receiver.failed(removed.tag, from: link.peer, failure)
         }
     }
 

@@ -15,8 +15,8 @@ extension ShardMessages {
         -> Bool
     {
         guard let applied else { return false }
-        actedEpoch = applied.epoch
-        guard header.epoch > actedEpoch, Verb(rawValue: header.verbNumber)?.waitsForPlacement == true else {
+        appliedEpoch = applied.epoch
+        guard header.epoch > appliedEpoch, Verb(rawValue: header.verbNumber)?.waitsForPlacement == true else {
             return false
         }
         guard beginHandling(body.count, link) else {
@@ -47,7 +47,7 @@ extension MessageService {
         for shard in shards {
             shard.run { shard in
                 shard.applied = applied
-                shard.actedEpoch = 0
+                shard.appliedEpoch = 0
             }
         }
     }

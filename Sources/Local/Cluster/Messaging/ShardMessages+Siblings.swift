@@ -9,7 +9,7 @@ final class CrossShardBatch: @unchecked Sendable {
         /// Nil for a response.
         let verb: Verb?
         let sender: NodeID
-        let place: ReplyAddress
+        let replyAddress: ReplyAddress
         /// The range in `bodies`.
         let body: Range<Int>
     }
@@ -36,57 +36,57 @@ extension ShardMessages {
 
     /// Responds to a request that arrived on any loop.
     public func reply(_ replyAddress: ReplyAddress, _ body: RawSpan) {
-        guard isHere(replyAddress) else { return post(nil, .none, replyAddress, body, to: Int(replyAddress.loopIndex)) }
+        guard ownsConnection(replyAddress) else { return post(nil, .none, replyAddress, body, to: Int(replyAddress.loopIndex)) }
         guard let link = beginReply(replyAddress) else { return }
         if !body.isEmpty { link.output.write(body) }
         link.end()
     }
 
     /// Whether this loop owns the connection of a request.
-    func isHere(_ replyAddress: ReplyAddress) -> Bool { Int(replyAddress.loopIndex) == loopIndex }
+    func ownsConnection(_ replyAddress: ReplyAddress) -> Bool { Int(replyAddress.loopIndex) == loopIndex }
 
     private func post(_ verb: Verb?, _ sender: NodeID, _ replyAddress: ReplyAddress, _ body: RawSpan, to index: Int) {
         // `siblings` is empty once the node stops.
         guard index < siblings.count else { return }
-        let parcel: CrossShardBatch = outbox[index] ?? openBatch(for: index)
-        let start: Int = parcel.bodies.count
-        parcel.bodies.write(body)
-        parcel.entries.append(
-            CrossShardBatch.Entry(verb: verb, sender: sender, place: replyAddress, body: start..<parcel.bodies.count))
+        let batch: CrossShardBatch = outbox[index] ?? openBatch(for: index)
+        let start: Int = batch.bodies.count
+        batch.bodies.write(body)
+        batch.entries.append(
+            CrossShardBatch.Entry(verb: verb, sender: sender, replyAddress: replyAddress, body: start..<batch.bodies.count))
     }
 
     @inline(never)
     private func openBatch(for index: Int) -> CrossShardBatch {
-        let parcel: CrossShardBatch = outbox.openBatch(for: index)
-        parcel.target = siblings[index]
+        let batch: CrossShardBatch = outbox.openBatch(for: index)
+        batch.target = siblings[index]
         scheduleFlush()
-        return parcel
+        return batch
     }
 
     func sendBatches() {
         for index in outbox.beginSending() {
-            guard let parcel = outbox.dequeue(for: index) else { continue }
-            parcel.target?.loop.execute { parcel.target.take()?.unpack(parcel) }
+            guard let batch = outbox.dequeue(for: index) else { continue }
+            batch.target?.loop.execute { batch.target.take()?.unpack(batch) }
         }
     }
 
-    private func unpack(_ parcel: CrossShardBatch) {
+    private func unpack(_ batch: CrossShardBatch) {
         guard !isStopped else { return }
-        let (bytes, count): (UnsafeRawBufferPointer, Int) = (parcel.bodies.unsafeBytes, parcel.entries.count)
+        let (bytes, count): (UnsafeRawBufferPointer, Int) = (batch.bodies.unsafeBytes, batch.entries.count)
         let bodies = unsafe RawSpan(_unsafeBytes: bytes)
         for index in -ShardMessages.expectedCount..<count {
             let ahead: Int = index &+ ShardMessages.expectedCount
-            if ahead < count, let verb = parcel.entries[ahead].verb {
-                handler(of: verb.rawValue)?.expect(verb, body: bodies.extracting(parcel.entries[ahead].body))
+            if ahead < count, let verb = batch.entries[ahead].verb {
+                handler(of: verb.rawValue)?.expect(verb, body: bodies.extracting(batch.entries[ahead].body))
             }
-            if index >= 0 { deliver(parcel.entries[index], bodies.extracting(parcel.entries[index].body)) }
+            if index >= 0 { deliver(batch.entries[index], bodies.extracting(batch.entries[index].body)) }
         }
-        outbox.recycle(parcel)
+        outbox.recycle(batch)
     }
 
     private func deliver(_ entry: CrossShardBatch.Entry, _ body: RawSpan) {
-        guard let verb = entry.verb else { return reply(entry.place, body) }
-        guard let handler = handler(of: verb.rawValue) else { return failUnhandled(entry.place) }
-        handler.received(verb, from: entry.sender, body: body, reply: entry.place)
+        guard let verb = entry.verb else { return reply(entry.replyAddress, body) }
+        guard let handler = handler(of: verb.rawValue) else { return failUnhandled(entry.replyAddress) }
+        handler.received(verb, from: entry.sender, body: body, reply: entry.replyAddress)
     }
 }

@@ -18,7 +18,7 @@ extension ShardMessages {
     }
 
     /// Records that data has arrived from a node.
-    func heard(_ node: NodeID) { silentPeers.remove(node) }
+    func noteActivity(_ node: NodeID) { silentPeers.remove(node) }
 
     private func probeLater() {
         silentPeers.probeTimer = loop.schedule(after: ShardMessages.probeInterval) { [self] in
@@ -30,7 +30,7 @@ extension ShardMessages {
     /// Pings the silent nodes, so that no client request has to test them.
     private func probe() {
         guard !isStopped else { return }
-        silentPeers.keepMembers(of: directory)
+        silentPeers.retainMembers(of: directory)
         // This heartbeat is older than any real one, so the peer ignores it.
         let body: [UInt8] = GossipMessage(heartbeat: Heartbeat(generation: 0, milliseconds: 0)).bytes
         for node in silentPeers.nodes {

@@ -33,7 +33,7 @@ public final class ShardMessages: @unchecked Sendable {
     /// Requests that were routed by a placement older than this epoch are rejected.
     public internal(set) var requiredEpoch: UInt64 = 0
     /// Requests that were routed by a placement newer than this epoch may have to wait (`ShardMessages+Lag`).
-    var actedEpoch: UInt64 = .max
+    var appliedEpoch: UInt64 = .max
     var applied: AppliedEpoch?
     /// Whether `formats` is at least `checkedWrites`. Hot: once per write.
     public internal(set) var checksWrites: Bool
@@ -61,14 +61,14 @@ public final class ShardMessages: @unchecked Sendable {
         if let known = links.byNode[node] { return known[Int(lane.rawValue)] }
         let isLocal: Bool = node == context.identity.node
         let address: SocketAddress? = directory.locations[node]?.address
-        var made: ContiguousArray<PeerLink> = []
+        var created: ContiguousArray<PeerLink> = []
         for lane in Lane.allCases {
             let link: PeerLink = insert(isLocal ? .local : .outgoing, peer: node, lane: lane, address: address)
             link.state = isStopped ? .closed : isLocal ? .open : .idle
-            made.append(link)
+            created.append(link)
         }
-        links.assign(made, to: node)
-        return made[Int(lane.rawValue)]
+        links.assign(created, to: node)
+        return created[Int(lane.rawValue)]
     }
 
     /// Whether a node is a member with a known address. Check this before creating a link to a node named in a message.
@@ -105,7 +105,7 @@ public final class ShardMessages: @unchecked Sendable {
     func remove(_ link: PeerLink) { links.remove(link) }
 
     func decideCompression(_ link: PeerLink) {
-        let location: PeerDirectory.Place? = directory.locations[link.peer]
+        let location: PeerDirectory.Location? = directory.locations[link.peer]
         switch context.settings.compression {
         case .all: link.compresses = true
         case .none: link.compresses = false
@@ -255,11 +255,11 @@ public final class ShardMessages: @unchecked Sendable {
         deadlineTimer.fired()
         guard !isStopped else { return }
         beginTurn()
-        while let taken = requests.takeExpired(now: turn.nanoseconds) {
-            guard let link = links.byIndex[Int(taken.link)] else { continue }
+        while let removed = requests.removeExpired(now: turn.nanoseconds) {
+            guard let link = links.byIndex[Int(removed.link)] else { continue }
             link.traffic.counts.timedOutRequests &+= 1
             link.requestExpired(at: turn.nanoseconds)
-            taken.receiver.failed(taken.tag, from: link.peer, .timedOut(link.peer))
+            removed.receiver.failed(removed.tag, from: link.peer, .timedOut(link.peer))
         }
         if let next = requests.nextDeadlineNanoseconds, next < deadlineTimer.dueNanoseconds {
             setTimer(next)
@@ -267,9 +267,9 @@ public final class ShardMessages: @unchecked Sendable {
     }
 
     func failRequests(of link: PeerLink, _ failure: MessageFailure) {
-        while let taken = requests.takeAny(of: link.index) {
+        while let removed = requests.removeAny(of: link.index) {
             link.traffic.counts.failedRequests &+= 1
-            taken.receiver.failed(taken.tag, from: link.peer, failure)
+            removed.receiver.failed(removed.tag, from: link.peer, failure)
         }
     }
 

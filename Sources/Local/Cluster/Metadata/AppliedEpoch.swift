@@ -14,7 +14,7 @@ package final class AppliedEpoch: Sendable {
     private struct State {
         var epoch: UInt64 = 0
         /// A human-readable reason why the node has not applied a later epoch.
-        var obstacle: String?
+        var failure: String?
         var waiting: [UInt64: Waiting] = [:]
         var waitCount: UInt64 = 0
     }
@@ -27,12 +27,12 @@ package final class AppliedEpoch: Sendable {
     package var epoch: UInt64 { state.withLock(\.epoch) }
 
     /// Why the last attempt to apply an epoch failed, or nil if it succeeded.
-    package var failure: String? { state.withLock(\.obstacle) }
+    package var failure: String? { state.withLock(\.failure) }
 
     /// Returns why the node has not yet applied an epoch that it has learned, or nil if it has.
     package func obstacle(to epoch: UInt64) -> String? {
         state.withLock { state in
-            state.epoch >= epoch ? nil : state.obstacle ?? "the node is still starting"
+            state.epoch >= epoch ? nil : state.failure ?? "the node is still starting"
         }
     }
 
@@ -41,7 +41,7 @@ package final class AppliedEpoch: Sendable {
         let ready: [Waiting] = state.withLock { state in
             guard epoch > state.epoch else { return [] }
             state.epoch = epoch
-            state.obstacle = nil
+            state.failure = nil
             let numbers: [UInt64] = state.waiting.filter { $0.value.epoch <= epoch }.keys.sorted()
             return numbers.compactMap { state.waiting.removeValue(forKey: $0) }
         }
@@ -49,8 +49,8 @@ package final class AppliedEpoch: Sendable {
     }
 
     /// Records why applying an epoch failed.
-    package func failed(_ obstacle: String) {
-        state.withLock { $0.obstacle = obstacle }
+    package func failed(_ failure: String) {
+        state.withLock { $0.failure = failure }
     }
 
     /// Waits until the node has applied an epoch. Returns false if `limit` passes first. Must be called on `loop`.

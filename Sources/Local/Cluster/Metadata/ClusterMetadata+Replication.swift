@@ -31,11 +31,11 @@ extension ClusterMetadata {
         guard let target = change.target, queuedReplications.contains(target) else { throw .superseded }
         if let other = changes.first(where: { $0.kind != .replication }) { throw .busy(with: other) }
         if let other = changes.last, changes.count >= ClusterMetadata.maximumChangeCount { throw .busy(with: other) }
-        var begun: RingChange = change
-        begun.beganEpoch = epoch &+ 1
-        begun.stepEpoch = epoch &+ 1
+        var started: RingChange = change
+        started.beganEpoch = epoch &+ 1
+        started.stepEpoch = epoch &+ 1
         var after: ClusterMetadata = self
-        after.set(begun)
+        after.set(started)
         return after
     }
 

@@ -163,10 +163,10 @@ extension ClusterMetadata {
         var placed: Member = member
         placed.state = change.memberState
         after.set(placed)
-        var begun: RingChange = change
-        begun.beganEpoch = epoch &+ 1
-        begun.stepEpoch = epoch &+ 1
-        after.set(begun)
+        var started: RingChange = change
+        started.beganEpoch = epoch &+ 1
+        started.stepEpoch = epoch &+ 1
+        after.set(started)
         if let conflict = Topology(after, local: .none).conflict(of: change.id, after.strategies) {
             let other: RingChange? = self.change(conflict)
             throw .busy(other?.kind ?? .join, other?.node ?? change.node)

@@ -26,7 +26,7 @@ package struct EpochProposal: Sendable {
         /// There was nothing to propose, and the epoch was undecided when the attempt started.
         case undecided
         /// Another proposer has a higher ballot.
-        case overruled(by: MetadataBallot)
+        case preempted(by: MetadataBallot)
         /// A voter knows later epochs than this node.
         case behind(NodeID)
         /// Too few voters responded.
@@ -110,7 +110,7 @@ package struct EpochProposal: Sendable {
     private mutating func lost(_ voter: NodeID) -> [Action] {
         failed.insert(voter)
         guard voters.count - failed.count < majority else { return [] }
-        if largestSeen != .none { return end(.overruled(by: largestSeen)) }
+        if largestSeen != .none { return end(.preempted(by: largestSeen)) }
         return end(.noMajority(reachable: reached.count, needed: majority))
     }
 

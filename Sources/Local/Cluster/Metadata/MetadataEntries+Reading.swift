@@ -93,11 +93,11 @@ extension MetadataEntries {
         guard !metadata.voters.isEmpty, metadata.voters.allSatisfy(known.contains) else {
             throw .invalid(offset: 0, what: "voters that are not members")
         }
-        let fit: Bool = metadata.changes.allSatisfy { change in
+        let changesMatchMembers: Bool = metadata.changes.allSatisfy { change in
             if let target = change.target { return metadata.isChangingReplication(of: target.keyspace) }
             return known.contains(change.node) && (change.replaced.map(known.contains) ?? true)
         }
-        guard metadata.changes.count <= ClusterMetadata.maximumChangeCount, fit else {
+        guard metadata.changes.count <= ClusterMetadata.maximumChangeCount, changesMatchMembers else {
             throw .invalid(offset: 0, what: "ring changes that do not match the members")
         }
     }

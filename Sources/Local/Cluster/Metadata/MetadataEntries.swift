@@ -47,7 +47,7 @@ struct MetadataEntries: Hashable, Sendable {
     init() {}
 
     init(_ metadata: ClusterMetadata) {
-        self.init(metadata.schema, metadata.access, besides: MetadataEntries.ofCluster(metadata))
+        self.init(metadata.schema, metadata.access, besides: MetadataEntries.clusterEntries(metadata))
     }
 
     init(_ schema: Schema, _ access: AccessRules, besides others: [(key: String, value: [UInt8])] = []) {
@@ -69,8 +69,8 @@ struct MetadataEntries: Hashable, Sendable {
     ///
     /// Only the parts that differ are encoded, because most changes affect one table among thousands.
     static func changes(from before: ClusterMetadata, to after: ClusterMetadata) -> [MetadataEdit.Change] {
-        var old: [(key: String, value: [UInt8])] = ofCluster(before)
-        var new: [(key: String, value: [UInt8])] = ofCluster(after)
+        var old: [(key: String, value: [UInt8])] = clusterEntries(before)
+        var new: [(key: String, value: [UInt8])] = clusterEntries(after)
         let access = AccessEntries.changes(from: before.access, to: after.access)
         old += access.old
         new += access.new
@@ -127,7 +127,7 @@ struct MetadataEntries: Hashable, Sendable {
     }
 
     /// Returns the entries other than schema definitions and access rules.
-    private static func ofCluster(_ metadata: ClusterMetadata) -> [(key: String, value: [UInt8])] {
+    private static func clusterEntries(_ metadata: ClusterMetadata) -> [(key: String, value: [UInt8])] {
         var writer = ByteWriter()
         writer.write(metadata.clusterID.bytes)
         writer.writeText(metadata.clusterName)

@@ -65,7 +65,7 @@ extension MetadataLog {
                 await delivered(before.epoch)
                 return before
             }
-            if case .overruled(let ballot) = outcome { round = max(round, ballot.round &+ 1) }
+            if case .preempted(let ballot) = outcome { round = max(round, ballot.round &+ 1) }
             if metadata?.epoch != before.epoch { round = 1 }
             if recent.contains(where: { proposed.contains($0.id) }) { continue }
             guard host.time.monotonicNanoseconds < end else {
@@ -96,7 +96,7 @@ extension MetadataLog {
             await announce(chosen)
         case .behind(let node): _ = await catchUp(from: node)
         case .undecided: return metadata?.epoch == before.epoch
-        case .overruled, .noMajority: break
+        case .preempted, .noMajority: break
         }
         return false
     }
@@ -116,17 +116,17 @@ extension MetadataLog {
     private func edit(
         _ before: ClusterMetadata, _ body: @Sendable (ClusterMetadata) throws -> ClusterMetadata?
     ) async throws -> MetadataEdit? {
-        let wanted: ClusterMetadata?
-        do { wanted = try body(before) } catch {
+        let desired: ClusterMetadata?
+        do { desired = try body(before) } catch {
             // The change may be valid against newer metadata that has not arrived yet.
             await confirmNewest(before)
             if metadata?.epoch != before.epoch { return nil }
             throw error
         }
-        if let wanted {
+        if let desired {
             let id = UUID.version4(high: host.entropy.next(), low: host.entropy.next())
-            let edit = MetadataEdit(from: before, to: wanted, id: id)
-            try sizeLimit.check(edit, from: before, to: wanted)
+            let edit = MetadataEdit(from: before, to: desired, id: id)
+            try sizeLimit.check(edit, from: before, to: desired)
             if !edit.isEmpty {
                 // A decided edit that no node can apply would block all later ones. A sole voter decides by applying it.
                 if before.voters != [identity.id] { _ = try before.applying(edit) }
@@ -148,7 +148,7 @@ extension MetadataLog {
         let clusterID: UUID = before.clusterID
         let outcome: EpochProposal.Outcome = await withUnsafeContinuation { continuation in
             attempt = ProposalInFlight(number: number, proposal: proposal, continuation: continuation)
-            carryOut(proposal.start(), number, clusterID)
+            perform(proposal.start(), number, clusterID)
         }
         let hasAskedToAccept: Bool = attempt?.proposal.hasAskedToAccept ?? true
         attempt = nil
@@ -172,7 +172,7 @@ extension MetadataLog {
         return .chosen(chosen)
     }
 
-    private func carryOut(_ actions: [EpochProposal.Action], _ number: UInt64, _ clusterID: UUID) {
+    private func perform(_ actions: [EpochProposal.Action], _ number: UInt64, _ clusterID: UUID) {
         for action in actions {
             switch action {
             case .prepare(let ballot, let voters):
@@ -225,10 +225,10 @@ extension MetadataLog {
         _ reply: EpochProposal.Reply, _ voter: NodeID, _ phase: EpochProposal.Phase, _ number: UInt64,
         _ clusterID: UUID
     ) {
-        guard var flight = attempt, flight.number == number else { return }
-        let actions: [EpochProposal.Action] = flight.proposal.received(reply, from: voter, asked: phase)
-        attempt = flight
-        carryOut(actions, number, clusterID)
+        guard var inFlight = attempt, inFlight.number == number else { return }
+        let actions: [EpochProposal.Action] = inFlight.proposal.received(reply, from: voter, asked: phase)
+        attempt = inFlight
+        perform(actions, number, clusterID)
     }
 
     /// Sends a decided edit to all members, and waits briefly for their acknowledgments.
@@ -240,14 +240,14 @@ extension MetadataLog {
         (metadata?.members ?? []).filter { $0.state != .left && $0.id != identity.id }.map(\.id)
     }
 
-    /// Waits up to `patience` until all members have applied an epoch that this node has.
+    /// Waits up to `timeout` until all members have applied an epoch that this node has.
     ///
     /// - Parameter isAlive: whether a member is worth waiting for.
     /// - Returns: the members that have not confirmed the epoch.
     package func unconfirmed(
-        _ epoch: UInt64, within patience: Duration, isAlive: @Sendable (NodeID) -> Bool
+        _ epoch: UInt64, within timeout: Duration, isAlive: @Sendable (NodeID) -> Bool
     ) async throws -> [NodeID] {
-        let end: UInt64 = host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(patience)
+        let end: UInt64 = host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(timeout)
         #if PLANTS
         if InjectedBug.isEnabled(.forgetSilentNodes) { return [] }
         #endif
@@ -272,12 +272,12 @@ extension MetadataLog {
         guard let metadata else { return }
         let body: [UInt8] = MetadataMessages.encode(.init(clusterID: metadata.clusterID, edit: edit))
         let messenger: any Messenger = self.messenger
-        let patience: Duration = settings.commitTimeout
+        let timeout: Duration = settings.commitTimeout
         await RequestFanOut.waitForConfirmations(
             "metadata-ask", required: others.count, from: others, of: host, on: self
         ) { node in
             do {
-                _ = try await messenger.request(.metadataCommit, body, to: node, timeout: patience)
+                _ = try await messenger.request(.metadataCommit, body, to: node, timeout: timeout)
                 await self.confirmed(edit.epoch, by: node)
                 return true
             } catch {

@@ -93,20 +93,20 @@ extension MetadataLog {
             }
             if movedMembers.isEmpty { return }
             let rank: Int = metadata.members.firstIndex { $0.id == identity.id } ?? 0
-            let wanted: [NodeID: SocketAddress] = movedMembers
+            let newAddresses: [NodeID: SocketAddress] = movedMembers
             do {
                 // Give the members time to update their own entries.
                 try await host.time.sleep(for: settings.maximumBackoff + settings.rankDelay * min(rank, 8))
                 _ = try await change(timeout: settings.fetchTimeout) { before in
                     var after: ClusterMetadata = before
-                    for (node, address) in wanted.sorted(by: { $0.key < $1.key }) {
+                    for (node, address) in newAddresses.sorted(by: { $0.key < $1.key }) {
                         guard var member = before.member(node), member.state != .left else { continue }
                         member.internode = address
                         after.set(member)
                     }
                     return after
                 }
-                for (node, address) in wanted where movedMembers[node] == address { movedMembers[node] = nil }
+                for (node, address) in newAddresses where movedMembers[node] == address { movedMembers[node] = nil }
             } catch is CancellationError {
                 return
             } catch {

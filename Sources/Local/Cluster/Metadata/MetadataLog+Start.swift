@@ -102,17 +102,17 @@ extension MetadataLog {
             let isFirst: Bool = others.allSatisfy { SocketAddress.precedes(identity.internode, $0) }
             let isSeed: Bool = known.addresses.contains(identity.internode)
             let isFounder: Bool = isSeed && isFirst || known.addresses.isEmpty && known.unresolvedNames.isEmpty
-            let patience: Duration =
+            let seedWait: Duration =
                 silentCount > 0
                 ? settings.foundingTimeout : known.unresolvedNames.isEmpty ? .zero : settings.unresolvedSeedTimeout
             let now: UInt64 = host.time.monotonicNanoseconds
-            let mayFound: Bool =
+            let mayCreateCluster: Bool =
                 switch settings.founding {
-                case .afterWaitingForSeeds: isFounder && now &- began >= MetadataLog.nanoseconds(patience)
+                case .afterWaitingForSeeds: isFounder && now &- began >= MetadataLog.nanoseconds(seedWait)
                 case .immediately: isFounder
                 case .never: false
                 }
-            if mayFound {
+            if mayCreateCluster {
                 try await found(with: settings.foundingSchema, formats: identity.formats)
                 hasFounded = true
                 return
@@ -189,23 +189,23 @@ extension MetadataLog {
     func updateOwnEntry() async {
         while !isStopped {
             guard let metadata, let entry = metadata.member(identity.id) else { return }
-            let wanted: Member = ownEntry(tokens: [], in: metadata.formats)
+            let desired: Member = ownEntry(tokens: [], in: metadata.formats)
             var updated: Member = entry
-            updated.internode = wanted.internode
-            updated.native = wanted.native
-            updated.releaseVersion = wanted.releaseVersion
-            if metadata.namesake(of: wanted.id, called: wanted.name) == nil { updated.name = wanted.name }
-            if updated == entry, !metadata.lostNodes.contains(wanted.id) { return }
+            updated.internode = desired.internode
+            updated.native = desired.native
+            updated.releaseVersion = desired.releaseVersion
+            if metadata.namesake(of: desired.id, called: desired.name) == nil { updated.name = desired.name }
+            if updated == entry, !metadata.lostNodes.contains(desired.id) { return }
             do {
                 _ = try await change(timeout: settings.fetchTimeout) { before in
-                    guard var present = before.member(wanted.id) else { return nil }
-                    present.internode = wanted.internode
-                    present.native = wanted.native
-                    present.releaseVersion = wanted.releaseVersion
-                    if before.namesake(of: wanted.id, called: wanted.name) == nil { present.name = wanted.name }
+                    guard var present = before.member(desired.id) else { return nil }
+                    present.internode = desired.internode
+                    present.native = desired.native
+                    present.releaseVersion = desired.releaseVersion
+                    if before.namesake(of: desired.id, called: desired.name) == nil { present.name = desired.name }
                     var after: ClusterMetadata = before
                     after.set(present)
-                    after.lostNodes.remove(wanted.id)
+                    after.lostNodes.remove(desired.id)
                     return after
                 }
             } catch {
@@ -218,13 +218,13 @@ extension MetadataLog {
     /// Catches up from a peer after a restart, because this node may have been removed from the ring. It waits only
     /// briefly, because all nodes may be starting.
     private func catchUpAfterRestart() async {
-        let news = CatchUpSignal()
+        let signal = CatchUpSignal()
         inBackground("metadata-catch-up") { log in
             await log.catchUpFromAnyPeer()
-            await news.finish()
+            await signal.finish()
         }
         let end: UInt64 = host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(settings.catchUpTimeout)
-        while !isStopped, await !news.isFinished, host.time.monotonicNanoseconds < end {
+        while !isStopped, await !signal.isFinished, host.time.monotonicNanoseconds < end {
             do { try await host.time.sleep(for: .milliseconds(5)) } catch { return }
         }
     }

@@ -100,7 +100,7 @@ package actor MetadataLog {
     let store: MetadataStore
     private nonisolated let published: Mutex<ClusterMetadata?> = Mutex(nil)
     /// While a background fetch is in progress, the time before which no other one starts. Otherwise 0.
-    private nonisolated let followingUntil = Atomic<UInt64>(0)
+    private nonisolated let nextFetchNanoseconds = Atomic<UInt64>(0)
     private nonisolated let unansweredCount: Atomic<Int> = Atomic(0)
 
     var metadata: ClusterMetadata?
@@ -166,11 +166,11 @@ package actor MetadataLog {
     package nonisolated func observed(epoch: UInt64, at node: NodeID) {
         guard epoch > self.epoch, self.epoch > 0 else { return }
         let now: UInt64 = host.time.monotonicNanoseconds
-        let until: UInt64 = followingUntil.load(ordering: .relaxed)
+        let until: UInt64 = nextFetchNanoseconds.load(ordering: .relaxed)
         guard now >= until else { return }
         let doublings: Int = min(4, unansweredCount.load(ordering: .relaxed))
         let end: UInt64 = now &+ max(1, MetadataLog.nanoseconds(settings.fetchRetryDelay) << doublings)
-        let (isFirst, _) = followingUntil.compareExchange(expected: until, desired: end, ordering: .relaxed)
+        let (isFirst, _) = nextFetchNanoseconds.compareExchange(expected: until, desired: end, ordering: .relaxed)
         guard isFirst else { return }
         unansweredCount.store(doublings + 1, ordering: .relaxed)
         inBackground("metadata-follow") { log in
@@ -199,7 +199,7 @@ package actor MetadataLog {
         // If the node is unreachable, the next message from any node triggers another fetch.
         _ = await catchUp(from: node, timeout: settings.followTimeout)
         unansweredCount.store(0, ordering: .relaxed)
-        followingUntil.store(0, ordering: .relaxed)
+        nextFetchNanoseconds.store(0, ordering: .relaxed)
     }
 
     nonisolated func inBackground(_ name: StaticString, _ work: @escaping @Sendable (MetadataLog) async -> Void) {

@@ -22,9 +22,9 @@ package enum SchemaNames {
     }
 
     /// Returns an unused name for an index whose statement does not name it.
-    package static func freeName(_ wanted: String, _ taken: Set<String>) -> String {
+    package static func freeName(_ preferred: String, _ taken: Set<String>) -> String {
         let plain: String = String(
-            wanted.filter { $0.isASCII && ($0.isLetter || $0.isNumber) || $0 == "_" })
+            preferred.filter { $0.isASCII && ($0.isLetter || $0.isNumber) || $0 == "_" })
         if !taken.contains(plain) { return plain }
         var number = 1
         while taken.contains("\(plain)_\(number)") { number += 1 }

@@ -45,7 +45,7 @@ struct PendingRings {
     private let members: [Member]
     private let nodes: [RingNode]
     private let datacenterCount: Int
-    private var made: [UInt64: TokenRing] = [:]
+    private var cachedRings: [UInt64: TokenRing] = [:]
 
     init(_ effects: [RingEffect], members: [Member], nodes: [RingNode], datacenterCount: Int) {
         self.effects = Array(effects.prefix(64))
@@ -58,7 +58,7 @@ struct PendingRings {
     var all: UInt64 { effects.count == 64 ? .max : (1 << UInt64(effects.count)) &- 1 }
 
     /// The rings whose replicas receive writes: before all changes, after each one alone, and after all of them.
-    var wanted: [UInt64] {
+    var writeMasks: [UInt64] {
         var masks: [UInt64] = [0] + effects.indices.map { 1 << UInt64($0) }
         if effects.count > 1 { masks.append(all) }
         return masks
@@ -72,7 +72,7 @@ struct PendingRings {
     }
 
     mutating func ring(_ mask: UInt64) -> TokenRing {
-        if let known = made[mask] { return known }
+        if let known = cachedRings[mask] { return known }
         var tokens: [[Token]] = members.map { $0.state.isOwner ? $0.tokens : [] }
         for index in effects.indices where mask & 1 << UInt64(index) != 0 {
             tokens[effects[index].node] = effects[index].tokens
@@ -83,7 +83,7 @@ struct PendingRings {
             for token in owned { entries.append((token, owner)) }
         }
         let ring = TokenRing(nodes: nodes, datacenterCount: datacenterCount, entries: entries)
-        made[mask] = ring
+        cachedRings[mask] = ring
         return ring
     }
 }

@@ -9,7 +9,7 @@ import Primitives
 package enum TokenAllocation {
     /// Above this many tokens in the datacenter, candidate splits are not compared. That would be slow, and the load is
     /// already even enough.
-    private static let weighedTokenCount = 2_048
+    private static let comparisonTokenLimit = 2_048
     /// The minimum fraction of a split range that its owner keeps.
     private static let minimumKeptFraction = 0.1
 
@@ -36,7 +36,7 @@ package enum TokenAllocation {
             let transfers: [TokenTransfer] = ring.transfers(count)
             for transfer in transfers {
                 ring.apply(
-                    transfer, comparesCandidates: ring.entries.count <= weighedTokenCount,
+                    transfer, comparesCandidates: ring.entries.count <= comparisonTokenLimit,
                     minimumKeptFraction: minimumKeptFraction)
             }
             chosen = ring.newTokens
@@ -82,7 +82,7 @@ private struct AllocationRing {
     /// The fraction of the ring that each node replicates.
     private var held: [Double]
     /// The share that earlier splits could not transfer because no range was large enough.
-    private var owed: Double = 0
+    private var shortfall: Double = 0
 
     init(datacenterMembers: [Member], rack: String, replicationFactor: Int) {
         var entries: [Entry] = []
@@ -105,10 +105,10 @@ private struct AllocationRing {
         }
     }
 
-    private var newcomer: Int { tokenCounts.count }
+    private var newNodeIndex: Int { tokenCounts.count }
 
     var newTokens: [Token] {
-        entries.filter { $0.owner == newcomer }.map { Token(ordinal: $0.ordinal) }
+        entries.filter { $0.owner == newNodeIndex }.map { Token(ordinal: $0.ordinal) }
     }
 
     private static func share(_ entries: [Entry], _ index: Int) -> Double {
@@ -149,18 +149,18 @@ private struct AllocationRing {
 
     /// Splits one range of the transfer's owner.
     mutating func apply(_ transfer: TokenTransfer, comparesCandidates: Bool, minimumKeptFraction: Double) {
-        let targetShare: Double = transfer.share + owed
+        let targetShare: Double = transfer.share + shortfall
         let ranges: [Int] = entries.indices.filter { entries[$0].owner == transfer.owner }
             .sorted { (share($1), $0) < (share($0), $1) }
         guard let largest = ranges.first else { return }
         let candidates: [Int] = ranges.filter { share($0) * (1 - minimumKeptFraction) >= targetShare }
         guard !candidates.isEmpty else {
             let share: Double = share(largest) * (1 - minimumKeptFraction)
-            owed = targetShare - share
+            shortfall = targetShare - share
             split(largest, share)
             return
         }
-        owed = 0
+        shortfall = 0
         guard comparesCandidates, candidates.count > 1 else { return split(candidates[0], targetShare) }
         var best: AllocationRing?
         var lowestUnevenness = Double.infinity
@@ -182,7 +182,7 @@ private struct AllocationRing {
         let ordinal: UInt64 = before &+ UInt64(min(max(1, part * 0x1p64), 0x1p63))
         let insertionIndex: Int = entries.firstIndex { $0.ordinal > ordinal } ?? entries.count
         let old: AllocationRing = self
-        entries.insert(Entry(ordinal: ordinal, owner: newcomer), at: insertionIndex)
+        entries.insert(Entry(ordinal: ordinal, owner: newNodeIndex), at: insertionIndex)
         let count: Int = entries.count
         let next: Int = insertionIndex + 1 == count ? 0 : insertionIndex + 1
         recount(next, insertionIndex, old)

@@ -61,11 +61,11 @@ package final class Topology: Sendable {
         self.localDatacenter = indexes[local].map { sorted[$0].datacenter } ?? ""
         self.datacenters = datacenters
         let effects: [RingEffect] = RingEffect.effects(of: changes, on: sorted, indexes)
-        var coming = PendingRings(
+        var future = PendingRings(
             effects, members: sorted, nodes: Topology.nodes(sorted, datacenters), datacenterCount: datacenters.count)
-        self.ring = coming.ring(0)
+        self.ring = future.ring(0)
         self.dead = effects.compactMap(\.dead)
-        self.pendingRings = Mutex(coming)
+        self.pendingRings = Mutex(future)
     }
 
     private static func nodes(_ members: [Member], _ datacenters: [String]) -> [RingNode] {
@@ -123,12 +123,12 @@ package final class Topology: Sendable {
     private func placement(_ key: PlacementKey) -> Placement {
         if let known = placements.withLock({ $0[key] }) { return known }
         let change: RingChange? = changes.first { $0.target != nil && $0.target?.keyspace == key.keyspace }
-        let made: Placement = change.flatMap { makeTransition(key, $0) } ?? makePlacement(key)
+        let computed: Placement = change.flatMap { makeTransition(key, $0) } ?? makePlacement(key)
         return placements.withLock { placements in
             // The first result wins, so that all callers share the same replica set objects.
             if let known = placements[key] { return known }
-            placements[key] = made
-            return made
+            placements[key] = computed
+            return computed
         }
     }
 
@@ -167,16 +167,16 @@ package final class Topology: Sendable {
         let strategy: ReplicationStrategy = key.strategy
         let rule: PlacementRule = rule(for: strategy)
         var known: [PlacedNodes: ReplicaSet] = [:]
-        return pendingRings.withLock { coming in
-            let wanted: [TokenRing] = coming.wanted.map { coming.ring($0) }
-            let ends: [Token] = Topology.ends(wanted, coming.effects.map(\.handedOver))
+        return pendingRings.withLock { future in
+            let writeRings: [TokenRing] = future.writeMasks.map { future.ring($0) }
+            let ends: [Token] = Topology.ends(writeRings, future.effects.map(\.handedOver))
             let sets: [ReplicaSet] = ends.map { end in
                 let token: Token = Topology.last(through: end)
-                let mask: UInt64 = coming.handedOver(token)
-                let owners: [Int] = coming.ring(mask).replicas(of: token, rule)
+                let mask: UInt64 = future.handedOver(token)
+                let owners: [Int] = future.ring(mask).replicas(of: token, rule)
                 let natural: [Int] = dead.isEmpty ? owners : owners.filter { !dead.contains($0) }
                 var pending: [Int] = []
-                for ring in wanted {
+                for ring in writeRings {
                     for node in ring.replicas(of: token, rule)
                     where !natural.contains(node) && !pending.contains(node) && !dead.contains(node) {
                         pending.append(node)
@@ -184,7 +184,7 @@ package final class Topology: Sendable {
                 }
                 let nodes = PlacedNodes(
                     natural: natural, pending: pending, isHandedOver: mask != 0 && !pending.isEmpty,
-                    omitsDead: !dead.isEmpty && coming.ring(0).replicas(of: token, rule).contains(where: dead.contains))
+                    omitsDead: !dead.isEmpty && future.ring(0).replicas(of: token, rule).contains(where: dead.contains))
                 let set: ReplicaSet = known[nodes] ?? makeSet(nodes, strategy, key.keyspace)
                 known[nodes] = set
                 return set
@@ -249,9 +249,9 @@ package final class Topology: Sendable {
             return moves(from: strategy, to: target)
         }
         let rule: PlacementRule = rule(for: strategy)
-        return pendingRings.withLock { coming in
-            guard let index = coming.effects.firstIndex(where: { $0.change == change }) else { return [] }
-            return moves(from: (coming.ring(0), rule), to: (coming.ring(1 << UInt64(index)), rule))
+        return pendingRings.withLock { future in
+            guard let index = future.effects.firstIndex(where: { $0.change == change }) else { return [] }
+            return moves(from: (future.ring(0), rule), to: (future.ring(1 << UInt64(index)), rule))
         }
     }
 
@@ -265,12 +265,12 @@ package final class Topology: Sendable {
     ) -> [RangeMove] {
         let ends: [Token] = Topology.ends([before.ring, after.ring], [])
         var moves: [RangeMove] = []
-        for (place, end) in ends.enumerated() {
+        for (endIndex, end) in ends.enumerated() {
             let token: Token = Topology.last(through: end)
             let old: [Int] = before.ring.replicas(of: token, before.rule)
             let new: [Int] = after.ring.replicas(of: token, after.rule)
             guard Set(old) != Set(new) else { continue }
-            let range = RingRange(after: ends[place == 0 ? ends.count - 1 : place - 1], through: end)
+            let range = RingRange(after: ends[endIndex == 0 ? ends.count - 1 : endIndex - 1], through: end)
             moves.append(
                 contentsOf: range.unwrapped.map { part in
                     RangeMove(range: part, before: old.map { members[$0].id }, after: new.map { members[$0].id })
@@ -290,21 +290,21 @@ package final class Topology: Sendable {
     ///
     /// Checks the ring for every subset of the changes. The replicas of a token must not depend on two changes.
     package func conflict(of change: UUID, _ strategies: [ReplicationStrategy]) -> UUID? {
-        pendingRings.withLock { coming in
-            guard let own = coming.effects.firstIndex(where: { $0.change == change }) else { return nil }
-            let others: [Int] = coming.effects.indices.filter { $0 != own }
+        pendingRings.withLock { future in
+            guard let own = future.effects.firstIndex(where: { $0.change == change }) else { return nil }
+            let others: [Int] = future.effects.indices.filter { $0 != own }
             guard let first = others.first else { return nil }
-            guard coming.effects.count <= ClusterMetadata.maximumChangeCount else {
-                return coming.effects[first].change ?? change
+            guard future.effects.count <= ClusterMetadata.maximumChangeCount else {
+                return future.effects[first].change ?? change
             }
-            let rings: [TokenRing] = (0...coming.all).map { coming.ring($0) }
+            let rings: [TokenRing] = (0...future.all).map { future.ring($0) }
             let ends: [Token] = Topology.ends(rings, [])
             for strategy in strategies {
                 let rule: PlacementRule = rule(for: strategy)
                 for end in ends {
                     let sets: [[Int]] = rings.map { $0.replicas(of: Topology.last(through: end), rule).sorted() }
                     if let other = Topology.conflict(own, others, sets) {
-                        return coming.effects[other].change ?? change
+                        return future.effects[other].change ?? change
                     }
                 }
             }
@@ -314,8 +314,8 @@ package final class Topology: Sendable {
 
     /// - Parameter sets: the replicas of a token, indexed by the mask of applied changes.
     private static func conflict(_ own: Int, _ others: [Int], _ sets: [[Int]]) -> Int? {
-        let acting: [Int] = others.filter { sets[1 << $0] != sets[0] }
-        if sets[1 << own] != sets[0], let other = acting.first { return other }
+        let affecting: [Int] = others.filter { sets[1 << $0] != sets[0] }
+        if sets[1 << own] != sets[0], let other = affecting.first { return other }
         let mask: Int = ([own] + others).reduce(0) { sets[1 << $1] != sets[0] ? $0 | 1 << $1 : $0 }
         for choice in sets.indices where sets[choice] != sets[choice & mask] {
             return others.first { choice & 1 << $0 != 0 } ?? others.first

@@ -88,20 +88,20 @@ package struct ClockDifferences: Sendable {
             let ahead: Int64 = max(bounds.low &- offset, min(bounds.high &- offset, 0))
             return ClockSkew.Difference(node: node, aheadMicroseconds: ahead)
         }
-        let border: Int64 = DataClock.maximumSkewMicroseconds
-        var standing = ClockSkew()
-        standing.skewedPeers = differences.filter { $0.aheadMicroseconds.magnitude >= UInt64(border) }
-        let right: [Int64] = differences.map(\.aheadMicroseconds).filter { $0.magnitude < UInt64(border) } + [0]
-        standing.correctionMicroseconds = ClockDifferences.median(right)
+        let limit: Int64 = DataClock.maximumSkewMicroseconds
+        var result = ClockSkew()
+        result.skewedPeers = differences.filter { $0.aheadMicroseconds.magnitude >= UInt64(limit) }
+        let withinLimit: [Int64] = differences.map(\.aheadMicroseconds).filter { $0.magnitude < UInt64(limit) } + [0]
+        result.correctionMicroseconds = ClockDifferences.median(withinLimit)
         for side in [
-            standing.skewedPeers.filter { $0.aheadMicroseconds > 0 },
-            standing.skewedPeers.filter { $0.aheadMicroseconds < 0 },
+            result.skewedPeers.filter { $0.aheadMicroseconds > 0 },
+            result.skewedPeers.filter { $0.aheadMicroseconds < 0 },
         ]
         where side.count * 2 > memberCount {
-            standing.isFarOff = true
-            standing.aheadMicroseconds = 0 &- ClockDifferences.median(side.map(\.aheadMicroseconds))
+            result.isFarOff = true
+            result.aheadMicroseconds = 0 &- ClockDifferences.median(side.map(\.aheadMicroseconds))
         }
-        return standing
+        return result
     }
 
     /// Returns the median, or the lower of the two middle values.

@@ -24,7 +24,7 @@ package final class ClockSkewMonitor: @unchecked Sendable {
     private var reported = ClockSkew()
     private var nextPeerIndex = 0
     /// The persisted upper bound of the assigned timestamps.
-    private var recordedUntil: Int64 = 0
+    private var persistedBoundMicroseconds: Int64 = 0
     private var work: (any BackgroundWork)?
 
     private static let magic: UInt32 = 0x4D4C_434B
@@ -87,7 +87,7 @@ package final class ClockSkewMonitor: @unchecked Sendable {
         work?.cancel()
         await work?.wait()
         let latestAssigned: Int64 = clock.latestAssigned
-        if latestAssigned > 0 || recordedUntil > 0 { await store(latestAssigned) }
+        if latestAssigned > 0 || persistedBoundMicroseconds > 0 { await store(latestAssigned) }
     }
 
     private static func given(_ payload: [UInt8]) throws(DecodingError) -> Int64 {
@@ -100,7 +100,7 @@ package final class ClockSkewMonitor: @unchecked Sendable {
         guard clock.latestAssigned > 0 else { return }
         // Stay ahead of the clock too, so that the bound already covers the first write after a clock jump.
         let latest: Int64 = max(clock.latestAssigned, clock.current)
-        guard latest &+ ClockSkewMonitor.renewedMicroseconds > recordedUntil else { return }
+        guard latest &+ ClockSkewMonitor.renewedMicroseconds > persistedBoundMicroseconds else { return }
         await store(latest &+ ClockSkewMonitor.recordedMicroseconds)
     }
 
@@ -110,7 +110,7 @@ package final class ClockSkewMonitor: @unchecked Sendable {
         writer.write(microseconds)
         do throws(MetadataError) {
             try await record.store(writer.array())
-            recordedUntil = microseconds
+            persistedBoundMicroseconds = microseconds
         } catch {
             // A disk that fails here also fails mutations. Retry in a second.
         }
@@ -143,15 +143,15 @@ package final class ClockSkewMonitor: @unchecked Sendable {
     }
 
     private func updateSkew() {
-        let standing: ClockSkew = differences.skew(
+        let skew: ClockSkew = differences.skew(
             wall: host.time.wallMicroseconds, monotonic: monotonicMicroseconds)
-        clock.apply(standing)
-        let isNews: Bool =
-            standing.isFarOff != reported.isFarOff
-            || standing.skewedPeers.map(\.node) != reported.skewedPeers.map(\.node)
-        guard isNews else { return }
-        reported = standing
-        changed(standing)
+        clock.apply(skew)
+        let hasChanged: Bool =
+            skew.isFarOff != reported.isFarOff
+            || skew.skewedPeers.map(\.node) != reported.skewedPeers.map(\.node)
+        guard hasChanged else { return }
+        reported = skew
+        changed(skew)
     }
 
     private var monotonicMicroseconds: Int64 { Int64(clamping: host.time.monotonicNanoseconds / 1_000) }

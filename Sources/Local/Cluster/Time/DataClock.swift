@@ -21,15 +21,15 @@ public final class DataClock: Sendable {
     private let time: any TimeSource
     /// The latest timestamp that was assigned or seen, and the latest that was assigned.
     private let last = Atomic<Int64>(0)
-    private let given = Atomic<Int64>(0)
+    private let lastAssigned = Atomic<Int64>(0)
     /// Like `last`, but without the per-partition timestamps.
-    private let lastForAll = Atomic<Int64>(0)
+    private let lastGlobal = Atomic<Int64>(0)
     private let correction = Atomic<Int64>(0)
-    private let aheadUntil = Atomic<Int64>(0)
+    private let aheadUntilMicroseconds = Atomic<Int64>(0)
     /// The time of most members minus the monotonic clock, as of the last skew measurement. `.min` before the first.
     private let agreedOffset: Atomic<Int64> = Atomic(.min)
-    private let isRefused = Atomic<Bool>(false)
-    private let held = Mutex(ClockSkew())
+    private let outvoted = Atomic<Bool>(false)
+    private let lastSkew = Mutex(ClockSkew())
 
     package init(time: any TimeSource) {
         self.time = time
@@ -41,17 +41,17 @@ public final class DataClock: Sendable {
     /// The result must not be used while `isOutvoted`.
     public func next() -> Int64 {
         let now: Int64 = self.now
-        if isRefused.load(ordering: .relaxed) { return now }
+        if outvoted.load(ordering: .relaxed) { return now }
         var known: Int64 = last.load(ordering: .relaxed)
         while true {
-            let isPutBack: Bool = wasSetBack(known, now)
-            if isPutBack { resume(after: known) }
-            let candidate: Int64 = isPutBack ? now : max(now, known &+ 1)
+            let isSetBack: Bool = wasSetBack(known, now)
+            if isSetBack { resume(after: known) }
+            let candidate: Int64 = isSetBack ? now : max(now, known &+ 1)
             let (exchanged, original): (Bool, Int64) = last.weakCompareExchange(
                 expected: known, desired: candidate, ordering: .relaxed)
             if exchanged {
-                given.store(candidate, ordering: .releasing)
-                lastForAll.max(candidate, ordering: .relaxed)
+                lastAssigned.store(candidate, ordering: .releasing)
+                lastGlobal.max(candidate, ordering: .relaxed)
                 return candidate
             }
             known = original
@@ -68,12 +68,12 @@ public final class DataClock: Sendable {
     ///   - latest: state that the caller keeps for one or more partitions, initially 0.
     public func next(atWall wall: Int64, after latest: inout Int64) -> Int64 {
         let now: Int64 = wall &+ correction.load(ordering: .relaxed)
-        let candidate: Int64 = max(now, max(latest, lastForAll.load(ordering: .relaxed)) &+ 1)
+        let candidate: Int64 = max(now, max(latest, lastGlobal.load(ordering: .relaxed)) &+ 1)
         guard !needsCare, !wasSetBack(max(candidate &- 1, last.load(ordering: .relaxed)), now) else { return next() }
-        if candidate > given.load(ordering: .acquiring) {
+        if candidate > lastAssigned.load(ordering: .acquiring) {
             let leased: Int64 = max(candidate, now &+ DataClock.leaseMicroseconds)
             last.max(leased, ordering: .relaxed)
-            given.max(leased, ordering: .releasing)
+            lastAssigned.max(leased, ordering: .releasing)
         }
         latest = candidate
         return candidate
@@ -102,14 +102,14 @@ public final class DataClock: Sendable {
     ///
     /// Hot: once per internode frame.
     package func observe(_ timestamp: Int64) {
-        guard timestamp > min(last.load(ordering: .relaxed), lastForAll.load(ordering: .relaxed)) else { return }
-        var isHonest: Bool = timestamp &- now < DataClock.maximumSkewMicroseconds
+        guard timestamp > min(last.load(ordering: .relaxed), lastGlobal.load(ordering: .relaxed)) else { return }
+        var isPlausible: Bool = timestamp &- now < DataClock.maximumSkewMicroseconds
         #if PLANTS
-        if InjectedBug.isEnabled(.takeForeignTime) { isHonest = true }
+        if InjectedBug.isEnabled(.takeForeignTime) { isPlausible = true }
         #endif
-        guard isHonest else { return }
+        guard isPlausible else { return }
         last.max(timestamp, ordering: .relaxed)
-        lastForAll.max(timestamp, ordering: .relaxed)
+        lastGlobal.max(timestamp, ordering: .relaxed)
     }
 
     // MARK: A clock that was set back
@@ -117,19 +117,19 @@ public final class DataClock: Sendable {
     /// The latest timestamp that this node assigned while its clock was ahead, or nil if that is no longer in the
     /// future.
     public var givenAhead: Int64? {
-        let until: Int64 = aheadUntil.load(ordering: .relaxed)
+        let until: Int64 = aheadUntilMicroseconds.load(ordering: .relaxed)
         if until == 0 { return nil }
         if until > now { return until }
-        _ = aheadUntil.compareExchange(expected: until, desired: 0, ordering: .relaxed)
+        _ = aheadUntilMicroseconds.compareExchange(expected: until, desired: 0, ordering: .relaxed)
         return nil
     }
 
     /// Records that this process or an earlier one has already assigned timestamps up to `timestamp`.
     package func resume(after timestamp: Int64) {
         guard timestamp > now else { return }
-        var known: Int64 = aheadUntil.load(ordering: .relaxed)
+        var known: Int64 = aheadUntilMicroseconds.load(ordering: .relaxed)
         while timestamp > known {
-            let (exchanged, original): (Bool, Int64) = aheadUntil.weakCompareExchange(
+            let (exchanged, original): (Bool, Int64) = aheadUntilMicroseconds.weakCompareExchange(
                 expected: known, desired: timestamp, ordering: .relaxed)
             if exchanged { return }
             known = original
@@ -138,13 +138,13 @@ public final class DataClock: Sendable {
 
     /// The latest timestamp that may have been assigned, or 0 before the first.
     var latestAssigned: Int64 {
-        max(given.load(ordering: .relaxed), givenAhead ?? 0)
+        max(lastAssigned.load(ordering: .relaxed), givenAhead ?? 0)
     }
 
     // MARK: Skew
 
     /// The skew of this clock relative to the peers. Safe to read from any loop.
-    package var skew: ClockSkew { held.withLock { $0 } }
+    package var skew: ClockSkew { lastSkew.withLock { $0 } }
 
     /// Whether this clock has been compared with the peers since startup.
     package var hasMeasuredSkew: Bool { agreedOffset.load(ordering: .relaxed) != .min }
@@ -159,7 +159,7 @@ public final class DataClock: Sendable {
     }
 
     /// Whether this clock is far from those of most members. Hot: once per write.
-    public var isOutvoted: Bool { isRefused.load(ordering: .relaxed) }
+    public var isOutvoted: Bool { outvoted.load(ordering: .relaxed) }
 
     /// The time of most members while they outvote the wall clock; otherwise nil.
     package var replacement: Int64? { isOutvoted ? agreed : nil }
@@ -171,13 +171,13 @@ public final class DataClock: Sendable {
     ///
     /// Hot: once per write without a client timestamp.
     public var needsCare: Bool {
-        isRefused.load(ordering: .relaxed) || aheadUntil.load(ordering: .relaxed) != 0
+        outvoted.load(ordering: .relaxed) || aheadUntilMicroseconds.load(ordering: .relaxed) != 0
     }
 
-    package func apply(_ standing: ClockSkew) {
-        held.withLock { $0 = standing }
-        correction.store(standing.correctionMicroseconds, ordering: .relaxed)
-        isRefused.store(standing.isFarOff, ordering: .relaxed)
-        agreedOffset.store(now &- standing.aheadMicroseconds &- monotonicMicroseconds, ordering: .relaxed)
+    package func apply(_ measured: ClockSkew) {
+        lastSkew.withLock { $0 = measured }
+        correction.store(measured.correctionMicroseconds, ordering: .relaxed)
+        outvoted.store(measured.isFarOff, ordering: .relaxed)
+        agreedOffset.store(now &- measured.aheadMicroseconds &- monotonicMicroseconds, ordering: .relaxed)
     }
 }

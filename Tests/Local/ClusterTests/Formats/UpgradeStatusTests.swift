@@ -10,7 +10,7 @@ extension FormatVersion {
 /// For whom a cluster waits before it goes on to newer formats, and when it does.
 @Suite struct UpgradeStatusTests {
     /// What three members have told: the newest formats that each knows (nil: a release that tells none), and when it started.
-    private static func standing(
+    private static func status(
         _ known: [Int: FormatVersion?], written: FormatVersion = .first, down: [Int] = [], started: [Int: Int32] = [:]
     ) -> UpgradeStatus {
         var value: ClusterMetadata = metadata(3)
@@ -25,21 +25,21 @@ extension FormatVersion {
     }
 
     @Test func itWaitsForNodesOfAnEarlierRelease() {
-        let mixed = Self.standing([1: .next, 2: nil, 3: .next])
+        let mixed = Self.status([1: .next, 2: nil, 3: .next])
         #expect(mixed.newest == .next && mixed.next == nil)
         #expect(mixed.waitingFor.map(\.member.id) == [node(2)])
         #expect(mixed.nodes.map(\.formats) == [.next, .first, .next])
     }
 
     @Test func itWaitsForNodesThatAreDownBecauseTheyMayComeBackWithAnother() {
-        let waiting = Self.standing([1: .next, 2: .next, 3: .next], down: [3])
+        let waiting = Self.status([1: .next, 2: .next, 3: .next], down: [3])
         #expect(waiting.next == nil && waiting.waitingFor.map(\.member.id) == [node(3)])
-        let unheard = Self.standing([1: .next, 2: .next])
+        let unheard = Self.status([1: .next, 2: .next])
         #expect(unheard.next == nil && unheard.nodes[2].formats == nil)
     }
 
     @Test func itGoesOnAWhileAfterTheLastStart() {
-        let ready = Self.standing([1: .next, 2: .next, 3: .next], started: [1: 500, 2: 700, 3: 600])
+        let ready = Self.status([1: .next, 2: .next, 3: .next], started: [1: 500, 2: 700, 3: 600])
         #expect(ready.next == .next && ready.waitingFor.isEmpty)
         #expect(ready.dueSeconds(after: .seconds(60)) == 760)
         #expect(ready.proposer == node(1))
@@ -52,18 +52,18 @@ extension FormatVersion {
             id: UUID(high: 1, low: 1), kind: .leave, node: leaving.id, tokens: [], driver: leaving.id)
         ring.set(change)
         ring.formats = .first
-        let ready = UpgradeStatusTests.standing([1: .next, 2: .next, 3: .next])
+        let ready = UpgradeStatusTests.status([1: .next, 2: .next, 3: .next])
         let upgraded = try #require(ready.upgrading(from: ring))
         #expect(upgraded.change(change.id)?.uncleared == ring.members.map(\.id))
     }
 
     @Test func itGoesOnOnceAndOnlyFromWhatWasLookedAt() throws {
-        let ready = Self.standing([1: .next, 2: .next, 3: .next])
+        let ready = Self.status([1: .next, 2: .next, 3: .next])
         #expect(try #require(ready.upgrading(from: metadata(3))).formats == .next)
         #expect(ready.upgrading(from: metadata(4)) == nil, "a node has joined")
         #expect(
             ready.upgrading(from: try #require(ready.upgrading(from: metadata(3)))) == nil, "it has gone on already")
-        let done = Self.standing([1: .next, 2: .next, 3: .next], written: .next)
+        let done = Self.status([1: .next, 2: .next, 3: .next], written: .next)
         #expect(done.next == nil && done.waitingFor.isEmpty && done.dueSeconds(after: .zero) == nil)
     }
 }

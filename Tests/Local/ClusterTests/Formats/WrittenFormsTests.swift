@@ -19,7 +19,7 @@ import Testing
     private static var samples: [(name: String, digest: String, bytes: [UInt8])] {
         let hello = Hello(
             written: .first, known: .first, lane: .bulk, clusterName: "one", clusterID: id, sender: node(1),
-            wanted: node(2),
+            expectedPeer: node(2),
             address: SocketAddress(ipv4: 10, 0, 0, 1, port: 7_000), epoch: 9)
         let welcome = Welcome(formats: .first, node: node(2), clusterID: id, epoch: 9)
         let refusal = HandshakeRefusal(code: 3, reason: "no")

@@ -175,7 +175,7 @@ import Testing
         detector.arrived(beat: 10_000, at: 10 * second)
         #expect(detector.meanIntervalNanoseconds == 1.5e9)
         detector.arrived(beat: 10_000, at: 11 * second)
-        #expect(detector.arrivedAt == 10 * second)
+        #expect(detector.lastArrivalNanoseconds == 10 * second)
     }
 
     @Test func theAgeCountsFromWhenAHeartbeatWasMade() {
@@ -218,17 +218,17 @@ import Testing
 
     @Test func listenersAreToldOfChangesOnly() {
         let liveness = Liveness(local: node(0))
-        let told = Told()
-        liveness.listen { told.changes.append("\($0.uuid.high) \($1)") }
+        let recorded = RecordedChanges()
+        liveness.listen { recorded.changes.append("\($0.uuid.high) \($1)") }
         liveness.set(node(5), alive: false)
         liveness.set(node(5), alive: true)
         liveness.set(node(5), alive: true)
         liveness.set(node(6), alive: true)
         liveness.set(node(5), alive: false)
-        #expect(told.changes == ["5 true", "6 true", "5 false"])
+        #expect(recorded.changes == ["5 true", "6 true", "5 false"])
     }
 
-    private final class Told: @unchecked Sendable {
+    private final class RecordedChanges: @unchecked Sendable {
         var changes: [String] = []
     }
 }

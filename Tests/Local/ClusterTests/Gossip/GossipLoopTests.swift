@@ -141,18 +141,18 @@ import Testing
         let cluster = GossipCluster(count: 10, seed: 17)
         cluster.net.lossProbability = 0.2
         try cluster.startAll()
-        let heard = Heard()
-        cluster.nodes[9].gossip.listen { node, key, value in heard.values.append("\(node.uuid.high) \(key) \(value)") }
+        let recorded = RecordedValues()
+        cluster.nodes[9].gossip.listen { node, key, value in recorded.values.append("\(node.uuid.high) \(key) \(value)") }
         cluster.nodes[0].gossip.publish(.nativeReady, "true")
         try cluster.world.run(for: .seconds(10))
-        #expect(heard.values == ["1 RPC_READY true"])
+        #expect(recorded.values == ["1 RPC_READY true"])
     }
 
     @Test func aStrangerIsRefused() throws {
         let cluster = GossipCluster(count: 3, seed: 18)
         try cluster.startAll()
-        let stranger = NodeID(UUID(high: 99, low: 99))
-        let messenger = NetMessenger(id: stranger, host: cluster.nodes[2].machine.host, net: cluster.net)
+        let nonMember = NodeID(UUID(high: 99, low: 99))
+        let messenger = NetMessenger(id: nonMember, host: cluster.nodes[2].machine.host, net: cluster.net)
         let hello = GossipMessage(heartbeat: Heartbeat(generation: 1, milliseconds: 1)).bytes
         let target = cluster.nodes[0].id
         #expect(throws: MessageFailure.refused(target, code: 1, reason: "the sender is not a member")) {
@@ -179,7 +179,7 @@ import Testing
         try cluster.world.run { await gossip.stop() }
     }
 
-    private final class Heard: @unchecked Sendable {
+    private final class RecordedValues: @unchecked Sendable {
         var values: [String] = []
     }
 }

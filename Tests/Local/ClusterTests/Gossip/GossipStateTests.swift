@@ -19,7 +19,7 @@ import Testing
     private func exchange(_ left: inout GossipState, _ right: inout GossipState) {
         let answer = right.answer(to: left.digests, nowSeconds: now)
         _ = left.merge(answer.states, nowSeconds: now)
-        _ = right.merge(left.states(wantedBy: answer.wanted), nowSeconds: now)
+        _ = right.merge(left.states(requestedBy: answer.requested), nowSeconds: now)
     }
 
     private func exchange(_ states: inout [GossipState], _ left: Int, _ right: Int) {
@@ -51,11 +51,11 @@ import Testing
         left.set(.schema, "s")
         exchange(&left, &right)
         left.set(.load, "1.5")
-        let wanted = left.answer(to: right.digests, nowSeconds: now).states
-        #expect(wanted.map(\.id) == [a])
-        #expect(wanted.first?.entries.map(\.key) == [.load])
+        let requested = left.answer(to: right.digests, nowSeconds: now).states
+        #expect(requested.map(\.id) == [a])
+        #expect(requested.first?.entries.map(\.key) == [.load])
         left.set(.load, "1.5")
-        #expect(right.merge(wanted, nowSeconds: now).contains(.changed(a, .load)))
+        #expect(right.merge(requested, nowSeconds: now).contains(.changed(a, .load)))
         #expect(left.endpoints == right.endpoints)
     }
 
@@ -90,11 +90,11 @@ import Testing
     @Test func aNodeIsBelievedAboutItsOwnGeneration() {
         let generation = Int32(now + 2 * GossipState.maximumGenerationLead)
         var right = state(b)
-        var news = EndpointState(id: a, heartbeat: Heartbeat(generation: generation, milliseconds: 0), version: 1)
-        _ = right.merge([news], from: a, nowSeconds: now)
-        #expect(right[a] == news)
-        news.version = 2
-        _ = right.merge([news], nowSeconds: now)
+        var remote = EndpointState(id: a, heartbeat: Heartbeat(generation: generation, milliseconds: 0), version: 1)
+        _ = right.merge([remote], from: a, nowSeconds: now)
+        #expect(right[a] == remote)
+        remote.version = 2
+        _ = right.merge([remote], nowSeconds: now)
         #expect(right[a]?.version == 2)
     }
 
@@ -107,7 +107,7 @@ import Testing
         #expect(right[a] == nil)
         let digest = GossipDigest(id: a, generation: limit + 1, version: 1)
         _ = right.merge([state(a).own], nowSeconds: now)
-        #expect(right.answer(to: [digest], nowSeconds: now).wanted.isEmpty)
+        #expect(right.answer(to: [digest], nowSeconds: now).requested.isEmpty)
         let far = EndpointState(id: a, heartbeat: Heartbeat(generation: limit, milliseconds: 0), version: 1)
         #expect(right.merge([far], nowSeconds: now) == [.heartbeat(a, far.heartbeat)])
     }
@@ -117,10 +117,10 @@ import Testing
         right.setMembers([b, c])
         #expect(right.merge([state(a).own], nowSeconds: now).isEmpty)
         let answer = right.answer(to: state(a).digests, nowSeconds: now)
-        #expect(answer.wanted.isEmpty)
+        #expect(answer.requested.isEmpty)
         #expect(answer.states.map(\.id) == [b])
         right.setMembers([a, b, c])
-        #expect(right.answer(to: state(a).digests, nowSeconds: now).wanted.map(\.id) == [a])
+        #expect(right.answer(to: state(a).digests, nowSeconds: now).requested.map(\.id) == [a])
         _ = right.merge([state(a).own], nowSeconds: now)
         #expect(right[a] != nil)
         right.setMembers([b])
@@ -180,7 +180,7 @@ import Testing
                 if generator.oneIn(4) { continue }  // the answer is lost
                 _ = states[left].merge(answer.states, nowSeconds: now)
                 if generator.oneIn(4) { continue }
-                _ = states[right].merge(states[left].states(wantedBy: answer.wanted), nowSeconds: now)
+                _ = states[right].merge(states[left].states(requestedBy: answer.requested), nowSeconds: now)
             }
             for _ in 0..<3 {
                 for left in 0..<6 {
@@ -232,7 +232,7 @@ import Testing
             rounds += 1
             let answer = full.answer(to: empty.digests, nowSeconds: now)
             let message = GossipMessage(
-                heartbeat: full.own.heartbeat, digests: answer.wanted, states: answer.states)
+                heartbeat: full.own.heartbeat, digests: answer.requested, states: answer.states)
             #expect(message.bytes.count < GossipMessage.maximumByteCount / 2)
             _ = empty.merge(answer.states, nowSeconds: now)
         }
@@ -270,9 +270,9 @@ import Testing
         let bytes = sample().bytes
         var generator = SeededGenerator(seed: 3)
         for _ in 0..<20_000 {
-            var damaged = bytes
-            for _ in 0...generator.below(4) { damaged[generator.below(damaged.count)] = UInt8(generator.below(256)) }
-            _ = try? GossipMessage(damaged)
+            var corrupted = bytes
+            for _ in 0...generator.below(4) { corrupted[generator.below(corrupted.count)] = UInt8(generator.below(256)) }
+            _ = try? GossipMessage(corrupted)
         }
     }
 

@@ -9,10 +9,10 @@ import Testing
         #expect(condition.text == "OK" && NodeHealth("OK").isHealthy)
         condition[.writes] = "takes no writes: no space left on /data\n(1: 2)"
         condition[.majority] = "sees no majority since noon"
-        let told = NodeHealth(condition.text)
-        #expect(told[.writes] == "takes no writes: no space left on /data (1: 2)")
-        #expect(told[.majority] == "sees no majority since noon" && told[.time] == nil)
-        #expect(!told.isServing)
+        let parsed = NodeHealth(condition.text)
+        #expect(parsed[.writes] == "takes no writes: no space left on /data (1: 2)")
+        #expect(parsed[.majority] == "sees no majority since noon" && parsed[.time] == nil)
+        #expect(!parsed.isServing)
         condition[.writes] = nil
         #expect(condition.isServing && !condition.isHealthy)
     }

@@ -91,10 +91,10 @@ import Testing
         try await log.save(Schema())
         let whole = try #require(disk.bytes("data/schema"))
         for index in whole.indices {
-            var damaged = whole
-            damaged[index] ^= 0x40
-            disk.put(damaged, at: "data/schema")
-            disk.put(damaged, at: "data/schema.copy")
+            var corrupted = whole
+            corrupted[index] ^= 0x40
+            disk.put(corrupted, at: "data/schema")
+            disk.put(corrupted, at: "data/schema.copy")
             do {
                 _ = try await log.load()
                 Issue.record("byte \(index) was not missed")
@@ -119,9 +119,9 @@ import Testing
         let whole = try #require(disk.bytes("data/schema"))
         for name in ["data/schema", "data/schema.copy"] {
             for index in whole.indices {
-                var damaged = whole
-                damaged[index] ^= 0x40
-                disk.put(damaged, at: name)
+                var corrupted = whole
+                corrupted[index] ^= 0x40
+                disk.put(corrupted, at: name)
                 let loaded = try await log.load()
                 #expect(loaded == schema, "byte \(index) of \(name)")
                 #expect(disk.bytes("data/schema") == whole && disk.bytes("data/schema.copy") == whole)

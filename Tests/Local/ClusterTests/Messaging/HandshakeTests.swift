@@ -14,7 +14,7 @@ import Testing
 
     private let hello = Hello(
         lane: .data, clusterName: "one", clusterID: cluster, sender: NodeID(UUID(high: 0, low: 6)),
-        wanted: NodeID(UUID(high: 0, low: 5)), address: SocketAddress(ipv4: 10, 0, 0, 6, port: 7_000), epoch: 9)
+        expectedPeer: NodeID(UUID(high: 0, low: 5)), address: SocketAddress(ipv4: 10, 0, 0, 6, port: 7_000), epoch: 9)
 
     private func bytes(_ hello: Hello) -> [UInt8] {
         var writer = ByteWriter()
@@ -52,9 +52,9 @@ import Testing
     @Test func everyFlippedBitOfAGreetingIsFound() {
         let written = bytes(hello)
         for bit in 0..<(written.count * 8) {
-            var damaged = written
-            damaged[bit / 8] ^= 1 << UInt8(bit % 8)
-            #expect(read(damaged).hello == nil, "bit \(bit)")
+            var corrupted = written
+            corrupted[bit / 8] ^= 1 << UInt8(bit % 8)
+            #expect(read(corrupted).hello == nil, "bit \(bit)")
         }
     }
 
@@ -94,7 +94,7 @@ import Testing
             Welcome(formats: .newest, node: identity.node, clusterID: Self.cluster, epoch: 4))
         #expect(identity.answer(to: hello, epoch: 4) == welcome)
         var anyone = hello
-        anyone.wanted = .none
+        anyone.expectedPeer = .none
         anyone.clusterID = UUID(high: 0, low: 0)
         anyone.known = FormatVersion(rawValue: 99)
         #expect(identity.answer(to: anyone, epoch: 4) == welcome)
@@ -109,7 +109,7 @@ import Testing
         changed.clusterID = Self.other
         cases.append((changed, HandshakeRefusal.otherCluster, Self.other.description))
         changed = hello
-        changed.wanted = NodeID(UUID(high: 0, low: 7))
+        changed.expectedPeer = NodeID(UUID(high: 0, low: 7))
         cases.append((changed, HandshakeRefusal.wrongNode, identity.node.description))
         changed = hello
         changed.written = FormatVersion(rawValue: 99)
@@ -118,12 +118,12 @@ import Testing
         changed = hello
         changed.sender = .none
         cases.append((changed, HandshakeRefusal.noIdentity, "did not identify itself"))
-        for (greeting, code, words) in cases {
+        for (greeting, code, text) in cases {
             guard case .refusal(let refusal) = identity.answer(to: greeting, epoch: 0) else {
                 Issue.record("\(greeting) is welcome")
                 continue
             }
-            #expect(refusal.code == code && refusal.reason.contains(words), "\(refusal)")
+            #expect(refusal.code == code && refusal.reason.contains(text), "\(refusal)")
         }
     }
 
@@ -148,14 +148,14 @@ import Testing
 
     @Test func anAnswerIsJudgedToo() {
         let welcome = Welcome(formats: .newest, node: NodeID(UUID(high: 0, low: 6)), clusterID: Self.cluster, epoch: 0)
-        #expect(identity.validate(welcome, wanted: welcome.node) == nil)
-        #expect(identity.validate(welcome, wanted: .none) == nil)
-        #expect(identity.validate(welcome, wanted: identity.node)?.code == HandshakeRefusal.wrongNode)
+        #expect(identity.validate(welcome, expectedPeer: welcome.node) == nil)
+        #expect(identity.validate(welcome, expectedPeer: .none) == nil)
+        #expect(identity.validate(welcome, expectedPeer: identity.node)?.code == HandshakeRefusal.wrongNode)
         var changed = welcome
         changed.formats = FormatVersion(rawValue: 99)
-        #expect(identity.validate(changed, wanted: .none)?.code == HandshakeRefusal.noCommonFormats)
+        #expect(identity.validate(changed, expectedPeer: .none)?.code == HandshakeRefusal.noCommonFormats)
         changed = welcome
         changed.clusterID = Self.other
-        #expect(identity.validate(changed, wanted: .none)?.code == HandshakeRefusal.otherCluster)
+        #expect(identity.validate(changed, expectedPeer: .none)?.code == HandshakeRefusal.otherCluster)
     }
 }

@@ -19,7 +19,7 @@ import Testing
         var writer = ByteWriter()
         Hello(
             lane: lane, clusterName: identity.clusterName, clusterID: identity.clusterID, sender: identity.node,
-            wanted: .none, address: identity.address, epoch: 1
+            expectedPeer: .none, address: identity.address, epoch: 1
         ).write(to: &writer)
         return writer.array()
     }
@@ -34,12 +34,12 @@ import Testing
     @Test func strangersAreSentAway() throws {
         let nodes = MessageWorld(seed: 1)
         try nodes.run { nodes in
-            for words in ["GET / HTTP/1.1\r\n\r\n", "\u{0}", "MRTI\u{0}\u{0}", "\u{16}\u{3}\u{1}"] {
+            for text in ["GET / HTTP/1.1\r\n\r\n", "\u{0}", "MRTI\u{0}\u{0}", "\u{16}\u{3}\u{1}"] {
                 let peer = RawPeer()
                 try await connect(nodes, peer)
-                peer.send(Array(words.utf8))
+                peer.send(Array(text.utf8))
                 try await nodes.wait(until: "the connection is closed", within: .milliseconds(50)) { peer.isClosed }
-                #expect(peer.received.isEmpty, "\(words)")
+                #expect(peer.received.isEmpty, "\(text)")
             }
             #expect(await works(nodes))
         }
@@ -89,9 +89,9 @@ import Testing
                 peer.send(hello(nodes))
             }
             await nodes.pause(.milliseconds(50))
-            var damaged = frame
-            damaged[30] ^= 1
-            bad.send(frame + damaged + frame)
+            var corrupted = frame
+            corrupted[30] ^= 1
+            bad.send(frame + corrupted + frame)
             good.send(frame)
             await nodes.pause(.milliseconds(50))
             #expect(bad.isClosed && !good.isClosed)

@@ -15,10 +15,10 @@ import Testing
         return holding
     }
 
-    private func answer(_ nodes: MessageWorld, _ index: Int, _ place: ReplyAddress, _ body: [UInt8]) async -> Bool {
-        let shard = nodes.services[index].shards[Int(place.loopIndex)]
+    private func answer(_ nodes: MessageWorld, _ index: Int, _ replyAddress: ReplyAddress, _ body: [UInt8]) async -> Bool {
+        let shard = nodes.services[index].shards[Int(replyAddress.loopIndex)]
         return await nodes.onLoop(index, shard) { shard in
-            guard let link = shard.beginReply(place) else { return false }
+            guard let link = shard.beginReply(replyAddress) else { return false }
             link.output.write(body)
             link.end()
             return true
@@ -41,7 +41,7 @@ import Testing
                 #expect(elapsed >= timeout && elapsed <= timeout + 20, "\(elapsed) ms for \(timeout)")
             }
             #expect(collector.failures.count == 3 && collector.failures[3] == .timedOut(MessageWorld.id(1)))
-            #expect(holding.places.count == 3)
+            #expect(holding.replyAddresses.count == 3)
             #expect(await nodes.traffic(0, with: 1, .data).counts.timedOutRequests == 3)
         }
     }
@@ -52,9 +52,9 @@ import Testing
             let holding = await hold(nodes, 1)
             let collector = Collector()
             for tag in 1...3 { _ = await nodes.send(from: 0, to: 1, [UInt8(tag)], tag: UInt64(tag), collector) }
-            try await nodes.wait(until: "the requests have arrived", within: .seconds(1)) { holding.places.count == 3 }
-            for (place, body) in zip(holding.places, holding.bodies).reversed() {
-                #expect(await answer(nodes, 1, place, body))
+            try await nodes.wait(until: "the requests have arrived", within: .seconds(1)) { holding.replyAddresses.count == 3 }
+            for (replyAddress, body) in zip(holding.replyAddresses, holding.bodies).reversed() {
+                #expect(await answer(nodes, 1, replyAddress, body))
             }
             await collector.wait(3)
             #expect(collector.replies == [1: [1], 2: [2], 3: [3]])
@@ -73,19 +73,19 @@ import Testing
             _ = await nodes.send(from: 0, to: 1, [], tag: 1, collector, timeoutMilliseconds: 300)
             _ = await nodes.send(from: 0, to: 1, [], tag: 2, collector, timeoutMilliseconds: 300)
             await nodes.pause(.milliseconds(270))
-            #expect(await answer(nodes, 1, holding.places[0], [1]))
+            #expect(await answer(nodes, 1, holding.replyAddresses[0], [1]))
             await collector.wait(2)
             #expect(collector.replies.isEmpty && collector.failures.count == 2)
             await nodes.pause(.milliseconds(200))
-            #expect(await answer(nodes, 1, holding.places[1], [2]) == false)
+            #expect(await answer(nodes, 1, holding.replyAddresses[1], [2]) == false)
             let counts = await nodes.traffic(0, with: 1, .data).counts
             #expect(counts.lateResponses == 1 && counts.timedOutRequests == 2)
             #expect(await nodes.traffic(1, with: 0, .data).counts.expiredOutgoing == 1)
             // An answer that is given twice is dropped, and so is one after it.
             _ = await nodes.send(from: 0, to: 1, [], tag: 3, collector)
-            try await nodes.wait(until: "the request has arrived", within: .seconds(1)) { holding.places.count == 3 }
-            _ = await answer(nodes, 1, holding.places[2], [3])
-            _ = await answer(nodes, 1, holding.places[2], [4])
+            try await nodes.wait(until: "the request has arrived", within: .seconds(1)) { holding.replyAddresses.count == 3 }
+            _ = await answer(nodes, 1, holding.replyAddresses[2], [3])
+            _ = await answer(nodes, 1, holding.replyAddresses[2], [4])
             await collector.wait(3)
             await nodes.pause(.milliseconds(200))
             #expect(collector.replies == [3: [3]])
@@ -256,7 +256,7 @@ import Testing
             #expect(holding.bodies == [[2]])
             // What is left of its time has travelled with it.
             let there = nodes.machines[1].host.time.monotonicNanoseconds
-            let left = (Int(holding.places[0].deadlineNanoseconds) - Int(there)) / 1_000_000
+            let left = (Int(holding.replyAddresses[0].deadlineNanoseconds) - Int(there)) / 1_000_000
             #expect(left > 300 && left < 1_700, "\(left) ms")
             #expect(await nodes.traffic(0, with: 1, .data).counts.expiredOutgoing == 1)
         }
@@ -270,7 +270,7 @@ import Testing
             _ = await nodes.send(from: 0, to: 1, [], tag: 1, collector, timeoutMilliseconds: 0)
             await collector.wait(1)
             await nodes.pause(.milliseconds(100))
-            #expect(holding.places.isEmpty)
+            #expect(holding.replyAddresses.isEmpty)
         }
     }
 

@@ -104,9 +104,9 @@ import Testing
     @Test func everyFlippedBitIsFound() {
         let bytes = Self.frame([[1, 2, 3], [4]])
         for bit in 0..<(bytes.count * 8) {
-            var damaged = bytes
-            damaged[bit / 8] ^= 1 << UInt8(bit % 8)
-            let (messages, _, fault) = Self.read(damaged)
+            var corrupted = bytes
+            corrupted[bit / 8] ^= 1 << UInt8(bit % 8)
+            let (messages, _, fault) = Self.read(corrupted)
             #expect(messages.isEmpty && fault != nil, "bit \(bit)")
         }
     }
@@ -143,10 +143,10 @@ import Testing
     @Test func messagesThatNoWriterMakesAreRefused() {
         let good = Array(Self.frame([[1, 2]]).dropFirst(16))
         #expect(Self.read(forged(good, uncompressed: 0)).messages.count == 1)
-        for (place, value) in [(0, UInt8(1)), (3, 200), (3, 31), (5, 2), (5, 6), (5, 8), (6, 1), (7, 1)] {
-            var damaged = good
-            damaged[place] = value
-            #expect(Self.read(forged(damaged, uncompressed: 0)).fault == .corruptMessage, "byte \(place)")
+        for (offset, value) in [(0, UInt8(1)), (3, 200), (3, 31), (5, 2), (5, 6), (5, 8), (6, 1), (7, 1)] {
+            var corrupted = good
+            corrupted[offset] = value
+            #expect(Self.read(forged(corrupted, uncompressed: 0)).fault == .corruptMessage, "byte \(offset)")
         }
         #expect(Self.read(forged(Array(good.dropLast()), uncompressed: 0)).fault == .corruptMessage)
         #expect(Self.read(forged(good + [0], uncompressed: 0)).fault == .corruptMessage)

@@ -81,11 +81,11 @@ import Testing
     @Test func nobodyKnowsAStranger() throws {
         let nodes = MessageWorld(seed: 4)
         try nodes.run { nodes in
-            let stranger = MessageWorld.id(77)
-            await #expect(throws: MessageFailure.unreachable(stranger)) {
-                try await nodes.services[0].request(.ping, [], to: stranger, timeout: .seconds(1))
+            let nonMember = MessageWorld.id(77)
+            await #expect(throws: MessageFailure.unreachable(nonMember)) {
+                try await nodes.services[0].request(.ping, [], to: nonMember, timeout: .seconds(1))
             }
-            nodes.services[0].send(.ping, [], to: stranger)
+            nodes.services[0].send(.ping, [], to: nonMember)
         }
     }
 
@@ -244,7 +244,7 @@ import Testing
             }
             let collector = Collector()
             _ = await nodes.send(from: 0, to: 1, [1], tag: 1, collector)
-            try await nodes.wait(until: "the request has arrived", within: .seconds(1)) { holding.places.count == 1 }
+            try await nodes.wait(until: "the request has arrived", within: .seconds(1)) { holding.replyAddresses.count == 1 }
             await nodes.services[0].stop()
             #expect(collector.failures == [1: .closed])
             #expect(await nodes.send(from: 0, to: 1, [1], tag: 2, collector) == .closed)
@@ -256,7 +256,7 @@ import Testing
             }
             // The answer comes too late for a connection that has gone.
             for shard in nodes.services[1].shards {
-                let isTaken = await nodes.onLoop(1, shard) { $0.beginReply(holding.places[0]) != nil }
+                let isTaken = await nodes.onLoop(1, shard) { $0.beginReply(holding.replyAddresses[0]) != nil }
                 #expect(!isTaken)
             }
         }

@@ -99,8 +99,8 @@ final class MessageWorld: Pausing, @unchecked Sendable {
     func onLoop<Value: Sendable>(
         _ index: Int, _ shard: ShardMessages, _ body: @escaping @Sendable (ShardMessages) -> Value
     ) async -> Value {
-        let place = services[index].shards.firstIndex { $0 === shard } ?? 0
-        let loop = machines[index].host.loops[place]
+        let position = services[index].shards.firstIndex { $0 === shard } ?? 0
+        let loop = machines[index].host.loops[position]
         return await withUnsafeContinuation { continuation in
             loop.execute { continuation.resume(returning: body(shard)) }
         }
@@ -195,11 +195,11 @@ final class EchoHandler: RequestHandler {
 ///
 /// `Sendable` is unchecked because a world is used by one thread at a time.
 final class HoldingHandler: RequestHandler, @unchecked Sendable {
-    private(set) var places: [ReplyAddress] = []
+    private(set) var replyAddresses: [ReplyAddress] = []
     private(set) var bodies: [[UInt8]] = []
 
     func received(_ verb: Verb, from node: NodeID, body: RawSpan, reply: ReplyAddress) {
-        places.append(reply)
+        replyAddresses.append(reply)
         bodies.append([UInt8](copying: body))
     }
 }

@@ -21,9 +21,9 @@ import Testing
         let id = requests.add(receiver, tag: 42, link: 5, now: 0, deadline: second)
         #expect(RequestTable.loopIndex(of: id) == 3)
         #expect(requests.link(of: id) == 5 && requests.count == 1)
-        let taken = requests.take(id)
-        #expect(taken?.tag == 42 && taken?.link == 5 && taken?.receiver === receiver)
-        #expect(requests.take(id) == nil && requests.link(of: id) == -1 && requests.count == 0)
+        let removed = requests.remove(id)
+        #expect(removed?.tag == 42 && removed?.link == 5 && removed?.receiver === receiver)
+        #expect(requests.remove(id) == nil && requests.link(of: id) == -1 && requests.count == 0)
     }
 
     @Test func aSlotThatIsUsedAgainHasAnotherID() {
@@ -32,17 +32,17 @@ import Testing
         for tag in 0..<100 {
             let id = requests.add(receiver, tag: UInt64(tag), link: 0, now: 0, deadline: second)
             #expect(seen.insert(id).inserted && id & 0xFF_FFFF == 0)
-            _ = requests.take(id)
+            _ = requests.remove(id)
         }
-        for id in seen { #expect(requests.take(id) == nil) }
+        for id in seen { #expect(requests.remove(id) == nil) }
     }
 
     @Test func anIDOfAnotherLoopIsNobodys() {
         let requests = table()
         let id = requests.add(receiver, tag: 1, link: 0, now: 0, deadline: second)
-        #expect(requests.take(id ^ 1 << 24) == nil)
-        #expect(requests.take(0) == nil && requests.take(.max) == nil)
-        #expect(requests.take(id) != nil)
+        #expect(requests.remove(id ^ 1 << 24) == nil)
+        #expect(requests.remove(0) == nil && requests.remove(.max) == nil)
+        #expect(requests.remove(id) != nil)
     }
 
     @Test func thereIsALimitForAllAndOneForEachLink() {
@@ -52,7 +52,7 @@ import Testing
         #expect(requests.add(receiver, tag: 3, link: 0, now: 0, deadline: second) == 0)
         #expect(requests.add(receiver, tag: 4, link: 1, now: 0, deadline: second) != 0)
         #expect(requests.add(receiver, tag: 5, link: 1, now: 0, deadline: second) == 0)
-        _ = requests.take(first)
+        _ = requests.remove(first)
         #expect(requests.add(receiver, tag: 6, link: 1, now: 0, deadline: second) != 0)
         #expect(requests.count(of: 0) == 1 && requests.count(of: 1) == 2 && requests.count(of: 9) == 0)
     }
@@ -62,8 +62,8 @@ import Testing
         for deadline in [0, 1, tick - 1, tick, tick + 1, second, 100 * second, 3_600 * second] {
             let requests = table()
             _ = requests.add(receiver, tag: 1, link: 0, now: 0, deadline: deadline)
-            if deadline > 0 { #expect(requests.takeExpired(now: deadline - 1) == nil, "deadline \(deadline)") }
-            #expect(requests.takeExpired(now: deadline + tick)?.tag == 1, "deadline \(deadline)")
+            if deadline > 0 { #expect(requests.removeExpired(now: deadline - 1) == nil, "deadline \(deadline)") }
+            #expect(requests.removeExpired(now: deadline + tick)?.tag == 1, "deadline \(deadline)")
             #expect(requests.count == 0 && requests.nextDeadlineNanoseconds == nil)
         }
     }
@@ -84,17 +84,17 @@ import Testing
             _ = requests.add(receiver, tag: UInt64(tag), link: Int32(tag % 2), now: 0, deadline: second)
         }
         var tags: [UInt64] = []
-        while let taken = requests.takeAny(of: 1) { tags.append(taken.tag) }
+        while let removed = requests.removeAny(of: 1) { tags.append(removed.tag) }
         #expect(tags.sorted() == [1, 3, 5, 7, 9])
-        #expect(requests.count == 5 && requests.takeAny(of: 7) == nil && requests.takeAny(of: -1) == nil)
+        #expect(requests.count == 5 && requests.removeAny(of: 7) == nil && requests.removeAny(of: -1) == nil)
     }
 
     @Test func aRequestCanGoOverAnotherLink() {
         let requests = table()
         let id = requests.add(receiver, tag: 1, link: 0, now: 0, deadline: second)
         requests.move(id, to: 4)
-        #expect(requests.takeAny(of: 0) == nil)
-        #expect(requests.takeAny(of: 4)?.tag == 1)
+        #expect(requests.removeAny(of: 0) == nil)
+        #expect(requests.removeAny(of: 4)?.tag == 1)
     }
 
     /// Against a plain list of what waits.
@@ -117,20 +117,20 @@ import Testing
                 let ids = model.keys.sorted()
                 guard !ids.isEmpty else { continue }
                 let id = ids[generator.below(ids.count)]
-                #expect(requests.take(id)?.tag == model[id]?.tag)
+                #expect(requests.remove(id)?.tag == model[id]?.tag)
                 model[id] = nil
             case 6:
                 now += UInt64(generator.below(2_000)) * 1_000_000
-                while let taken = requests.takeExpired(now: now) {
-                    let id = model.first { $0.value.tag == taken.tag }?.key ?? 0
+                while let removed = requests.removeExpired(now: now) {
+                    let id = model.first { $0.value.tag == removed.tag }?.key ?? 0
                     #expect((model[id]?.deadline ?? .max) <= now)
                     model[id] = nil
                 }
                 let overdue = model.values.filter { $0.deadline + 10_000_000 < now }
                 #expect(overdue.isEmpty, "seed \(seed) step \(step)")
             default:
-                if generator.oneIn(20), let taken = requests.takeAny(of: 2) {
-                    let id = model.first { $0.value.tag == taken.tag }?.key ?? 0
+                if generator.oneIn(20), let removed = requests.removeAny(of: 2) {
+                    let id = model.first { $0.value.tag == removed.tag }?.key ?? 0
                     #expect(model[id]?.link == 2)
                     model[id] = nil
                 }

@@ -157,6 +157,6 @@ import Testing
         #expect(open.insert(trace, until: 5_000, now: 0) != 0, "one was over at 0")
         #expect(open.insert(trace, until: 5_000, now: 0) == 0)
         #expect(open.insert(trace, until: 5_000, now: 4_000) != 0)
-        #expect(open.take(numbers.first ?? 0) == nil)
+        #expect(open.remove(numbers.first ?? 0) == nil)
     }
 }

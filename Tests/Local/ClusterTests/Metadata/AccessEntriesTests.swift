@@ -82,7 +82,7 @@ func richRules() -> AccessRules {
         /// A text of one letter, and with a right behind it.
         let name: [UInt8] = [1, 97]
         let granted: [UInt8] = name + [0, 1]
-        let damaged: [(key: String, value: [UInt8])] = [
+        let corrupted: [(key: String, value: [UInt8])] = [
             ("role/", [0, 0, 0, 0]), ("role/x", []), ("role/x", [8, 0, 0, 0]), ("role/x", [4, 127, 0, 0, 0]),
             ("role/x", [4] + name), ("role/x", [0, 127]), ("role/x", [0, 0, 0]), ("role/x", [0, 0, 0, 0, 0]),
             ("role/x", [UInt8](repeating: 0, count: 13)),
@@ -93,7 +93,7 @@ func richRules() -> AccessRules {
             ("grant/data", [127]), ("grant/data", [1] + granted + [0]), ("identity/x", []), ("identity/x", [0xFF]),
             ("network/x", []), ("network/x", [1] + name), ("network/x", [0, 0]), ("roles/x", [0]), ("grant", [0]),
         ]
-        for (key, value) in damaged {
+        for (key, value) in corrupted {
             #expect(throws: DecodingError.self, "\(key) \(value)") { try applying(key, value) }
         }
         #expect(try applying("role/x", [UInt8](repeating: 0, count: 12)).roles["x"] == Role(name: "x"))

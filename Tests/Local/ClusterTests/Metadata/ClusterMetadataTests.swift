@@ -127,14 +127,14 @@ import Testing
         let snapshot: [UInt8] = MetadataCodec.encode(before)
         let edit: [UInt8] = MetadataCodec.encode(MetadataEdit(from: before, to: metadata(3), id: id))
         for index in snapshot.indices {
-            var damaged: [UInt8] = snapshot
-            damaged[index] ^= 0x10
-            #expect(throws: DecodingError.self) { try MetadataCodec.decodeMetadata(damaged) }
+            var corrupted: [UInt8] = snapshot
+            corrupted[index] ^= 0x10
+            #expect(throws: DecodingError.self) { try MetadataCodec.decodeMetadata(corrupted) }
         }
         for index in edit.indices {
-            var damaged: [UInt8] = edit
-            damaged[index] ^= 0x01
-            #expect(throws: DecodingError.self) { try MetadataCodec.decodeEdit(damaged) }
+            var corrupted: [UInt8] = edit
+            corrupted[index] ^= 0x01
+            #expect(throws: DecodingError.self) { try MetadataCodec.decodeEdit(corrupted) }
         }
         for count in 0..<edit.count {
             #expect(throws: DecodingError.self) { try MetadataCodec.decodeEdit(Array(edit.prefix(count))) }

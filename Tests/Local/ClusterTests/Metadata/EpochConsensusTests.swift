@@ -115,11 +115,11 @@ import Testing
     }
 
     @Test func largerBallotsAndLaterEpochsAreReported() {
-        var overruled: EpochProposal = proposal()
-        _ = overruled.received(.answer(.refused(ballot(8))), from: node(1), asked: .preparing)
+        var preempted: EpochProposal = proposal()
+        _ = preempted.received(.answer(.refused(ballot(8))), from: node(1), asked: .preparing)
         #expect(
-            overruled.received(.answer(.refused(ballot(7))), from: node(2), asked: .preparing)
-                == [.end(.overruled(by: ballot(8)))])
+            preempted.received(.answer(.refused(ballot(7))), from: node(2), asked: .preparing)
+                == [.end(.preempted(by: ballot(8)))])
         var behind: EpochProposal = proposal()
         #expect(
             behind.received(.answer(.decided(epoch: 9)), from: node(2), asked: .preparing)

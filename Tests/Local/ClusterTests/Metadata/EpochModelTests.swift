@@ -117,7 +117,7 @@ private struct EpochModel {
                 learn(index, edit)
                 for other in nodes.indices where other != index { send(index, node(other), .commit(edit)) }
                 nodes[index].proposal = nil
-            case .end(.overruled(let ballot)):
+            case .end(.preempted(let ballot)):
                 contendedCount += 1
                 nodes[index].round = ballot.round + 1
                 nodes[index].proposal = nil
@@ -149,9 +149,9 @@ private struct EpochModel {
 
     private mutating func deliver() {
         guard !flying.isEmpty else { return }
-        let place: Int = generator.below(flying.count)
-        let (from, to, message) = flying[place]
-        if !generator.oneIn(10) { flying.remove(at: place) }
+        let position: Int = generator.below(flying.count)
+        let (from, to, message) = flying[position]
+        if !generator.oneIn(10) { flying.remove(at: position) }
         if generator.oneIn(lossRate) { return }
         let known: UInt64 = nodes[to].known
         let isVoter: Bool = voters(after: nodes[to].log.last).contains(node(to))

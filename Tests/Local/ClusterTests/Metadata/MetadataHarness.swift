@@ -68,8 +68,8 @@ final class MetadataHarness: @unchecked Sendable {
         ids[index] = identity.id
         logs[index] = log
         let life: Int = lives[index]
-        let told = LastEpoch()
-        await log.listen { value in self.note(value, index, life, told) }
+        let notified = LastEpoch()
+        await log.listen { value in self.note(value, index, life, notified) }
         let found = SeedAddresses(seeds ?? self.seeds, unknownNames: unknownNames)
         return try await log.start(seeds: { found }, timeout: timeout, hasData: hasData)
     }
@@ -78,10 +78,10 @@ final class MetadataHarness: @unchecked Sendable {
         var epoch: UInt64 = 0
     }
 
-    private func note(_ value: ClusterMetadata, _ index: Int, _ life: Int, _ told: LastEpoch) {
+    private func note(_ value: ClusterMetadata, _ index: Int, _ life: Int, _ notified: LastEpoch) {
         if let other = shown[value.epoch], other != value { broken.append("epoch \(value.epoch) has two values") }
-        if value.epoch <= told.epoch { broken.append("machine \(index) was told \(value.epoch) after \(told.epoch)") }
-        told.epoch = value.epoch
+        if value.epoch <= notified.epoch { broken.append("machine \(index) was told \(value.epoch) after \(notified.epoch)") }
+        notified.epoch = value.epoch
         shown[value.epoch] = value
     }
 

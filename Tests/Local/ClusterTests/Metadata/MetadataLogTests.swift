@@ -328,7 +328,7 @@ import Testing
         try harness.run {
             let value = try await harness.start(0, seeds: [])
             let id = try #require(harness.ids[0])
-            let stranger = SimulatedMessenger(
+            let nonMember = SimulatedMessenger(
                 harness.net, id: node(99), address: harness.address(1), host: harness.machines[1].host)
             var generator = SeededGenerator(seed: 25)
             for round in 0..<400 {
@@ -336,7 +336,7 @@ import Testing
                     var body: [UInt8] = round % 2 == 0 ? value.clusterID.bytes : []
                     body += generator.bytes(generator.below(100))
                     do {
-                        _ = try await stranger.request(verb, body, to: id, timeout: .seconds(1))
+                        _ = try await nonMember.request(verb, body, to: id, timeout: .seconds(1))
                     } catch {
                         guard case .refused? = error as? MessageFailure else {
                             Issue.record("\(verb): \(error)")
@@ -387,8 +387,8 @@ import Testing
             let host: Host = harness.machines[0].host
             do {
                 _ = try harness.run {
-                    for damaged in [path, path + ".copy"] {
-                        let file = try await host.disk.open(damaged, .update)
+                    for corrupted in [path, path + ".copy"] {
+                        let file = try await host.disk.open(corrupted, .update)
                         try await file.write([bytes[20] ^ 1], at: 20)
                         await file.close()
                     }
@@ -396,11 +396,11 @@ import Testing
                 }
                 Issue.record("\(name) was read")
             } catch {
-                guard case .corrupt(let damaged, _)? = error as? MetadataError else {
+                guard case .corrupt(let corrupted, _)? = error as? MetadataError else {
                     Issue.record("\(error)")
                     continue
                 }
-                #expect(damaged == path)
+                #expect(corrupted == path)
             }
         }
     }

@@ -89,12 +89,12 @@ final class SimulatedMessenger: Messenger, @unchecked Sendable {
             for _ in 0..<copies where !isCommitLost {
                 if net.generator.chance(net.lossProbability) || net.isCut(id, other.id) { continue }
                 let message = IncomingMessage(verb: verb, sender: id, body: body)
-                _ = other.host.loops[0].schedule(after: net.delay()) { other.take(message, from: self, waiting) }
+                _ = other.host.loops[0].schedule(after: net.delay()) { other.receive(message, from: self, waiting) }
             }
         }
     }
 
-    private func take(_ message: IncomingMessage, from sender: SimulatedMessenger, _ waiting: Waiting) {
+    private func receive(_ message: IncomingMessage, from sender: SimulatedMessenger, _ waiting: Waiting) {
         guard let handler = handlers[message.verb] else { return }
         let net: MessageNet = self.net
         host.background.run("handle", on: host.loops[0]) {

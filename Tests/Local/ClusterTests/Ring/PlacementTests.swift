@@ -113,8 +113,8 @@ import Testing
         let shapes: [(racks: Int, nodes: Int, factor: Int)] = [(2, 128, 2), (4, 256, 6), (8, 512, 6)]
         for (datacenter, shape) in shapes.enumerated() {
             for rack in 0..<shape.racks {
-                for place in 1...(shape.nodes / shape.racks) {
-                    let token = Int64(place) << 16 | Int64(rack) << 8 | Int64(datacenter)
+                for position in 1...(shape.nodes / shape.racks) {
+                    let token = Int64(position) << 16 | Int64(rack) << 8 | Int64(datacenter)
                     members.append(
                         member(members.count + 1, "\(datacenter)", "\(rack)", tokens: [token]))
                 }
@@ -144,9 +144,9 @@ import Testing
         #expect(everywhere.distinctSets.map(\.natural) == [[node(1), node(3)]])
         #expect(everywhere.distinctSets.map(\.pending) == [[node(2)]])
         #expect(everywhere.scanRanges.map(\.range) == [.wholeRing])
-        let stranger = Topology(members: members, local: .none)
-        #expect(stranger.placement(for: .local).distinctSets.map(\.count) == [0])
-        #expect(stranger.localDatacenter == "")
+        let nonMember = Topology(members: members, local: .none)
+        #expect(nonMember.placement(for: .local).distinctSets.map(\.count) == [0])
+        #expect(nonMember.localDatacenter == "")
     }
 
     @Test func aTokenThatTwoNodesClaimBelongsToTheFirst() {

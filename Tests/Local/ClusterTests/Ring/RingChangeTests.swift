@@ -153,26 +153,26 @@ struct ChangingRing {
         // Far apart on a ring of one copy, two joins do not meet; next to each other they do.
         let apart = metadata([0, 100, 200, 300])
         let first = joining(9, 50, apart)
-        let begun = try stepped(apart) { try $0.beginning(first.change, first.member) }
+        let started = try stepped(apart) { try $0.beginning(first.change, first.member) }
         let far = joining(10, 250, apart)
-        let both = try stepped(begun) { try $0.beginning(far.change, far.member) }
+        let both = try stepped(started) { try $0.beginning(far.change, far.member) }
         #expect(both.changes.map(\.node) == [node(9), node(10)])
         let near = joining(10, 60, apart)
-        #expect(throws: RingChangeRefused.busy(.join, node(9))) { _ = try begun.beginning(near.change, near.member) }
+        #expect(throws: RingChangeRefused.busy(.join, node(9))) { _ = try started.beginning(near.change, near.member) }
     }
 
     @Test func twoChangesOfOneNodeAreRefused() throws {
         let ring = metadata([0, 100, 200, 300])
         let leave = RingChange(id: UUID(high: 0, low: 1), kind: .leave, node: node(1), tokens: [], driver: node(1))
-        let begun = try ring.beginning(leave, ring.members[0])
+        let started = try ring.beginning(leave, ring.members[0])
         let move = RingChange(
             id: UUID(high: 0, low: 2), kind: .move, node: node(1), tokens: [Token(5)], driver: node(1))
-        #expect(throws: RingChangeRefused.busy(.leave, node(1))) { _ = try begun.beginning(move, ring.members[0]) }
+        #expect(throws: RingChangeRefused.busy(.leave, node(1))) { _ = try started.beginning(move, ring.members[0]) }
         let replacing = RingChange(
             id: UUID(high: 0, low: 3), kind: .replace, node: node(9), tokens: ring.members[0].tokens,
             replaced: node(1), driver: node(9))
         #expect(throws: RingChangeRefused.busy(.leave, node(1))) {
-            _ = try begun.beginning(replacing, member(9, tokens: []))
+            _ = try started.beginning(replacing, member(9, tokens: []))
         }
     }
 
@@ -220,8 +220,8 @@ struct ChangingRing {
     @Test func aNodeThatIsAssassinatedTakesItsChangeWithIt() throws {
         let ring = metadata([0, 100])
         let leave = RingChange(id: UUID(high: 0, low: 1), kind: .leave, node: node(1), tokens: [], driver: node(1))
-        let begun = try stepped(ring) { try $0.beginning(leave, ring.members[0]) }
-        let after = try stepped(begun) { try $0.assassinating(node(1)) }
+        let started = try stepped(ring) { try $0.beginning(leave, ring.members[0]) }
+        let after = try stepped(started) { try $0.assassinating(node(1)) }
         #expect(after.member(node(1))?.state == .left)
         #expect(after.changes.isEmpty)
         #expect(after.voters == [node(2)])
@@ -256,10 +256,10 @@ struct ChangingRing {
     private func stepped(
         _ before: ClusterMetadata, _ body: (ClusterMetadata) throws -> ClusterMetadata
     ) throws -> ClusterMetadata {
-        let wanted: ClusterMetadata = try body(before)
-        let edit = MetadataEdit(from: before, to: wanted, id: UUID(high: 5, low: before.epoch))
+        let expected: ClusterMetadata = try body(before)
+        let edit = MetadataEdit(from: before, to: expected, id: UUID(high: 5, low: before.epoch))
         let after: ClusterMetadata = try before.applying(edit)
-        #expect(after.members == wanted.members && after.changes == wanted.changes)
+        #expect(after.members == expected.members && after.changes == expected.changes)
         let whole: [UInt8] = MetadataCodec.encode(after)
         let read: ClusterMetadata = try MetadataCodec.decodeMetadata(whole)
         #expect(read == after)

@@ -21,5 +21,5 @@ struct SilentPeers {
         if !nodes.isEmpty { nodes.removeAll { $0 == node } }
     }
 
-    mutating func keepMembers(of directory: PeerDirectory) { nodes.removeAll { directory.locations[$0] == nil } }
+    mutating func retainMembers(of directory: PeerDirectory) { nodes.removeAll { directory.locations[$0] == nil } }
 }

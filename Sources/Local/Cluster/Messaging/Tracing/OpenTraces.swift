@@ -25,5 +25,5 @@ struct OpenTraces {
 
     func find(_ number: UInt16) -> RequestTrace? { entries[number]?.trace }
 
-    mutating func take(_ number: UInt16) -> RequestTrace? { entries.removeValue(forKey: number)?.trace }
+    mutating func remove(_ number: UInt16) -> RequestTrace? { entries.removeValue(forKey: number)?.trace }
 }

@@ -76,8 +76,8 @@ public final class RequestTrace: Sendable {
     /// Adds events from other nodes.
     package func add(_ events: [TraceEvent]) {
         state.withLock { state in
-            let room: Int = RequestTrace.eventCount - state.events.count
-            state.events += events.prefix(max(0, room))
+            let freeCount: Int = RequestTrace.eventCount - state.events.count
+            state.events += events.prefix(max(0, freeCount))
         }
     }
 

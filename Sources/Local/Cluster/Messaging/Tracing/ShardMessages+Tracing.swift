@@ -40,7 +40,7 @@ extension ShardMessages {
         let verb: String = Verb(rawValue: replyAddress.verbNumber)?.traceName ?? "UNKNOWN"
         trace.add("\(verb)_REQ message received from \(link.traceText)")
         let rest = UnsafeRawBufferPointer(rebasing: body[ShardMessages.sessionByteCount...])
-        carryOut(rest, link, self.place(replyAddress, with: trace))
+        invokeHandler(rest, link, self.place(replyAddress, with: trace))
     }
 
     /// Passes the events of a traced response to its receiver. Returns the rest of the body, or nil if it is corrupt.
@@ -55,7 +55,7 @@ extension ShardMessages {
 
     /// Begins a response with the events that were recorded on this node.
     func beginTracedReply(_ replyAddress: ReplyAddress, _ flags: UInt8, _ link: PeerLink) -> PeerLink? {
-        guard let trace = openTraces.take(replyAddress.trace) else {
+        guard let trace = openTraces.remove(replyAddress.trace) else {
             return link.beginResponse(replyAddress, flags) ? link : nil
         }
         guard link.beginResponse(replyAddress, flags | MessageHeader.traced) else { return nil }

@@ -11,10 +11,10 @@ package enum FrameCompression {
         guard source.count <= Int(Int32.max) else { return }
         let bound = Int(LZ4_compressBound(Int32(source.count)))
         guard bound > 0 else { return }
-        target.writeDirectly(upTo: bound) { room in
+        target.writeDirectly(upTo: bound) { buffer in
             let written = LZ4_compress_default(
                 source.baseAddress?.assumingMemoryBound(to: CChar.self),
-                room.baseAddress?.assumingMemoryBound(to: CChar.self), Int32(source.count), Int32(bound))
+                buffer.baseAddress?.assumingMemoryBound(to: CChar.self), Int32(source.count), Int32(bound))
             return max(0, Int(written))
         }
     }
@@ -26,14 +26,14 @@ package enum FrameCompression {
         guard block.count <= Int(Int32.max), byteCount <= Int(Int32.max),
             byteCount <= block.count * maximumExpansion + 64
         else { return false }
-        var isWhole = false
-        target.writeDirectly(upTo: byteCount) { room in
+        var isComplete = false
+        target.writeDirectly(upTo: byteCount) { buffer in
             let written = LZ4_decompress_safe(
                 block.baseAddress?.assumingMemoryBound(to: CChar.self),
-                room.baseAddress?.assumingMemoryBound(to: CChar.self), Int32(block.count), Int32(byteCount))
-            isWhole = Int(written) == byteCount
-            return isWhole ? byteCount : 0
+                buffer.baseAddress?.assumingMemoryBound(to: CChar.self), Int32(block.count), Int32(byteCount))
+            isComplete = Int(written) == byteCount
+            return isComplete ? byteCount : 0
         }
-        return isWhole
+        return isComplete
     }
 }

@@ -24,7 +24,7 @@ package struct Hello: Equatable, Sendable {
     package var clusterID: UUID
     package var sender: NodeID
     /// The expected receiver, or `.none` for any node.
-    package var wanted: NodeID
+    package var expectedPeer: NodeID
     /// The sender's internode address.
     package var address: SocketAddress
     package var epoch: UInt64
@@ -32,7 +32,7 @@ package struct Hello: Equatable, Sendable {
     package init(
         written: FormatVersion = .first, known: FormatVersion = .newest, lane: Lane, clusterName: String,
         clusterID: UUID,
-        sender: NodeID, wanted: NodeID, address: SocketAddress, epoch: UInt64
+        sender: NodeID, expectedPeer: NodeID, address: SocketAddress, epoch: UInt64
     ) {
         self.written = written
         self.known = known
@@ -40,7 +40,7 @@ package struct Hello: Equatable, Sendable {
         self.clusterName = clusterName
         self.clusterID = clusterID
         self.sender = sender
-        self.wanted = wanted
+        self.expectedPeer = expectedPeer
         self.address = address
         self.epoch = epoch
     }
@@ -53,7 +53,7 @@ package struct Hello: Equatable, Sendable {
         writer.write(UInt8(0))
         writer.write(UInt16(truncatingIfNeeded: clusterName.utf8.count))
         writer.writeUTF8(clusterName)
-        for id in [clusterID, sender.uuid, wanted.uuid] { writer.write(id.bytes) }
+        for id in [clusterID, sender.uuid, expectedPeer.uuid] { writer.write(id.bytes) }
         writer.write(UInt8(truncatingIfNeeded: address.host.count))
         writer.write(address.host)
         writer.write(address.port)
@@ -84,7 +84,7 @@ package struct Hello: Equatable, Sendable {
         self.clusterName = String(decoding: try reader.readArray(nameByteCount), as: UTF8.self)
         self.clusterID = try Envelope.readUUID(&reader)
         self.sender = NodeID(try Envelope.readUUID(&reader))
-        self.wanted = NodeID(try Envelope.readUUID(&reader))
+        self.expectedPeer = NodeID(try Envelope.readUUID(&reader))
         let hostByteCount = Int(try reader.readUInt8())
         guard hostByteCount == 4 || hostByteCount == 16 else {
             throw .invalid(offset: reader.offset, what: "an invalid address length")

@@ -70,14 +70,14 @@ package struct MessageHeader: Equatable, Sendable {
     ///
     /// Hot: once per message.
     package func begin(in writer: inout ByteWriter) {
-        var room: ReservedBytes = writer.room(for: MessageHeader.byteCount)
-        room.put(UInt32(0))
-        room.put(UInt32(verbNumber) << 24 | UInt32(flags) << 16)
-        room.put(id)
-        room.put(epoch)
-        room.put(clock)
-        room.put(timeoutMilliseconds)
-        writer.take(room)
+        var reserved: ReservedBytes = writer.room(for: MessageHeader.byteCount)
+        reserved.put(UInt32(0))
+        reserved.put(UInt32(verbNumber) << 24 | UInt32(flags) << 16)
+        reserved.put(id)
+        reserved.put(epoch)
+        reserved.put(clock)
+        reserved.put(timeoutMilliseconds)
+        writer.take(reserved)
     }
 
     /// Finishes the message at `start` by filling in its length. Returns the message size.
