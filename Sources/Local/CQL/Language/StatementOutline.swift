@@ -83,8 +83,8 @@ private struct OutlineScan {
                     before = .word
                     continue
                 }
-                let isApart: Bool = before == .opening || before == .word && Lexer.isWhitespace(byte(start &- 1))
-                guard gap != nil, isApart, isAtEndOfValue else { return nil }
+                let isSeparated: Bool = before == .opening || before == .word && Lexer.isWhitespace(byte(start &- 1))
+                guard gap != nil, isSeparated, isAtEndOfValue else { return nil }
                 before = .closing
                 return (gap, start)
             }

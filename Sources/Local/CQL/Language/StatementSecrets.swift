@@ -27,7 +27,7 @@ package enum StatementSecrets {
     private static func withoutSecrets(_ text: String) -> String? {
         let bytes = Array(text.utf8)
         let wordEnd: Int? = end(of: "password", in: bytes)
-        if wordEnd == nil, beginsHarmlessly(bytes), !BackupStatement.begins(text) { return nil }
+        if wordEnd == nil, startsWithSafeKeyword(bytes), !BackupStatement.begins(text) { return nil }
         let lexer = Lexer(bytes)
         let credentials: Int? = credentialsOffset(lexer.lexemes, bytes)
         if credentials == nil, (try? CQLParser.parse(text)) != nil {
@@ -44,24 +44,24 @@ package enum StatementSecrets {
     // MARK: Detection
 
     /// Keywords that cannot start a role definition. Most texts start with one and need no further inspection.
-    private static let harmlessWords: Set<String> = [
+    private static let safeKeywords: Set<String> = [
         "select", "insert", "update", "delete", "begin", "use", "truncate", "drop", "describe", "desc",
     ]
 
-    private static func beginsHarmlessly(_ bytes: [UInt8]) -> Bool {
+    private static func startsWithSafeKeyword(_ bytes: [UInt8]) -> Bool {
         var start = 0
         while let end = Lexer.triviaEnd(in: bytes, at: start), end > start, end <= bytes.count { start = end }
         var end = start
         while end < bytes.count, end - start <= 8, Lexer.isLetter(bytes[end]) { end += 1 }
-        return harmlessWords.contains(String(decoding: bytes[start..<end], as: UTF8.self).lowercased())
+        return safeKeywords.contains(String(decoding: bytes[start..<end], as: UTF8.self).lowercased())
     }
 
     /// Returns the end of the first occurrence of a lowercase word, ignoring case.
     private static func end(of word: StaticString, in bytes: [UInt8]) -> Int? {
-        let wanted = Array(word.description.utf8)
-        guard bytes.count >= wanted.count else { return nil }
-        for start in 0...(bytes.count - wanted.count) where bytes[start] | 0x20 == wanted[0] {
-            if wanted.indices.allSatisfy({ bytes[start + $0] | 0x20 == wanted[$0] }) { return start + wanted.count }
+        let pattern = Array(word.description.utf8)
+        guard bytes.count >= pattern.count else { return nil }
+        for start in 0...(bytes.count - pattern.count) where bytes[start] | 0x20 == pattern[0] {
+            if pattern.indices.allSatisfy({ bytes[start + $0] | 0x20 == pattern[$0] }) { return start + pattern.count }
         }
         return nil
     }

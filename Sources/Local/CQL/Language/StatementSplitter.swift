@@ -63,7 +63,7 @@ package struct StatementSplitter {
     package mutating func next() -> Piece? {
         while offset < bytes.count {
             // Comment and `$$` delimiters have two bytes, so the last byte may have to wait for the next one.
-            guard offset + 1 < bytes.count || !needsSuccessor(bytes[offset]) else { return nil }
+            guard offset + 1 < bytes.count || !needsLookahead(bytes[offset]) else { return nil }
             if let piece = step() { return piece }
         }
         return nil
@@ -89,7 +89,7 @@ package struct StatementSplitter {
         }
     }
 
-    private func needsSuccessor(_ byte: UInt8) -> Bool {
+    private func needsLookahead(_ byte: UInt8) -> Bool {
         switch scanState {
         case .code, .word:
             byte == UInt8(ascii: "-") || byte == UInt8(ascii: "/") || byte == UInt8(ascii: "$")

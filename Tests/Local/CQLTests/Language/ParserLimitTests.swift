@@ -96,15 +96,15 @@ import Testing
 
     private func mutate(_ bytes: inout [UInt8], _ words: [[UInt8]], _ generator: inout SeededGenerator) {
         guard !bytes.isEmpty else { return }
-        let place = Int.random(in: 0..<bytes.count, using: &generator)
+        let offset = Int.random(in: 0..<bytes.count, using: &generator)
         switch Int.random(in: 0..<7, using: &generator) {
-        case 0: bytes[place] ^= UInt8(1) << UInt8.random(in: 0..<8, using: &generator)
-        case 1: bytes.removeSubrange(place...)
-        case 2: bytes.removeSubrange(..<place)
-        case 3: bytes.insert(UInt8.random(in: 0...255, using: &generator), at: place)
+        case 0: bytes[offset] ^= UInt8(1) << UInt8.random(in: 0..<8, using: &generator)
+        case 1: bytes.removeSubrange(offset...)
+        case 2: bytes.removeSubrange(..<offset)
+        case 3: bytes.insert(UInt8.random(in: 0...255, using: &generator), at: offset)
         case 4:
             let word = words[Int.random(in: 0..<words.count, using: &generator)]
-            bytes.insert(contentsOf: [0x20] + word + [0x20], at: place)
+            bytes.insert(contentsOf: [0x20] + word + [0x20], at: offset)
         case 5:
             var parts = bytes.split(separator: 0x20).map(Array.init)
             guard parts.count > 1 else { return }

@@ -25,9 +25,9 @@ import Testing
         ("UPDATE t SET v = v - 1 + 2 WHERE k = 1;", "in parentheses"),
         ("IF \(String(repeating: "(", count: 5_000))a.v = 1", "nesting"),
     ])
-    func aMistakeIsNamed(body: String, words: String) {
+    func aMistakeIsNamed(body: String, expected: String) {
         let error = #expect(throws: CQLSyntaxError.self) { try CQLParser.parse("BEGIN TRANSACTION \(body) COMMIT TRANSACTION") }
-        #expect(error?.description.contains(words) == true)
+        #expect(error?.description.contains(expected) == true)
     }
 
     @Test func itsWordsRemainNames() throws {

@@ -68,12 +68,12 @@ import Testing
         text.withUnsafeBytes { BodyCompression.compressBody($0, with: compression, into: &packed) }
         let sound = packed.array()
         for _ in 0..<20_000 {
-            var damaged = sound
+            var corrupted = sound
             for _ in 0..<(1 + generator.below(4)) {
-                damaged[generator.below(damaged.count)] = UInt8(truncatingIfNeeded: generator.next())
+                corrupted[generator.below(corrupted.count)] = UInt8(truncatingIfNeeded: generator.next())
             }
-            damaged.removeLast(generator.below(damaged.count))
-            let held = (try? Self.unpacked(damaged, compression, limit: 4_000))?.held ?? 0
+            corrupted.removeLast(generator.below(corrupted.count))
+            let held = (try? Self.unpacked(corrupted, compression, limit: 4_000))?.held ?? 0
             #expect(held <= 4_256)
         }
     }

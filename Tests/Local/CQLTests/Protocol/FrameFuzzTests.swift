@@ -52,9 +52,9 @@ import Testing
         }
         return [
             message(.result, 1) { writer in
-                let place = writer.beginRows(metadata, version: version, pagingState: [1, 2])
+                let countOffset = writer.beginRows(metadata, version: version, pagingState: [1, 2])
                 for _ in 0..<12 { writer.writeValue([1, 2, 3]) }
-                writer.endRows(place, rowCount: 4)
+                writer.endRows(countOffset, rowCount: 4)
             },
             message(.result, 2) {
                 let markers = PreparedMetadata(columns: columns, partitionKeyIndexes: [0])
@@ -76,14 +76,14 @@ import Testing
     private static func mutated(_ sound: [UInt8], _ generator: inout SeededGenerator) -> [UInt8] {
         var bytes = sound
         for _ in 0..<(1 + generator.below(6)) where !bytes.isEmpty {
-            let place = generator.below(bytes.count)
+            let offset = generator.below(bytes.count)
             switch generator.below(6) {
-            case 0: bytes[place] = UInt8(truncatingIfNeeded: generator.next())
-            case 1: bytes[place] ^= 1 << UInt8(generator.below(8))
-            case 2: bytes[place] = [0, 1, 0x7F, 0x80, 0xFE, 0xFF][generator.below(6)]
-            case 3: bytes.removeSubrange(place..<min(bytes.count, place + 1 + generator.below(9)))
-            case 4: bytes.insert(contentsOf: generator.bytes(1 + generator.below(9)), at: place)
-            default: bytes.insert(contentsOf: bytes[place..<min(bytes.count, place + 30)], at: place)
+            case 0: bytes[offset] = UInt8(truncatingIfNeeded: generator.next())
+            case 1: bytes[offset] ^= 1 << UInt8(generator.below(8))
+            case 2: bytes[offset] = [0, 1, 0x7F, 0x80, 0xFE, 0xFF][generator.below(6)]
+            case 3: bytes.removeSubrange(offset..<min(bytes.count, offset + 1 + generator.below(9)))
+            case 4: bytes.insert(contentsOf: generator.bytes(1 + generator.below(9)), at: offset)
+            default: bytes.insert(contentsOf: bytes[offset..<min(bytes.count, offset + 30)], at: offset)
             }
         }
         return bytes

@@ -141,10 +141,10 @@ import Testing
         let sound = framing.bytes(of: [message])
         for index in sound.indices {
             for bit in [UInt8(1), 0x80] {
-                var damaged = sound
-                damaged[index] ^= bit
+                var corrupted = sound
+                corrupted[index] ^= bit
                 var buffer = framing.readBuffer(.server)
-                let outcomes = buffer.receive(damaged)
+                let outcomes = buffer.receive(corrupted)
                 guard case .broken(let fault, _)? = outcomes.first, outcomes.count == 1 else {
                     Issue.record("byte \(index) is not covered")
                     continue

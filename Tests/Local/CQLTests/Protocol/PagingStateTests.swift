@@ -27,9 +27,9 @@ import Testing
         #expect(isRefused([]))
         for count in 0..<sound.count { #expect(isRefused(Array(sound[..<count]))) }
         for index in sound.indices {
-            var damaged = sound
-            damaged[index] ^= 0x10
-            #expect(isRefused(damaged))
+            var corrupted = sound
+            corrupted[index] ^= 0x10
+            #expect(isRefused(corrupted))
         }
         // Another format with a right checksum.
         var writer = ByteWriter()

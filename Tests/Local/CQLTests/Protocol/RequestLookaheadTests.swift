@@ -49,12 +49,12 @@ import Testing
 
     @Test(arguments: [ProtocolVersion.v4, .v5]) func whatItFindsInDamagedBytesLiesInsideThem(version: ProtocolVersion) {
         let whole: [UInt8] = envelopes(version)
-        for place in whole.indices {
-            _ = glance(Array(whole[..<place]), version)
+        for offset in whole.indices {
+            _ = glance(Array(whole[..<offset]), version)
             for byte: UInt8 in [0, 1, 0x7F, 0xFF] {
-                var damaged: [UInt8] = whole
-                damaged[place] = byte
-                _ = glance(damaged, version)
+                var corrupted: [UInt8] = whole
+                corrupted[offset] = byte
+                _ = glance(corrupted, version)
             }
         }
     }

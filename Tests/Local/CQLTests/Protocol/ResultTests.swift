@@ -87,12 +87,12 @@ import Testing
     func rowsComeBackWithTheirColumnsAndPages(version: ProtocolVersion) throws {
         let metadata = ResultMetadata(columns: Array(Self.columns.prefix(2)))
         let body = Self.body { writer in
-            let place = writer.beginRows(metadata, version: version, pagingState: [5, 6])
+            let countOffset = writer.beginRows(metadata, version: version, pagingState: [5, 6])
             for row in 0..<3 {
                 writer.writeValue([UInt8(row)])
                 writer.writeNull()
             }
-            writer.endRows(place, rowCount: 3)
+            writer.endRows(countOffset, rowCount: 3)
         }
         guard case .rows(let rows) = try Self.decode(.result, version, body).response else {
             Issue.record("no rows")
@@ -109,9 +109,9 @@ import Testing
     @Test func aSmallRowsResultHasItsKnownBytes() {
         let column = ColumnSpecification(keyspace: "k", table: "t", name: "c", type: .int)
         let body = Self.body { writer in
-            let place = writer.beginRows(ResultMetadata(columns: [column]), version: .v4)
+            let countOffset = writer.beginRows(ResultMetadata(columns: [column]), version: .v4)
             writer.writeValue([0, 0, 0, 9])
-            writer.endRows(place, rowCount: 1)
+            writer.endRows(countOffset, rowCount: 1)
         }
         let known: [UInt8] = [
             0, 0, 0, 2, 0, 0, 0, 1, 0, 0, 0, 1, 0, 1, 0x6B, 0, 1, 0x74, 0, 1, 0x63, 0, 9, 0, 0, 0, 1, 0, 0, 0, 4, 0, 0,
@@ -125,8 +125,8 @@ import Testing
         columns[1].table = "others"
         let metadata = ResultMetadata(columns: columns)
         let body = Self.body { writer in
-            let place = writer.beginRows(metadata, version: .v4)
-            writer.endRows(place, rowCount: 0)
+            let countOffset = writer.beginRows(metadata, version: .v4)
+            writer.endRows(countOffset, rowCount: 0)
         }
         guard case .rows(let rows) = try Self.decode(.result, .v4, body).response else { return }
         #expect(rows.metadata.columns == columns)
@@ -137,16 +137,16 @@ import Testing
         let metadata = ResultMetadata(columns: Array(Self.columns.prefix(2)))
         for version in ProtocolVersion.allCases {
             let body = Self.body { writer in
-                let place = writer.beginRows(metadata, version: version, isSkipped: true)
-                writer.endRows(place, rowCount: 0)
+                let countOffset = writer.beginRows(metadata, version: version, isSkipped: true)
+                writer.endRows(countOffset, rowCount: 0)
             }
             guard case .rows(let rows) = try Self.decode(.result, version, body).response else { return }
             #expect(rows.metadata.columns.isEmpty)
             #expect(rows.metadata.columnCount == 2)
         }
         let changed = Self.body { writer in
-            let place = writer.beginRows(metadata, version: .v5, isSkipped: true, isChanged: true)
-            writer.endRows(place, rowCount: 0)
+            let countOffset = writer.beginRows(metadata, version: .v5, isSkipped: true, isChanged: true)
+            writer.endRows(countOffset, rowCount: 0)
         }
         guard case .rows(let rows) = try Self.decode(.result, .v5, changed).response else { return }
         #expect(rows.metadata.changedID == metadata.id)
@@ -194,8 +194,8 @@ import Testing
     @Test func aRowCountThatTheBodyCannotHoldIsRefused() {
         let metadata = ResultMetadata(columns: Array(Self.columns.prefix(1)))
         let body = Self.body { writer in
-            let place = writer.beginRows(metadata, version: .v4)
-            writer.endRows(place, rowCount: 2_000_000_000)
+            let countOffset = writer.beginRows(metadata, version: .v4)
+            writer.endRows(countOffset, rowCount: 2_000_000_000)
         }
         #expect(throws: ProtocolError.self) { _ = try Self.decode(.result, .v4, body) }
     }

@@ -21,14 +21,14 @@ import Testing
         let answer = try #require(Self.answer([number, 0, 0, 3, 5, 0, 0, 0, 0]))
         #expect(answer[0] == 0x85)
         #expect(Array(answer[2...4]) == [0, 3, 0])
-        let words =
+        let expected =
             "Invalid or unsupported protocol version (\(number)); supported versions are (3/v3, 4/v4, 5/v5, 6/v6-beta)"
-        #expect(Self.text(answer) == words)
+        #expect(Self.text(answer) == expected)
         let header = FrameHeader(
             version: .v5, flags: [], stream: 3, opcode: .error, bodyByteCount: answer.count - 9)
         let body = Array(answer[9...])
         let read = try Response.decode(header, body.span.bytes).response
-        #expect(read == .error(.protocolError(message: words)))
+        #expect(read == .error(.protocolError(message: expected)))
     }
 
     @Test(arguments: [UInt8(1), 2])
@@ -37,8 +37,8 @@ import Testing
         #expect(Array(answer[..<4]) == [number | 0x80, 0, 5, 0])
         let length = Int(answer[6]) << 8 | Int(answer[7])
         #expect(length == answer.count - 8)
-        let words = VersionNegotiation.message(for: number)
-        #expect(Self.text(answer, headerByteCount: 8) == words)
+        let expected = VersionNegotiation.message(for: number)
+        #expect(Self.text(answer, headerByteCount: 8) == expected)
     }
 
     @Test func theBetaVersionIsToldOfItsFlag() throws {

@@ -35,11 +35,11 @@ extension StatementParser {
             let entry = try parser.mapEntry()
             guard let key = entry.key.propertyConstant else {
                 throw parser.invalidStatement(
-                    "Invalid property name: \(entry.key.cqlText)" + entry.key.bindMarkerRemark)
+                    "Invalid property name: \(entry.key.cqlText)" + entry.key.bindMarkerHint)
             }
             guard let value = entry.value.propertyConstant else {
                 let problem = "Invalid property value: \(entry.value.cqlText) for property: \(entry.key.cqlText)"
-                throw parser.invalidStatement(problem + entry.value.bindMarkerRemark)
+                throw parser.invalidStatement(problem + entry.value.bindMarkerHint)
             }
             guard seen.insert(key.rawText).inserted else {
                 throw parser.invalidStatement("Multiple definition for property \(key.rawText)")
@@ -56,7 +56,7 @@ extension Term {
         return literal
     }
 
-    fileprivate var bindMarkerRemark: String {
+    fileprivate var bindMarkerHint: String {
         guard case .bindMarker = self else { return "" }
         return " (bind variables are not supported in DDL queries)"
     }

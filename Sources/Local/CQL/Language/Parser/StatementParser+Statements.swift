@@ -38,9 +38,9 @@ extension StatementParser {
             return .describe(try describeStatement())
         case .explain:
             advance()
-            let isCarriedOut: Bool = accept(.analyze)
+            let isAnalyze: Bool = accept(.analyze)
             guard isAt(.select) else { throw mismatch(expecting: Keyword.select.grammarName) }
-            return .explain(ExplainStatement(select: try selectStatement(), isCarriedOut: isCarriedOut))
+            return .explain(ExplainStatement(select: try selectStatement(), isAnalyze: isAnalyze))
         default: throw noViableAlternative()
         }
     }

@@ -18,7 +18,7 @@ extension StatementParser {
         advance()
         let ifNotExists = try ifNotExists()
         let table = try tableName()
-        if accept(.like) { return .copyTable(try copyTableStatement(table: table, ifNotExists: ifNotExists)) }
+        if accept(.like) { return .copyTable(try createTableLikeStatement(table: table, ifNotExists: ifNotExists)) }
         try expect(.leftParenthesis)
         var columns: [ColumnDeclaration] = []
         var primaryKeys: [PrimaryKeyDeclaration] = []
@@ -124,7 +124,7 @@ extension StatementParser {
         return ClusteringOrdering(column: column, isDescending: isDescending)
     }
 
-    private mutating func copyTableStatement(
+    private mutating func createTableLikeStatement(
         table: QualifiedName, ifNotExists: Bool
     ) throws(CQLSyntaxError) -> CopyTableStatement {
         let source = try tableName()
@@ -168,7 +168,7 @@ extension StatementParser {
             if accept(.compact, .storage) { return .dropCompactStorage }
             let ifExists = try ifExists()
             let columns = try oneOrMore { parser throws(CQLSyntaxError) in try parser.name() }
-            return .dropColumns(columns, ifExists: ifExists, timestamp: try droppedAt())
+            return .dropColumns(columns, ifExists: ifExists, timestamp: try usingTimestampClause())
         case .rename:
             advance()
             let ifExists = try ifExists()
@@ -203,7 +203,7 @@ extension StatementParser {
         return elements
     }
 
-    private mutating func droppedAt() throws(CQLSyntaxError) -> Int64? {
+    private mutating func usingTimestampClause() throws(CQLSyntaxError) -> Int64? {
         guard accept(.using) else { return nil }
         try expect(.timestamp)
         guard isAt(.integer) else { throw mismatch(expecting: Lexeme.Kind.integer.grammarName) }

@@ -110,8 +110,8 @@ extension CQLPrinter {
         case .addColumns(let columns, let isConditional):
             return " ADD " + ifNotExists(isConditional) + "(" + list(columns, columnDeclaration) + ")"
         case .dropColumns(let columns, let isConditional, let timestamp):
-            let moment = timestamp.map { " USING TIMESTAMP \($0)" } ?? ""
-            return " DROP " + ifExists(isConditional) + "(" + names(columns) + ")" + moment
+            let usingTimestamp = timestamp.map { " USING TIMESTAMP \($0)" } ?? ""
+            return " DROP " + ifExists(isConditional) + "(" + names(columns) + ")" + usingTimestamp
         case .renameColumns(let renames, let isConditional):
             return " RENAME " + ifExists(isConditional) + joined(renames, " AND ", rename)
         case .alterColumnType(let column, let type): return " ALTER " + name(column) + " TYPE " + self.type(type)

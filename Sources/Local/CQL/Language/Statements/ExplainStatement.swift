@@ -4,8 +4,8 @@ package struct ExplainStatement: Hashable, Sendable {
     /// Whether the query is also executed and measured (`EXPLAIN ANALYZE`).
     package let isAnalyze: Bool
 
-    package init(select: SelectStatement, isCarriedOut: Bool) {
+    package init(select: SelectStatement, isAnalyze: Bool) {
         self.select = select
-        self.isAnalyze = isCarriedOut
+        self.isAnalyze = isAnalyze
     }
 }

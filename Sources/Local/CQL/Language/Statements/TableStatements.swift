@@ -9,12 +9,12 @@ package struct CreateTableStatement: Hashable, Sendable {
     package let isCompactStorage: Bool
     package let properties: [Property]
 
-    /// Returns the statement with only the properties that satisfy `isWanted`.
-    package func reduced(keepsCompactStorage: Bool = false, to isWanted: (Property) -> Bool) -> CreateTableStatement {
+    /// Returns the statement with only the properties that satisfy `isIncluded`.
+    package func reduced(keepsCompactStorage: Bool = false, to isIncluded: (Property) -> Bool) -> CreateTableStatement {
         CreateTableStatement(
             table: table, ifNotExists: ifNotExists, columns: columns, primaryKeys: primaryKeys,
             clusteringOrder: clusteringOrder, isCompactStorage: isCompactStorage && keepsCompactStorage,
-            properties: properties.filter(isWanted))
+            properties: properties.filter(isIncluded))
     }
 }
 

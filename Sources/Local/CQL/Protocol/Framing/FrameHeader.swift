@@ -49,10 +49,10 @@ public struct FrameHeader: Equatable, Sendable {
         let first = UInt64(version.rawValue | (opcode.isRequest ? 0 : FrameHeader.responseBit)) << 56
         let middle = UInt64(flags.rawValue) << 48 | UInt64(UInt16(bitPattern: stream)) << 32
         let length = UInt64(UInt32(truncatingIfNeeded: bodyByteCount))
-        var room: ReservedBytes = writer.room(for: FrameHeader.byteCount)
-        room.put(first | middle | UInt64(opcode.rawValue) << 24 | length >> 8)
-        room.put(UInt8(truncatingIfNeeded: length))
-        writer.take(room)
+        var reserved: ReservedBytes = writer.room(for: FrameHeader.byteCount)
+        reserved.put(first | middle | UInt64(opcode.rawValue) << 24 | length >> 8)
+        reserved.put(UInt8(truncatingIfNeeded: length))
+        writer.take(reserved)
     }
 }
 

@@ -363,9 +363,9 @@ public struct FrameSplitter: ~Copyable {
 
     /// Reads the total size of a multi-segment envelope from its header. Returns a step if the envelope is rejected.
     private mutating func validateAssembly(_ consumed: Int) throws(FrameFailure) -> FrameStep? {
-        let begun = assembly.withUnsafeBytes { $0 }
-        guard let base = begun.baseAddress else { return nil }
-        switch validateHeader(base, begun.count) {
+        let partial = assembly.withUnsafeBytes { $0 }
+        guard let base = partial.baseAddress else { return nil }
+        switch validateHeader(base, partial.count) {
         case .incomplete: return nil
         case .valid(let header):
             assemblyByteCount = FrameHeader.byteCount + header.bodyByteCount
@@ -374,8 +374,8 @@ public struct FrameSplitter: ~Copyable {
             throw FrameFailure(fault: .versionChanged(got: client.number, connection: version ?? .v5))
         case .broken(let fault, _): throw FrameFailure(fault: fault)
         case .rejected(let fault, let stream, let byteCount):
-            guard begun.count <= byteCount else { throw FrameFailure(fault: .strayEnvelope) }
-            assemblySkipped = byteCount - begun.count
+            guard partial.count <= byteCount else { throw FrameFailure(fault: .strayEnvelope) }
+            assemblySkipped = byteCount - partial.count
             assembly.removeAll(keepingAtMost: limits.keptScratchByteCount)
             return .rejected(fault, stream: stream, consumed: consumed)
         }

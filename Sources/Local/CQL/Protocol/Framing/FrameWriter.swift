@@ -64,8 +64,8 @@ public struct FrameWriter: ~Copyable {
     /// Discards the current envelope, so that another can be written instead.
     public mutating func abandon(in output: inout ByteWriter) {
         output.truncate(to: envelopeStart)
-        let isAlone = segmentStart >= 0 && envelopeStart <= segmentStart + Segment.plainHeaderByteCount
-        if isAlone {
+        let isOnlyEnvelope = segmentStart >= 0 && envelopeStart <= segmentStart + Segment.plainHeaderByteCount
+        if isOnlyEnvelope {
             output.truncate(to: segmentStart)
             segmentStart = -1
         }

@@ -96,12 +96,12 @@ public struct ResultMetadata: Sendable, Equatable {
     ) {
         var flags: ResultFlags = encoded.isOneTable ? .globalTable : []
         if pagingState != nil { flags.insert(.hasMorePages) }
-        let tellsChange = isChanged && version.hasResultMetadataID
-        if tellsChange { flags.insert(.metadataChanged) } else if isSkipped { flags.insert(.noMetadata) }
+        let includesNewID = isChanged && version.hasResultMetadataID
+        if includesNewID { flags.insert(.metadataChanged) } else if isSkipped { flags.insert(.noMetadata) }
         writer.write(flags.rawValue)
         writer.write(Int32(truncatingIfNeeded: columns.count))
         if let pagingState { writer.writeValue(pagingState) }
-        if tellsChange { writer.writeShortBytes(id) }
+        if includesNewID { writer.writeShortBytes(id) }
         if !flags.contains(.noMetadata) { writer.write(encodedColumns(version)) }
     }
 
