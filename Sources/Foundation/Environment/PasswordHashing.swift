@@ -42,8 +42,8 @@ public enum PasswordHash {
     public static func matches(
         _ password: [UInt8], _ hash: String, by hashing: any PasswordHashing
     ) async -> Bool {
-        guard let made = await hashing.hash(password, as: hash) else { return false }
-        return areEqual(Array(made.utf8), Array(hash.utf8))
+        guard let computed = await hashing.hash(password, as: hash) else { return false }
+        return areEqual(Array(computed.utf8), Array(hash.utf8))
     }
 
     /// Compares in constant time.

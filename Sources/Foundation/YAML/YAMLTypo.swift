@@ -1,10 +1,10 @@
 /// Detects hard-to-see characters that editors and web pages introduce into YAML.
 package enum YAMLTypo {
     /// Returns the first typo in a range of 1-based lines. Use it only to explain why a text was rejected.
-    package static func first(in text: [UInt8], lines wanted: ClosedRange<Int> = 1...Int.max) -> YAMLSyntaxError? {
+    package static func first(in text: [UInt8], lines lineRange: ClosedRange<Int> = 1...Int.max) -> YAMLSyntaxError? {
         let lines: [Substring] = String(decoding: text, as: UTF8.self)
             .split(omittingEmptySubsequences: false, whereSeparator: \.isNewline)
-        for (line, content) in zip(1..., lines) where wanted.contains(line) {
+        for (line, content) in zip(1..., lines) where lineRange.contains(line) {
             if let reason = reason(content.prefix { $0 != "#" }) { return YAMLSyntaxError(line: line, reason: reason) }
         }
         return nil

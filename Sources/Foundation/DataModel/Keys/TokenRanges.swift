@@ -21,8 +21,8 @@ package struct TokenRanges: Sendable, Hashable {
                 joined.append(run)
                 continue
             }
-            let isApart: Bool = run.lowerBound > last.upperBound && run.lowerBound.ordinal - last.upperBound.ordinal > 1
-            if isApart {
+            let hasGap: Bool = run.lowerBound > last.upperBound && run.lowerBound.ordinal - last.upperBound.ordinal > 1
+            if hasGap {
                 joined.append(run)
             } else {
                 joined[joined.count - 1] = last.lowerBound...max(last.upperBound, run.upperBound)

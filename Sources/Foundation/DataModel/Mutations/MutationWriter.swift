@@ -105,18 +105,18 @@ extension MutationWriter {
         table: UUID, token: Token, key: UnsafeRawBufferPointer, clustering: UnsafeRawBufferPointer,
         to writer: inout ByteWriter
     ) -> Int {
-        var room: ReservedBytes = writer.room(for: 39 &+ key.count &+ clustering.count)
-        room.put(table.high)
-        room.put(table.low)
-        room.put(token.value)
-        room.put(UInt16(truncatingIfNeeded: key.count))
-        room.put(key)
-        room.put(UInt8(0))
-        room.put(UInt32(1))
-        room.put(UInt32(truncatingIfNeeded: clustering.count))
-        room.put(clustering)
-        room.put(UInt32(0))
-        writer.take(room)
+        var reserved: ReservedBytes = writer.room(for: 39 &+ key.count &+ clustering.count)
+        reserved.put(table.high)
+        reserved.put(table.low)
+        reserved.put(token.value)
+        reserved.put(UInt16(truncatingIfNeeded: key.count))
+        reserved.put(key)
+        reserved.put(UInt8(0))
+        reserved.put(UInt32(1))
+        reserved.put(UInt32(truncatingIfNeeded: clustering.count))
+        reserved.put(clustering)
+        reserved.put(UInt32(0))
+        writer.take(reserved)
         return writer.count
     }
 

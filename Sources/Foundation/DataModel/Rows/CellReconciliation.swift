@@ -16,11 +16,11 @@ public enum CellReconciliation {
             return left.isTombstone
         }
         if left.timestamp != right.timestamp { return left.timestamp > right.timestamp }
-        let leftMortal: Bool = left.flags.rawValue & 0x03 != 0
-        let rightMortal: Bool = right.flags.rawValue & 0x03 != 0
-        if leftMortal != rightMortal { return leftMortal }
+        let leftHasDeletionTime: Bool = left.flags.rawValue & 0x03 != 0
+        let rightHasDeletionTime: Bool = right.flags.rawValue & 0x03 != 0
+        if leftHasDeletionTime != rightHasDeletionTime { return leftHasDeletionTime }
         if left.isTombstone != right.isTombstone { return left.isTombstone }
-        if leftMortal, left.seconds != right.seconds { return left.seconds > right.seconds }
+        if leftHasDeletionTime, left.seconds != right.seconds { return left.seconds > right.seconds }
         if left.isTombstone { return true }
         let order: Int = ByteOrder.compare(
             leftBytes.extracting(left.valueOffset..<(left.valueOffset &+ left.valueByteCount)),

@@ -19,7 +19,7 @@ public struct PlainRow {
     public var isPlain = true
     @usableFromInline var cursor: UnsafeRawPointer
     @usableFromInline let end: UnsafeRawPointer
-    @usableFromInline var isMortal: Bool
+    @usableFromInline var sawDeletionTime: Bool
 
     /// Reads the header. Returns nil if the row is not plain. The bytes must outlive the reader.
     @inlinable
@@ -44,7 +44,7 @@ public struct PlainRow {
         self.timestamp = baseTimestamp
         self.cursor = unsafe start + headByteCount
         self.end = unsafe start + bytes.count
-        self.isMortal = flags.contains(.markerExpires)
+        self.sawDeletionTime = flags.contains(.markerExpires)
     }
 
     /// Advances to the next cell. Returns false at the end, or if the row turns out not to be plain.
@@ -54,7 +54,7 @@ public struct PlainRow {
         let left: Int = unsafe end - cursor
         guard left >= 3 else {
             // The flags must be those that a merge would write.
-            return stop(left == 0 && isMortal == flags.contains(.mortal))
+            return stop(left == 0 && sawDeletionTime == flags.contains(.mortal))
         }
         let next = Int(UInt16(bigEndian: unsafe cursor.loadUnaligned(as: UInt16.self)))
         let cell: UInt8 = unsafe cursor.load(fromByteOffset: 2, as: UInt8.self)
@@ -88,17 +88,17 @@ public struct PlainRow {
     /// Reads a cell's time fields. Returns the offset after them, or 0 if they are truncated.
     @inlinable
     mutating func readTimes(_ cell: UInt8, _ left: Int) -> Int {
-        let isOwn: Bool = cell & 0x04 != 0
-        let isDying: Bool = cell & 0x03 != 0
-        let needed: Int = 3 &+ (isOwn ? 8 : 0) &+ (cell & 0x02 != 0 ? 4 : 0) &+ (isDying ? 8 : 0)
+        let hasOwnTimestamp: Bool = cell & 0x04 != 0
+        let hasDeletionTime: Bool = cell & 0x03 != 0
+        let needed: Int = 3 &+ (hasOwnTimestamp ? 8 : 0) &+ (cell & 0x02 != 0 ? 4 : 0) &+ (hasDeletionTime ? 8 : 0)
         guard left >= needed else { return 0 }
-        if isOwn {
+        if hasOwnTimestamp {
             timestamp = Int64(bigEndian: unsafe cursor.loadUnaligned(fromByteOffset: 3, as: Int64.self))
             // A merge would not repeat the row's base timestamp.
             guard timestamp != baseTimestamp else { return 0 }
         }
-        if isDying {
-            isMortal = true
+        if hasDeletionTime {
+            sawDeletionTime = true
             seconds = Int64(bigEndian: unsafe cursor.loadUnaligned(fromByteOffset: needed &- 8, as: Int64.self))
         }
         return needed

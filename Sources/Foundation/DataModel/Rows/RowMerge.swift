@@ -128,9 +128,9 @@ private struct CellOutput {
         _ a: Cell, _ left: RawSpan, _ b: Cell, _ right: RawSpan, _ writer: inout ByteWriter
     ) throws(DecodingError) {
         if a.flags.contains(.columnDeletion) {
-            let mine = Deletion(timestamp: a.timestamp, localSeconds: a.seconds)
-            let other = Deletion(timestamp: b.timestamp, localSeconds: b.seconds)
-            return mine.merged(with: other) == mine ? add(a, left, &writer) : add(b, right, &writer)
+            let leftDeletion = Deletion(timestamp: a.timestamp, localSeconds: a.seconds)
+            let rightDeletion = Deletion(timestamp: b.timestamp, localSeconds: b.seconds)
+            return leftDeletion.merged(with: rightDeletion) == leftDeletion ? add(a, left, &writer) : add(b, right, &writer)
         }
         if a.flags.contains(.counter), b.flags.contains(.counter), !a.isTombstone, !b.isTombstone {
             return try addCounters(a, left, b, right, &writer)

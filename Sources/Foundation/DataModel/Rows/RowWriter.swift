@@ -16,10 +16,10 @@ public struct RowWriter: Sendable {
         self.start = writer.count
         var flags: RowFlags = []
         self.baseTimestamp = marker?.timestamp ?? baseTimestamp
-        var room: ReservedBytes = writer.room(for: 40)
-        room.put(UInt8(0))
-        room.put(self.baseTimestamp)
-        writer.take(room)
+        var reserved: ReservedBytes = writer.room(for: 40)
+        reserved.put(UInt8(0))
+        reserved.put(self.baseTimestamp)
+        writer.take(reserved)
         if let marker {
             flags.formUnion(.marker)
             if marker.ttl != 0 {
@@ -52,16 +52,16 @@ public struct RowWriter: Sendable {
     @inlinable
     @inline(__always)
     public static func putUniform(
-        column: UInt16, value: UnsafeRawPointer, byteCount: Int, into room: inout ReservedBytes
+        column: UInt16, value: UnsafeRawPointer, byteCount: Int, into reserved: inout ReservedBytes
     ) {
         // The column ID, empty flags, and a one- or two-byte length.
         if byteCount < 0x80 {
-            room.put(UInt32(column) << 16 | UInt32(truncatingIfNeeded: byteCount))
+            reserved.put(UInt32(column) << 16 | UInt32(truncatingIfNeeded: byteCount))
         } else {
-            room.put(UInt32(column) << 16 | 0x80 | UInt32(truncatingIfNeeded: byteCount >> 8))
-            room.put(UInt8(truncatingIfNeeded: byteCount))
+            reserved.put(UInt32(column) << 16 | 0x80 | UInt32(truncatingIfNeeded: byteCount >> 8))
+            reserved.put(UInt8(truncatingIfNeeded: byteCount))
         }
-        room.put(value, count: byteCount)
+        reserved.put(value, count: byteCount)
     }
 
     /// Writes a cell tombstone.
@@ -108,10 +108,10 @@ public struct RowWriter: Sendable {
 
     @inlinable
     mutating func writeCellHeader(
-        column: UInt16, _ wanted: CellFlags, _ timestamp: Int64, _ ttl: UInt32, _ seconds: Int64, _ path: RawSpan?,
+        column: UInt16, _ baseFlags: CellFlags, _ timestamp: Int64, _ ttl: UInt32, _ seconds: Int64, _ path: RawSpan?,
         to writer: inout ByteWriter
     ) {
-        var cell: CellFlags = wanted
+        var cell: CellFlags = baseFlags
         if timestamp != baseTimestamp { cell.formUnion(.ownTimestamp) }
         if path != nil {
             cell.formUnion(.path)

@@ -11,15 +11,15 @@ extension CQLType {
         }
     }
 
-    /// Whether a collection of this type contains `wanted`, compared using `form`.
+    /// Whether a collection of this type contains `target`, compared using `form`.
     package func collection(
-        _ value: [UInt8], contains wanted: [UInt8], _ form: ByteComparableEncoding, inKeys: Bool
+        _ value: [UInt8], contains target: [UInt8], _ form: ByteComparableEncoding, inKeys: Bool
     ) throws(DecodingError) -> Bool {
         let isMap: Bool = if case .map = self { true } else { false }
         var reader: CollectionReader = try CollectionReader(value.span.bytes, isMap: isMap)
         var isKey: Bool = true
         while let element = try reader.next() {
-            if !isMap || isKey == inKeys, form.order(element, wanted.span.bytes) == 0 { return true }
+            if !isMap || isKey == inKeys, form.order(element, target.span.bytes) == 0 { return true }
             isKey.toggle()
         }
         return false

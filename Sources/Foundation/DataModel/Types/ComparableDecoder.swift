@@ -73,27 +73,27 @@ public enum ComparableDecoder {
     ///
     /// - Returns: the remaining reserved space, or nil for any other key.
     public static func decodeLone(
-        _ key: UnsafeRawBufferPointer, kind: ValueKind, descending: Bool, into room: ReservedBytes
+        _ key: UnsafeRawBufferPointer, kind: ValueKind, descending: Bool, into reserved: ReservedBytes
     ) -> ReservedBytes? {
         let mask: UInt64 = descending ? .max : 0
         guard key.count >= 5, key[0] ^ UInt8(truncatingIfNeeded: mask) == ComparableEncoder.valueHeader else {
             return nil
         }
-        var room: ReservedBytes = room
-        room.put(UInt32(truncatingIfNeeded: key.count &- 1))
+        var reserved: ReservedBytes = reserved
+        reserved.put(UInt32(truncatingIfNeeded: key.count &- 1))
         if key.count == 9, kind == .timestamp || kind == .bigint {
-            room.put(kind.fromSortable(UInt64(bigEndian: key.loadUnaligned(fromByteOffset: 1, as: UInt64.self)) ^ mask))
+            reserved.put(kind.fromSortable(UInt64(bigEndian: key.loadUnaligned(fromByteOffset: 1, as: UInt64.self)) ^ mask))
         } else if key.count == 5, kind == .int || kind == .date {
             let bits = UInt32(bigEndian: key.loadUnaligned(fromByteOffset: 1, as: UInt32.self))
-            room.put(kind.fromSortable(bits ^ UInt32(truncatingIfNeeded: mask)))
+            reserved.put(kind.fromSortable(bits ^ UInt32(truncatingIfNeeded: mask)))
         } else if key.count == 17, kind == .timeuuid || kind == .uuid {
             let (high, low) = kind.fromSortableUUID(key.bytes.uint64(at: 1) ^ mask, key.bytes.uint64(at: 9) ^ mask)
-            room.put(high)
-            room.put(low)
+            reserved.put(high)
+            reserved.put(low)
         } else {
             return nil
         }
-        return room
+        return reserved
     }
 
     /// Like `decodeLone`, for the usual key of a time series: a `timestamp` or a `bigint`.
@@ -102,14 +102,14 @@ public enum ComparableDecoder {
     @inlinable
     @inline(__always)
     public static func decodeLoneInteger(
-        _ key: UnsafeRawPointer, _ byteCount: Int, mask: UInt64, into room: ReservedBytes
+        _ key: UnsafeRawPointer, _ byteCount: Int, mask: UInt64, into reserved: ReservedBytes
     ) -> ReservedBytes? {
         // Null and the empty value have one byte.
         guard byteCount == 9 else { return nil }
-        var room: ReservedBytes = room
-        room.put(UInt32(8))
-        room.put(UInt64(bigEndian: unsafe key.loadUnaligned(fromByteOffset: 1, as: UInt64.self)) ^ mask ^ 1 << 63)
-        return room
+        var reserved: ReservedBytes = reserved
+        reserved.put(UInt32(8))
+        reserved.put(UInt64(bigEndian: unsafe key.loadUnaligned(fromByteOffset: 1, as: UInt64.self)) ^ mask ^ 1 << 63)
+        return reserved
     }
 
     /// Skips one component.

@@ -40,10 +40,10 @@ struct DecimalNumber: Hashable, Sendable {
     /// The serialized value with the smallest exact scale, or scale zero for integers that are not huge. Nil if the
     /// scale is out of range.
     var valueBytes: [UInt8]? {
-        let (wanted, isOutside) = Int64(digits.count).subtractingReportingOverflow(exponent)
-        guard !isOutside, wanted <= Int64(Int32.max) else { return nil }
+        let (exactScale, overflows) = Int64(digits.count).subtractingReportingOverflow(exponent)
+        guard !overflows, exactScale <= Int64(Int32.max) else { return nil }
         var unscaled: [UInt8] = digits
-        var scale: Int64 = wanted
+        var scale: Int64 = exactScale
         if scale < 0, scale >= -DecimalNumber.plainZeroCount {
             unscaled += [UInt8](repeating: 0, count: Int(-scale))
             scale = 0
@@ -124,8 +124,8 @@ enum DecimalText {
         guard let whole = BigInteger.digitValues(rest), let places = BigInteger.digitValues(fraction),
             whole.count + places.count > 0, whole.count + places.count <= BigInteger.maximumDigitCount
         else { return nil }
-        let (wide, isOutside) = Int64(places.count).subtractingReportingOverflow(exponent)
-        guard !isOutside, let scale = Int32(exactly: wide) else { return nil }
+        let (wide, overflows) = Int64(places.count).subtractingReportingOverflow(exponent)
+        guard !overflows, let scale = Int32(exactly: wide) else { return nil }
         let bits = UInt32(bitPattern: scale)
         let unscaled = BigInteger(isNegative: isNegative, digits: whole + places)
         return [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: bits >> $0) } + unscaled.twosComplement

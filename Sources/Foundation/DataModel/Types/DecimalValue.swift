@@ -107,10 +107,10 @@ package struct DecimalValue: Hashable, Sendable {
     package func subtracting(_ other: DecimalValue) -> DecimalValue { adding(other.negated) }
 
     private func sumWithZero(_ other: DecimalValue) -> DecimalValue {
-        let wanted: Int = max(scale, other.scale)
+        let targetScale: Int = max(scale, other.scale)
         let value: DecimalValue = isZero ? other : self
-        if value.isZero { return DecimalValue(.zero, scale: wanted) }
-        let padding: Int = min(wanted - value.scale, DecimalValue.maximumDigitCount - value.digitCount)
+        if value.isZero { return DecimalValue(.zero, scale: targetScale) }
+        let padding: Int = min(targetScale - value.scale, DecimalValue.maximumDigitCount - value.digitCount)
         return DecimalValue(value.unscaled.multiplied(byPowerOfTen: padding), scale: value.scale + padding)
     }
 
@@ -133,27 +133,27 @@ package struct DecimalValue: Hashable, Sendable {
     /// Returns the quotient with at least 32 digits, rounded half up, with trailing zeros stripped.
     package func divided(by other: DecimalValue) throws(ArithmeticFailure) -> DecimalValue {
         let firstPlace: Int = (digitCount - scale) - (other.digitCount - other.scale)
-        var wanted: Int = DecimalValue.quotientDigitCount - firstPlace
-        wanted = max(wanted, scale, other.scale, DecimalValue.quotientDigitCount)
-        wanted = min(wanted, DecimalValue.maximumQuotientScale)
-        return try divided(by: other, scale: wanted, roundsHalfToEven: false).strippingZeros()
+        var targetScale: Int = DecimalValue.quotientDigitCount - firstPlace
+        targetScale = max(targetScale, scale, other.scale, DecimalValue.quotientDigitCount)
+        targetScale = min(targetScale, DecimalValue.maximumQuotientScale)
+        return try divided(by: other, scale: targetScale, roundsHalfToEven: false).strippingZeros()
     }
 
     /// Returns the quotient with the given scale.
     package func divided(
-        by other: DecimalValue, scale wanted: Int, roundsHalfToEven: Bool
+        by other: DecimalValue, scale targetScale: Int, roundsHalfToEven: Bool
     ) throws(ArithmeticFailure) -> DecimalValue {
         if other.isZero { throw ArithmeticFailure("BigInteger divide by zero") }
-        let shift: Int = wanted + other.scale - scale
+        let shift: Int = targetScale + other.scale - scale
         let limit: Int = DecimalValue.maximumDigitCount * 2
-        if isZero || digitCount + shift < other.digitCount - 1 { return DecimalValue(.zero, scale: wanted) }
+        if isZero || digitCount + shift < other.digitCount - 1 { return DecimalValue(.zero, scale: targetScale) }
         guard shift <= limit, -shift <= limit else {
             throw ArithmeticFailure("the quotient has more than \(DecimalValue.maximumDigitCount) digits")
         }
         let dividend: BigInteger = unscaled.multiplied(byPowerOfTen: max(0, shift))
         let divisor: BigInteger = other.unscaled.multiplied(byPowerOfTen: max(0, -shift))
         return DecimalValue(
-            DecimalValue.roundedQuotient(dividend, divisor, roundsHalfToEven: roundsHalfToEven), scale: wanted)
+            DecimalValue.roundedQuotient(dividend, divisor, roundsHalfToEven: roundsHalfToEven), scale: targetScale)
     }
 
     private static func roundedQuotient(

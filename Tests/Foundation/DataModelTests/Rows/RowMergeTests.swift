@@ -59,15 +59,15 @@ import Testing
         return offsets
     }
 
-    private func checkLaws(_ a: [UInt8], _ b: [UInt8], _ c: [UInt8], _ place: Comment) throws {
+    private func checkLaws(_ a: [UInt8], _ b: [UInt8], _ c: [UInt8], _ comment: Comment) throws {
         let ab: [UInt8] = try merge(a, b)
         let ba: [UInt8] = try merge(b, a)
-        #expect(ab == ba, place)
+        #expect(ab == ba, comment)
         let left: [UInt8] = try merge(ab, c)
         let right: [UInt8] = try merge(a, try merge(b, c))
-        #expect(left == right, place)
-        #expect(try merge(a, a) == a, place)
-        #expect(try merge(ab, b) == ab, place)
+        #expect(left == right, comment)
+        #expect(try merge(a, a) == a, comment)
+        #expect(try merge(ab, b) == ab, comment)
     }
 }
 

@@ -95,11 +95,11 @@ import Testing
         var random = SeededGenerator(seed: seed)
         let bytes = SchemaCodec.encode(sample)
         for _ in 0..<2000 {
-            var damaged = bytes
+            var corrupted = bytes
             for _ in 0...random.below(4) {
-                damaged[random.below(damaged.count)] = UInt8(truncatingIfNeeded: random.next())
+                corrupted[random.below(corrupted.count)] = UInt8(truncatingIfNeeded: random.next())
             }
-            _ = try? SchemaCodec.decode(damaged.span.bytes)
+            _ = try? SchemaCodec.decode(corrupted.span.bytes)
         }
     }
 

@@ -31,14 +31,14 @@ import Testing
         let value: [UInt8] = CollectionValue.tuple([
             CollectionValue.list([unsorted]), CollectionValue.map([(key: unsorted, value: int(1))], keyType: inner),
         ])
-        let wanted: [UInt8] = CollectionValue.tuple([
+        let expected: [UInt8] = CollectionValue.tuple([
             CollectionValue.list([sorted]), CollectionValue.map([(key: sorted, value: int(1))], keyType: inner),
         ])
         let form = ByteComparableEncoding(type)
-        let areNormal: [Bool] = [form.isNormal(value.span.bytes), form.isNormal(wanted.span.bytes)]
+        let areNormal: [Bool] = [form.isNormal(value.span.bytes), form.isNormal(expected.span.bytes)]
         #expect(areNormal == [false, true])
-        #expect(try form.normal(value.span.bytes) == wanted)
-        #expect(try form.normal(wanted.span.bytes) == wanted)
+        #expect(try form.normal(value.span.bytes) == expected)
+        #expect(try form.normal(expected.span.bytes) == expected)
         let short: [UInt8] = Array(value.dropLast(3))
         #expect(throws: InvalidValue.self) { try form.normal(short.span.bytes) }
     }

@@ -35,13 +35,13 @@ import Testing
                 bytes[0] >= 1 && bytes[0] <= 0xFE && reversed[index][0] >= 1 && reversed[index][0] <= 0xFE
             #expect(firsts)
             for other in forms.indices {
-                let wanted: Int = sign(form.order(values[index], values[other]))
+                let expected: Int = sign(form.order(values[index], values[other]))
                 let mirrored: Int = sign(form.order(values[other], values[index]))
-                #expect(wanted == -mirrored)
+                #expect(expected == -mirrored)
                 let got: Int = memoryOrder(bytes, forms[other])
                 let gotReversed: Int = memoryOrder(reversed[index], reversed[other])
-                #expect(got == wanted, "seed \(seed), \(type.cqlName): \(values[index]) and \(values[other])")
-                #expect(gotReversed == -wanted, "seed \(seed), \(type.cqlName) descending")
+                #expect(got == expected, "seed \(seed), \(type.cqlName): \(values[index]) and \(values[other])")
+                #expect(gotReversed == -expected, "seed \(seed), \(type.cqlName) descending")
                 let isPrefix: Bool = bytes != forms[other] && forms[other].starts(with: bytes)
                 #expect(!isPrefix, "seed \(seed), \(type.cqlName): no encoding begins another")
             }
@@ -103,10 +103,10 @@ import Testing
             (.varint, "0", [3, 0x81, 0]), (.varint, "256", [3, 0x82, 1, 0]), (.varint, "-1", [3, 0x7E, 0xFF]),
             (.decimal, "0.00", [3, 2]), (.decimal, "12.30", [3, 3, 0x81, 2, 13, 31, 0]),
         ]
-        for (type, text, wanted) in cases {
+        for (type, text, expected) in cases {
             let value: [UInt8] = try type.valueBytes(ofText: text)
             let got: [UInt8] = try encoded(value, ByteComparableEncoding(type))
-            #expect(got == wanted, "\(type.cqlName) \(text)")
+            #expect(got == expected, "\(type.cqlName) \(text)")
         }
         let list: [UInt8] = CollectionValue.list([[0, 0, 0, 1], []])
         let got: [UInt8] = try encoded(list, ByteComparableEncoding(.list(.int, isMultiCell: false)))

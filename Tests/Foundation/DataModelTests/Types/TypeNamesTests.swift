@@ -32,7 +32,7 @@ import Testing
             ("a\"b", "\"a\"\"b\""),
             ("", "\"\""), ("_a", "\"_a\""), ("ü", "\"ü\""), ("key", "key"),
         ]
-        for (name, wanted) in cases { #expect(CQLIdentifier.quotedIfNeeded(name) == wanted) }
+        for (name, expected) in cases { #expect(CQLIdentifier.quotedIfNeeded(name) == expected) }
     }
 
     @Test func marshalClassesAreThoseOfCassandra() {

@@ -187,9 +187,9 @@ import Testing
             ("2000-02-29", 951_782_400_000), ("2011-02-02 24:00:00", 1_296_691_200_000),
             ("2011-02-03 13:05 JST", noon), ("2011-02-03 09:35 IST", noon),
         ]
-        for (text, wanted) in cases {
+        for (text, expected) in cases {
             let got: [UInt8] = try CQLType.timestamp.valueBytes(ofText: text)
-            #expect(got == withUnsafeBytes(of: wanted.bigEndian) { [UInt8]($0) }, "\(text)")
+            #expect(got == withUnsafeBytes(of: expected.bigEndian) { [UInt8]($0) }, "\(text)")
         }
         for text in [
             "2011-02-30", "2011-02-03 ", "2011-02-03T", "2011-02-03 25:00", "2011-02-03 04:60", "2011-02-03 04:05:60",

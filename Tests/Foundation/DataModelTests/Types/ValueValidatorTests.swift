@@ -21,8 +21,8 @@ import Testing
             (.decimal, 3, "Expected 0 or at least 4 bytes"),
             (.duration, 2, "Expected at least 3 bytes for a duration (2)"),
         ]
-        for (type, count, wanted) in cases {
-            #expect(message(type, [UInt8](repeating: 0, count: count)) == wanted, "\(type.cqlName)")
+        for (type, count, expected) in cases {
+            #expect(message(type, [UInt8](repeating: 0, count: count)) == expected, "\(type.cqlName)")
         }
     }
 
@@ -85,8 +85,8 @@ import Testing
             var bytes = Array("aé€😀zzzzzzzz".utf8.shuffled(using: &random))
             if round % 3 == 0 { bytes = Array("aé€😀zzzzzzzzé".utf8) }
             if round % 3 == 1 { bytes[random.below(bytes.count)] = UInt8(random.below(256)) }
-            let wanted: Bool = String(validating: bytes, as: UTF8.self) != nil
-            #expect((message(.text, bytes) == nil) == wanted, "seed 11, round \(round): \(bytes)")
+            let expected: Bool = String(validating: bytes, as: UTF8.self) != nil
+            #expect((message(.text, bytes) == nil) == expected, "seed 11, round \(round): \(bytes)")
         }
     }
 

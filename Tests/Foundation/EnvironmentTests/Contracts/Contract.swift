@@ -23,15 +23,15 @@ func on<Value: Sendable>(_ loop: any Loop, _ body: @escaping @Sendable () -> Val
     }
 }
 
-/// Expects a disk operation to fail with `wanted`.
+/// Expects a disk operation to fail with `expected`.
 func expectFailure(
-    _ wanted: DiskError, sourceLocation: SourceLocation = #_sourceLocation,
+    _ expected: DiskError, sourceLocation: SourceLocation = #_sourceLocation,
     _ body: () async throws(DiskError) -> Void
 ) async {
     do {
         try await body()
-        Issue.record("expected \(wanted)", sourceLocation: sourceLocation)
+        Issue.record("expected \(expected)", sourceLocation: sourceLocation)
     } catch {
-        #expect(error == wanted, sourceLocation: sourceLocation)
+        #expect(error == expected, sourceLocation: sourceLocation)
     }
 }

@@ -58,17 +58,17 @@ let diskRules: [Rule] = [
     Rule("what the disk itself has is what was made durable, from any place to any other") { host, folder in
         let path = "\(folder)/f"
         let file = try await host.disk.open(path, .create)
-        let wanted: [UInt8] = (0..<10_007).map { UInt8(truncatingIfNeeded: $0 / 3) }
-        try await file.write(wanted, at: 0)
+        let expected: [UInt8] = (0..<10_007).map { UInt8(truncatingIfNeeded: $0 / 3) }
+        try await file.write(expected, at: 0)
         try await file.sync()
         await file.close()
         let medium = try await host.disk.open(path, .readFromMedium)
-        #expect(medium.byteCount == wanted.count)
+        #expect(medium.byteCount == expected.count)
         for (offset, count) in [
             (0, 10_007), (1, 4_095), (4_095, 2), (4_096, 4_096), (10_000, 100), (10_007, 5), (8_191, 1),
         ] {
             let bytes: [UInt8] = try await medium.read(count, at: offset)
-            #expect(bytes == Array(wanted.dropFirst(offset).prefix(count)), "\(count) bytes from \(offset)")
+            #expect(bytes == Array(expected.dropFirst(offset).prefix(count)), "\(count) bytes from \(offset)")
         }
         await #expect(throws: DiskError.self) { try await medium.write([1], at: 0) }
         await medium.close()
@@ -83,11 +83,11 @@ let diskRules: [Rule] = [
         try await file.write(large, at: 0)
         try await file.write([255, 254], at: 4_095)
         try await file.write([1], at: file.byteCount)
-        var wanted: [UInt8] = large + [1]
-        wanted[4_095] = 255
-        wanted[4_096] = 254
-        let bytes: [UInt8] = try await file.read(wanted.count, at: 0)
-        #expect(bytes == wanted)
+        var expected: [UInt8] = large + [1]
+        expected[4_095] = 255
+        expected[4_096] = 254
+        let bytes: [UInt8] = try await file.read(expected.count, at: 0)
+        #expect(bytes == expected)
         await file.close()
     },
     Rule("truncating cuts and grows with zeros") { host, folder in
@@ -265,8 +265,8 @@ let logFileRules: [Rule] = [
         await log.close()
         let again = try await host.disk.openLog(path, byteCount: 8_192, access: .stored)
         let read: [UInt8] = try await again.read(24, at: 4_090)
-        let wanted: [UInt8] = [1, 2, 3].withUnsafeBytes { [UInt8]($0) }
-        #expect(read == wanted)
+        let expected: [UInt8] = [1, 2, 3].withUnsafeBytes { [UInt8]($0) }
+        #expect(read == expected)
         await again.close()
     },
     Rule("durable writes are whole pages inside the log file") { host, folder in

@@ -66,9 +66,9 @@ let networkRules: [Rule] = [
     for count in [1, 2, 100, 4_096, 16_384, 65_536, 65_537, 1_000_000] {
         let bytes: [UInt8] = (0..<count).map { UInt8(truncatingIfNeeded: $0 &* 31 &+ count) }
         sent += bytes
-        let wanted: Int = sent.count
+        let expected: Int = sent.count
         await client.send(bytes)
-        await client.wait { $0.bytes.count == wanted }
+        await client.wait { $0.bytes.count == expected }
     }
     let isSame: Bool = await on(client.loop) { [sent] in client.bytes == sent }
     #expect(isSame)
