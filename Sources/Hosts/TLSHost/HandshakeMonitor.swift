@@ -26,9 +26,9 @@ final class HandshakeMonitor: ChannelInboundHandler {
     private var deadline: Scheduled<Void>?
     private var isDone = false
 
-    init(_ handler: NIOSSLHandler?, _ demands: PeerRequirements, limit: Duration) {
+    init(_ handler: NIOSSLHandler?, _ requirements: PeerRequirements, limit: Duration) {
         self.handler = handler
-        self.requirements = demands
+        self.requirements = requirements
         let (seconds, attoseconds) = limit.components
         self.limit = .seconds(min(seconds, 3_600)) + .nanoseconds(attoseconds / 1_000_000_000)
     }

@@ -65,8 +65,8 @@ package struct TLSSecuring: ChannelSecuring {
         return found
     }
 
-    private static func context(_ wanted: TLSConfiguration) throws(SecurityFault) -> NIOSSLContext {
-        var configuration: TLSConfiguration = wanted
+    private static func context(_ base: TLSConfiguration) throws(SecurityFault) -> NIOSSLContext {
+        var configuration: TLSConfiguration = base
         configuration.minimumTLSVersion = .tlsv12
         configuration.shutdownTimeout = closeNotifyTimeout
         do {

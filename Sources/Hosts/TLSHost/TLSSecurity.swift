@@ -46,7 +46,7 @@ final class TLSSecurity: ChannelSecurity {
         let pipeline: ChannelPipeline.SynchronousOperations = channel.pipeline.syncOperations
         let contents: Contents = self.contents.withLock { $0 }
         let context: NIOSSLContext = contents.context
-        var demands = PeerRequirements(
+        var requirements = PeerRequirements(
             isChecked: context.configuration.certificateVerification != .none, objection: contents.objection)
         let limit: Duration = min(handshakeTimeout, timeout ?? handshakeTimeout)
         switch side {
@@ -57,15 +57,15 @@ final class TLSSecurity: ChannelSecurity {
             do {
                 handler = try NIOSSLClientHandler(context: context, serverHostname: isAddress ? nil : hostName)
             } catch { throw NetworkError.insecure(.wrongHost(hostName ?? "")) }
-            demands.hostName = hostName
+            requirements.hostName = hostName
             try pipeline.addHandler(handler)
-            try pipeline.addHandler(HandshakeMonitor(handler, demands, limit: limit))
+            try pipeline.addHandler(HandshakeMonitor(handler, requirements, limit: limit))
         case .server(acceptsPlain: false):
             let handler = NIOSSLServerHandler(context: context)
             try pipeline.addHandler(handler)
-            try pipeline.addHandler(HandshakeMonitor(handler, demands, limit: limit))
+            try pipeline.addHandler(HandshakeMonitor(handler, requirements, limit: limit))
         case .server(acceptsPlain: true):
-            let watch = HandshakeMonitor(nil, demands, limit: limit)
+            let watch = HandshakeMonitor(nil, requirements, limit: limit)
             try pipeline.addHandler(TLSDetectionHandler(context, watch))
             try pipeline.addHandler(watch)
         }

@@ -9,12 +9,12 @@ import Primitives
 /// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 final class MountedDisk: Disk, @unchecked Sendable {
     let disk: SimulatedDisk
-    let life: ProcessLifetime
+    let process: ProcessLifetime
     unowned let world: SimulatedWorld
 
-    init(disk: SimulatedDisk, life: ProcessLifetime, world: SimulatedWorld) {
+    init(disk: SimulatedDisk, process: ProcessLifetime, world: SimulatedWorld) {
         self.disk = disk
-        self.life = life
+        self.process = process
         self.world = world
     }
 
@@ -28,7 +28,7 @@ final class MountedDisk: Disk, @unchecked Sendable {
         _ name: StaticString, _ path: String, _ effect: () throws(DiskError) -> Value,
         failure: () -> Void = {}, finish: (Value) -> Void = { _ in }
     ) async throws(DiskError) -> Value {
-        if life.hasEnded { await neverReturn() }
+        if process.hasEnded { await neverReturn() }
         let outcome: Result<Value, DiskError>
         switch disk.begin(name, path) {
         case .proceeds:
@@ -41,7 +41,7 @@ final class MountedDisk: Disk, @unchecked Sendable {
             disk.stopMachine()
             await neverReturn()
         }
-        await world.sleep(nanoseconds: disk.latencyNanoseconds(), on: life.diskLane)
+        await world.sleep(nanoseconds: disk.latencyNanoseconds(), on: process.diskLane)
         let value: Value = try outcome.get()
         finish(value)
         return value

@@ -37,13 +37,13 @@ package final class SimulatedDisk: @unchecked Sendable {
     // MARK: Operations
 
     /// The outcome of an operation that starts now.
-    enum Fate {
+    enum OperationOutcome {
         case proceeds
         case fails
         case crashes
     }
 
-    func begin(_ name: StaticString, _ path: String) -> Fate {
+    func begin(_ name: StaticString, _ path: String) -> OperationOutcome {
         let ordinal: Int = operationCount
         operationCount += 1
         world.record("\(name) \(path)")

@@ -32,7 +32,7 @@ final class SimulatedFile: DiskFile, @unchecked Sendable {
     }
 
     func readIfCached(into target: UnsafeMutableRawBufferPointer, at offset: Int) -> Int? {
-        guard !isClosed, !mount.life.hasEnded, offset >= 0 else { return nil }
+        guard !isClosed, !mount.process.hasEnded, offset >= 0 else { return nil }
         if mount.disk.generator.chance(mount.disk.faults.cacheMissProbability) { return nil }
         if file.cannotRead(target.count, at: offset) { return nil }
         return file.content.read(into: target, at: offset)
@@ -81,7 +81,7 @@ final class SimulatedFile: DiskFile, @unchecked Sendable {
     func close() async {
         guard !isClosed else { return }
         isClosed = true
-        if mount.life.hasEnded { await neverReturn() }
+        if mount.process.hasEnded { await neverReturn() }
         mount.disk.closed(number)
     }
 
@@ -123,11 +123,11 @@ final class SimulatedLogFile: LogFile, @unchecked Sendable {
         require(access == .stored, "only a stored log file takes stores")
         require(offset >= 0 && offset <= byteCount - bytes.count, "a store stays inside the log file")
         require(!isClosed, "a store goes to an open log file")
-        guard !mount.life.hasEnded, !bytes.isEmpty else { return }
-        let fate: SimulatedDisk.Fate = mount.disk.begin("store", path)
+        guard !mount.process.hasEnded, !bytes.isEmpty else { return }
+        let outcome: SimulatedDisk.OperationOutcome = mount.disk.begin("store", path)
         file.write([UInt8](bytes), at: offset, sequence: mount.disk.nextChange())
         // A store is a memory copy and cannot fail, but the power can.
-        if case .crashes = fate { mount.disk.stopMachine() }
+        if case .crashes = outcome { mount.disk.stopMachine() }
     }
 
     func sync() async throws(DiskError) {
@@ -143,7 +143,7 @@ final class SimulatedLogFile: LogFile, @unchecked Sendable {
 
     func writeDurably(_ bytes: UnsafeRawBufferPointer, at offset: Int, for observer: any DurableWriteObserver) {
         let copy = [UInt8](bytes)
-        let thread = SimulatedLoop(index: 0, lane: mount.life.diskLane, world: mount.world)
+        let thread = SimulatedLoop(index: 0, lane: mount.process.diskLane, world: mount.world)
         SimulatedBackground(world: mount.world).run("durable write", on: thread) { [self] in
             do throws(DiskError) {
                 try await writeDurably(copy, at: offset)
@@ -191,7 +191,7 @@ final class SimulatedLogFile: LogFile, @unchecked Sendable {
     func close() async {
         guard !isClosed else { return }
         isClosed = true
-        if mount.life.hasEnded { await neverReturn() }
+        if mount.process.hasEnded { await neverReturn() }
         mount.disk.closed(number)
     }
 

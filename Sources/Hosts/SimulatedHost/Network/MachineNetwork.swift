@@ -6,12 +6,12 @@ import Primitives
 /// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 final class MachineNetwork: Network, @unchecked Sendable {
     private let port: MachineInterface
-    private let life: ProcessLifetime
+    private let process: ProcessLifetime
     private unowned let world: SimulatedWorld
 
-    init(port: MachineInterface, life: ProcessLifetime, world: SimulatedWorld) {
+    init(port: MachineInterface, process: ProcessLifetime, world: SimulatedWorld) {
         self.port = port
-        self.life = life
+        self.process = process
         self.world = world
     }
 
@@ -19,7 +19,7 @@ final class MachineNetwork: Network, @unchecked Sendable {
         at address: SocketAddress, on loops: [any Loop], security: (any TransportSecurity)?,
         makeHandler: @escaping @Sendable (any Loop) -> any ConnectionHandler
     ) async throws(NetworkError) -> any Listener {
-        if life.hasEnded { await neverReturn() }
+        if process.hasEnded { await neverReturn() }
         if security != nil { throw .insecure(.unavailable) }
         require(!loops.isEmpty, "a listener spreads connections over at least one loop")
         let isOwn: Bool = address.host == port.host || MachineInterface.isAny(address.host)
@@ -39,31 +39,31 @@ final class MachineNetwork: Network, @unchecked Sendable {
         to address: SocketAddress, on loop: any Loop, security: (any TransportSecurity)?, timeout: Duration,
         makeHandler: @escaping @Sendable () -> any ConnectionHandler
     ) async throws(NetworkError) -> any Connection {
-        if life.hasEnded { await neverReturn() }
+        if process.hasEnded { await neverReturn() }
         if security != nil { throw .insecure(.unavailable) }
         guard let clientLane = (loop as? SimulatedLoop)?.lane else { throw .closed }
         let network: SimulatedNetwork = world.network
         let limit: UInt64 = timeout.wholeNanoseconds
         guard let target = network.port(of: address.host, from: port) else { throw await timeOut(address, limit) }
-        let there: UInt64 = network.latencyNanoseconds(from: port.number, to: target.number)
-        let back: UInt64 = network.latencyNanoseconds(from: target.number, to: port.number)
-        guard isReachable(target), there &+ back <= limit else { throw await timeOut(address, limit) }
-        await world.sleep(nanoseconds: there, on: life.clockLane)
+        let outboundNanoseconds: UInt64 = network.latencyNanoseconds(from: port.number, to: target.number)
+        let returnNanoseconds: UInt64 = network.latencyNanoseconds(from: target.number, to: port.number)
+        guard isReachable(target), outboundNanoseconds &+ returnNanoseconds <= limit else { throw await timeOut(address, limit) }
+        await world.sleep(nanoseconds: outboundNanoseconds, on: process.clockLane)
 
         // The peer's state may have changed while the request was in flight.
         guard let reached = network.port(of: address.host, from: port), isReachable(reached) else {
-            throw await timeOut(address, limit &- there)
+            throw await timeOut(address, limit &- outboundNanoseconds)
         }
         let listener: SimulatedListener? = reached.listeners.first {
             $0.address.port == address.port && $0.accepts(address.host)
         }
         guard reached.state == .running, let listener else {
-            await world.sleep(nanoseconds: back, on: life.clockLane)
+            await world.sleep(nanoseconds: returnNanoseconds, on: process.clockLane)
             world.record("refused \(address)")
             throw .refused(address)
         }
         let client = accept(by: listener, at: reached, address, on: loop, clientLane)
-        await world.sleep(nanoseconds: back, on: life.clockLane)
+        await world.sleep(nanoseconds: returnNanoseconds, on: process.clockLane)
         await withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
             world.enqueue(
                 .closure {
@@ -74,16 +74,16 @@ final class MachineNetwork: Network, @unchecked Sendable {
         return client
     }
 
-    func resolve(_ host: String, port wanted: UInt16) async throws(NetworkError) -> [SocketAddress] {
-        if life.hasEnded { await neverReturn() }
-        await world.sleep(nanoseconds: 100_000, on: life.clockLane)
-        if host == "localhost" { return [.loopback(port: wanted)] }
-        if let named = world.network.port(named: host) { return [SocketAddress(host: named.host, port: wanted)] }
+    func resolve(_ host: String, port portNumber: UInt16) async throws(NetworkError) -> [SocketAddress] {
+        if process.hasEnded { await neverReturn() }
+        await world.sleep(nanoseconds: 100_000, on: process.clockLane)
+        if host == "localhost" { return [.loopback(port: portNumber)] }
+        if let named = world.network.port(named: host) { return [SocketAddress(host: named.host, port: portNumber)] }
         let parts: [UInt8] = host.split(separator: ".", omittingEmptySubsequences: false).compactMap { UInt8($0) }
         guard parts.count == 4, host.utf8.filter({ $0 == UInt8(ascii: ".") }).count == 3 else {
             throw .unknownHost(host)
         }
-        return [SocketAddress(host: parts, port: wanted)]
+        return [SocketAddress(host: parts, port: portNumber)]
     }
 
     /// Creates both ends of a connection, opens the server end, and returns the client end.
@@ -116,7 +116,7 @@ final class MachineNetwork: Network, @unchecked Sendable {
     }
 
     private func timeOut(_ address: SocketAddress, _ nanoseconds: UInt64) async -> NetworkError {
-        await world.sleep(nanoseconds: nanoseconds, on: life.clockLane)
+        await world.sleep(nanoseconds: nanoseconds, on: process.clockLane)
         return .timedOut(address)
     }
 }

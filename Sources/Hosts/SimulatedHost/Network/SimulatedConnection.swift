@@ -84,7 +84,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     func resumeReading() {
         guard isPaused else { return }
         isPaused = false
-        world.enqueue(.closure { [self] in read(showsAgain: true) }, on: lane)
+        world.enqueue(.closure { [self] in read(redelivers: true) }, on: lane)
     }
 
     func close() {
@@ -210,13 +210,13 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
 
     /// Delivers the data that has arrived, unless reading is paused.
     ///
-    /// - Parameter showsAgain: whether to redeliver unconsumed input even if nothing new has arrived.
-    private func read(showsAgain: Bool = false) {
+    /// - Parameter redelivers: whether to redeliver unconsumed input even if nothing new has arrived.
+    private func read(redelivers: Bool = false) {
         guard handler != nil, !isReading, !hasEnded else { return }
         isReading = true
         var readByteCount = 0
         var hasHandedOver = false
-        if showsAgain, arrived.isEmpty, !unconsumed.isEmpty, !isPaused, !isClosing {
+        if redelivers, arrived.isEmpty, !unconsumed.isEmpty, !isPaused, !isClosing {
             hasHandedOver = true
             deliverToHandler()
         }
@@ -228,8 +228,8 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
             hasHandedOver = true
             deliverToHandler()
         }
-        let looksAgain: Bool = showsAgain && hasReportedInputEnd && !isPaused
-        if hasHandedOver || looksAgain, !hasEnded, !isClosing { handler?.receiveCompleted() }
+        let isRedelivery: Bool = redelivers && hasReportedInputEnd && !isPaused
+        if hasHandedOver || isRedelivery, !hasEnded, !isClosing { handler?.receiveCompleted() }
         isReading = false
         if queuedByteCount > 0 || isClosing { pump() }
         if readByteCount > 0 { acknowledge(readByteCount) }

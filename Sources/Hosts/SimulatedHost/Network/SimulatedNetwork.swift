@@ -151,7 +151,7 @@ package final class SimulatedNetwork: @unchecked Sendable {
 
     /// Resets the connections that the restarted machine's previous process left open.
     func processStarted(on machine: Int) {
-        for widow in orphanedEnds where widow.machine == machine { widow.end.resetLater() }
+        for orphan in orphanedEnds where orphan.machine == machine { orphan.end.resetLater() }
         orphanedEnds.removeAll { $0.machine == machine }
     }
 }

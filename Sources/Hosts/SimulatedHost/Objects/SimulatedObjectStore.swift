@@ -4,7 +4,7 @@ import Environment
 struct SimulatedObjectService: ObjectService {
     let objects: SimulatedObjects
     let machine: String
-    let life: ProcessLifetime
+    let process: ProcessLifetime
     let time: SimulatedTime
 
     func open(bucket: String, settings: [String: String]) async throws(ObjectStoreError) -> any ObjectStore {
@@ -32,8 +32,8 @@ struct SimulatedObjectStore: ObjectStore {
 
     func get(_ key: String, _ count: Int, at offset: Int) async throws(ObjectStoreError) -> [UInt8] {
         guard let object = try await request(.get, key, { bucket[key] }) else { throw .notFound(key: key) }
-        let wanted: ArraySlice<UInt8> = object.dropFirst(offset).prefix(count)
-        let bytes: [UInt8] = Array(wanted.prefix(service.objects.deliveredByteCount(of: wanted.count)))
+        let requested: ArraySlice<UInt8> = object.dropFirst(offset).prefix(count)
+        let bytes: [UInt8] = Array(requested.prefix(service.objects.deliveredByteCount(of: requested.count)))
         bucket.downloadedByteCount += bytes.count
         return bytes
     }
@@ -72,7 +72,7 @@ struct SimulatedObjectStore: ObjectStore {
 
     private func wait(_ duration: Duration) async throws(ObjectStoreError) {
         do { try await service.time.sleep(for: duration) } catch { throw .cancelled }
-        if service.life.hasEnded { await neverReturn() }
+        if service.process.hasEnded { await neverReturn() }
     }
 }
 

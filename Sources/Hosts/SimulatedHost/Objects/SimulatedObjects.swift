@@ -45,7 +45,7 @@ package final class SimulatedObjects: @unchecked Sendable {
     private var buckets: [String: SimulatedBucket] = [:]
     private var generator: SeededGenerator
 
-    /// The generator is not split from the world's, so that histories without backups do not depend on it.
+    /// Uses a separate generator, so that it does not change the simulation's random sequence.
     init(seed: UInt64) {
         self.generator = SeededGenerator(seed: ~seed)
     }

@@ -52,7 +52,7 @@ package final class SimulatedMachine: @unchecked Sendable {
     let hostAddress: [UInt8]
     private unowned let world: SimulatedWorld
     private let loopCount: Int
-    private var life: ProcessLifetime
+    private var process: ProcessLifetime
 
     init(world: SimulatedWorld, number: Int, name: String, loopCount: Int, host: [UInt8]) {
         require(loopCount > 0, "a machine has at least one loop")
@@ -61,15 +61,15 @@ package final class SimulatedMachine: @unchecked Sendable {
         self.name = name
         self.loopCount = loopCount
         self.hostAddress = host
-        let life = ProcessLifetime(loopCount: loopCount, world: world)
-        self.life = life
+        let process = ProcessLifetime(loopCount: loopCount, world: world)
+        self.process = process
         let disk = SimulatedDisk(world: world, generator: world.makeGenerator())
         self.disk = disk
-        let time = SimulatedTime(world: world, lane: life.clockLane)
+        let time = SimulatedTime(world: world, lane: process.clockLane)
         self.time = time
         let port = MachineInterface(number: number, name: name, host: host)
         world.network.attach(port)
-        self.host = SimulatedMachine.makeHost(world: world, life: life, disk: disk, time: time, port: port)
+        self.host = SimulatedMachine.makeHost(world: world, process: process, disk: disk, time: time, port: port)
         disk.stopMachine = { [weak self] in self?.crashFromDiskFault() }
     }
 
@@ -103,7 +103,7 @@ package final class SimulatedMachine: @unchecked Sendable {
         guard state == .running, !isSuspended else { return }
         world.record("suspend \(name)")
         isSuspended = true
-        world.suspend(life.lanes)
+        world.suspend(process.lanes)
     }
 
     /// Continues the process like SIGCONT.
@@ -111,7 +111,7 @@ package final class SimulatedMachine: @unchecked Sendable {
         guard isSuspended else { return }
         world.record("resume \(name)")
         isSuspended = false
-        world.resume(life.lanes)
+        world.resume(process.lanes)
     }
 
     /// Starts a new process on the same disk, first killing the running one, if any.
@@ -120,12 +120,12 @@ package final class SimulatedMachine: @unchecked Sendable {
         if state == .running { kill() }
         world.record("restart \(name)")
         let next = ProcessLifetime(loopCount: loopCount, world: world)
-        life = next
+        process = next
         time.move(to: next.clockLane)
         let port = MachineInterface(number: number, name: name, host: hostAddress)
         world.network.attach(port)
         world.network.processStarted(on: number)
-        host = SimulatedMachine.makeHost(world: world, life: next, disk: disk, time: time, port: port)
+        host = SimulatedMachine.makeHost(world: world, process: next, disk: disk, time: time, port: port)
         state = .running
         return host
     }
@@ -137,24 +137,24 @@ package final class SimulatedMachine: @unchecked Sendable {
 
     private func endProcess() {
         isSuspended = false
-        life.end(in: world)
+        process.end(in: world)
         disk.processEnded()
     }
 
     private static func makeHost(
-        world: SimulatedWorld, life: ProcessLifetime, disk: SimulatedDisk, time: SimulatedTime, port: MachineInterface
+        world: SimulatedWorld, process: ProcessLifetime, disk: SimulatedDisk, time: SimulatedTime, port: MachineInterface
     ) -> Host {
         var loops: [any Loop] = []
-        for (index, lane) in life.loopLanes.enumerated() {
+        for (index, lane) in process.loopLanes.enumerated() {
             loops.append(SimulatedLoop(index: index, lane: lane, world: world))
         }
         return Host(
             time: time, entropy: SeededEntropy(generator: world.makeGenerator()),
-            disk: MountedDisk(disk: disk, life: life, world: world),
-            network: MachineNetwork(port: port, life: life, world: world),
+            disk: MountedDisk(disk: disk, process: process, world: world),
+            network: MachineNetwork(port: port, process: process, world: world),
             background: SimulatedBackground(world: world), loops: loops,
             passwords: SimulatedPasswordHashing(time: time),
-            objects: SimulatedObjectService(objects: world.objects, machine: port.name, life: life, time: time))
+            objects: SimulatedObjectService(objects: world.objects, machine: port.name, process: process, time: time))
     }
 }
 

@@ -47,8 +47,8 @@ final class DirectReadFile: DiskFile {
     private func read(_ count: Int, at offset: Int, _ number: Int32) throws(DiskError) -> [UInt8] {
         let page: Int = DirectReadFile.pageByteCount
         let start: Int = offset / page * page
-        let room: Int = (offset + count - start + page - 1) / page * page
-        let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: room, alignment: page)
+        let alignedByteCount: Int = (offset + count - start + page - 1) / page * page
+        let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: alignedByteCount, alignment: page)
         defer { memory.deallocate() }
         var done = 0
         while done < offset + count - start {

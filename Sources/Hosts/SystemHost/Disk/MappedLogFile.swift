@@ -30,8 +30,8 @@ final class MappedLogFile: LogFile, @unchecked Sendable {
     deinit {
         // Unmap on the pool: the last reference may be released on a loop, and `munmap` waits for concurrent page
         // faults.
-        let (place, byteCount): (UInt, Int) = (UInt(bitPattern: memory), byteCount)
-        threads.submit { munmap(UnsafeMutableRawPointer(bitPattern: place), byteCount) }
+        let (address, byteCount): (UInt, Int) = (UInt(bitPattern: memory), byteCount)
+        threads.submit { munmap(UnsafeMutableRawPointer(bitPattern: address), byteCount) }
     }
 
     func store(_ bytes: UnsafeRawBufferPointer, at offset: Int) {

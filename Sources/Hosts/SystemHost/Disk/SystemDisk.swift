@@ -17,14 +17,14 @@ final class SystemDisk: Disk {
 
     func createDirectory(_ path: String) async throws(DiskError) {
         try await threads.run { () throws(DiskError) in
-            var made: String = path.hasPrefix("/") ? "/" : ""
+            var partialPath: String = path.hasPrefix("/") ? "/" : ""
             for part in path.split(separator: "/") {
-                made += made.isEmpty || made.hasSuffix("/") ? String(part) : "/" + part
-                if mkdir(made, 0o755) == 0 { continue }
+                partialPath += partialPath.isEmpty || partialPath.hasSuffix("/") ? String(part) : "/" + part
+                if mkdir(partialPath, 0o755) == 0 { continue }
                 let code: Int32 = errno
-                if code != EEXIST { throw .system(code, made) }
+                if code != EEXIST { throw .system(code, partialPath) }
                 // The name exists, which is fine if it is a directory.
-                guard try kindOfEntry(made) == .directory else { throw .alreadyExists(path: made) }
+                guard try kindOfEntry(partialPath) == .directory else { throw .alreadyExists(path: partialPath) }
             }
         }
     }

@@ -60,8 +60,8 @@ final class LoopQueue: @unchecked Sendable {
         let time = SystemTime()
         var began: UInt64 = time.monotonicNanoseconds
         let bounds: ClosedRange<UInt64> = LoopQueue.timeSliceNanoseconds
-        let isAlert: Bool = began &- lastReadNanoseconds < LoopQueue.clientActivityNanoseconds
-        let share: UInt64 = isAlert ? began &- (paused ?? began) : .max
+        let hasRecentInput: Bool = began &- lastReadNanoseconds < LoopQueue.clientActivityNanoseconds
+        let share: UInt64 = hasRecentInput ? began &- (paused ?? began) : .max
         let end: UInt64 = began &+ min(max(share, bounds.lowerBound), bounds.upperBound)
         let latest: UInt64 = began &+ bounds.upperBound
         while hasMore() {

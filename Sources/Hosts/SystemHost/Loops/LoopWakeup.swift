@@ -11,7 +11,7 @@ final class LoopWakeup: ChannelInboundHandler, @unchecked Sendable {
     private let eventLoop: any EventLoop
     /// The write end of the pipe. Negative if the pipe is not open.
     private var descriptor: Int32 = -1
-    private var reaction: (@Sendable () -> Void)?
+    private var callback: (@Sendable () -> Void)?
 
     init(eventLoop: any EventLoop) {
         self.eventLoop = eventLoop
@@ -42,11 +42,11 @@ final class LoopWakeup: ChannelInboundHandler, @unchecked Sendable {
             }
     }
 
-    /// Runs `reaction` after the pending socket events have been handled.
-    func runAfterPoll(_ reaction: @escaping @Sendable () -> Void) {
+    /// Runs `callback` after the pending socket events have been handled.
+    func runAfterPoll(_ callback: @escaping @Sendable () -> Void) {
         var byte: UInt8 = 1
-        guard descriptor >= 0, write(descriptor, &byte, 1) == 1 else { return eventLoop.execute(reaction) }
-        self.reaction = reaction
+        guard descriptor >= 0, write(descriptor, &byte, 1) == 1 else { return eventLoop.execute(callback) }
+        self.callback = callback
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
@@ -60,8 +60,8 @@ final class LoopWakeup: ChannelInboundHandler, @unchecked Sendable {
     }
 
     private func runCallback() {
-        guard let reaction else { return }
-        self.reaction = nil
-        eventLoop.execute(reaction)
+        guard let callback else { return }
+        self.callback = nil
+        eventLoop.execute(callback)
     }
 }

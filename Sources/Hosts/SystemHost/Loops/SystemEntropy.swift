@@ -10,22 +10,22 @@ final class SystemEntropy: Entropy {
         var leftCount = 0
     }
 
-    private let stock = Mutex(RandomWordBuffer())
+    private let buffer = Mutex(RandomWordBuffer())
 
     func next() -> UInt64 {
-        stock.withLock { stock in
-            if stock.leftCount == 0 {
-                if stock.words.withUnsafeMutableBytes({ words in words.baseAddress.map { getentropy($0, words.count) } }
+        buffer.withLock { buffer in
+            if buffer.leftCount == 0 {
+                if buffer.words.withUnsafeMutableBytes({ words in words.baseAddress.map { getentropy($0, words.count) } }
                 ) != 0 {
                     var generator = SystemRandomNumberGenerator()
                     return generator.next()
                 }
-                stock.leftCount = stock.words.count
+                buffer.leftCount = buffer.words.count
             }
-            stock.leftCount -= 1
+            buffer.leftCount -= 1
             // Erase the used word, because passwords are generated from it too.
-            defer { stock.words[stock.leftCount] = 0 }
-            return stock.words[stock.leftCount]
+            defer { buffer.words[buffer.leftCount] = 0 }
+            return buffer.words[buffer.leftCount]
         }
     }
 }

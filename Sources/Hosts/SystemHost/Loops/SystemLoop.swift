@@ -32,9 +32,9 @@ final class SystemLoop: Loop {
         let key = UInt(bitPattern: name.utf8Start)
         return executors.withLock { executors in
             if let known = executors[key] { return known }
-            let made = LoopExecutor(name, queue)
-            executors[key] = made
-            return made
+            let created = LoopExecutor(name, queue)
+            executors[key] = created
+            return created
         }
     }
 

@@ -37,10 +37,10 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     private var isClosing = false
     private var awaitsDrain = false
     /// Whether the owner has read a nonzero `unsentByteCount` and therefore expects a call to `drained`.
-    private var owesDrained = false
+    private var needsDrainedCall = false
     /// Whether the peer has half-closed the connection.
     private var hasInputEnded = false
-    private var lastError: NetworkError?
+    private var firstError: NetworkError?
     /// Whether data can flow. Always true without TLS. With TLS, false until the handshake completes.
     private var isReady = true
     private var opensWhenReady = false
@@ -100,7 +100,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         // queued.
         guard needsFlush || awaitsDrain else { return 0 }
         let count: Int = queuedByteCount
-        if count > 0 { owesDrained = true }
+        if count > 0 { needsDrainedCall = true }
         return count
     }
 
@@ -117,8 +117,8 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     /// Calls `drained` if the owner expects it. Output written during a read is flushed after the read. The owner may
     /// have paused because of that output. If the kernel accepts all of it at once, nothing else calls `drained`.
     private func notifyDrained() {
-        guard owesDrained, !awaitsDrain, !isClosing else { return }
-        owesDrained = false
+        guard needsDrainedCall, !awaitsDrain, !isClosing else { return }
+        needsDrainedCall = false
         owner?.drained()
     }
 
@@ -132,7 +132,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
             if queuedByteCount > 0 {
                 awaitDrain(context)
             } else if !isClosing {
-                owesDrained = false
+                needsDrainedCall = false
                 owner?.drained()
             }
         }
@@ -302,7 +302,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
         // Keep the first error, which is more informative than its consequences.
-        if lastError == nil { lastError = NetworkError(error, remoteAddress) }
+        if firstError == nil { firstError = NetworkError(error, remoteAddress) }
         context.close(promise: nil)
     }
 
@@ -314,15 +314,15 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         options = nil
         held = ByteBuffer()
         sending = ByteBuffer()
-        ready?.fail(lastError ?? .closed)
+        ready?.fail(firstError ?? .closed)
         ready = nil
-        formerOwner?.closed(lastError)
+        formerOwner?.closed(firstError)
     }
 
     func handlerRemoved(context: ChannelHandlerContext) {
         self.context = nil
         options = nil
-        ready?.fail(lastError ?? .closed)
+        ready?.fail(firstError ?? .closed)
         ready = nil
     }
 }

@@ -22,11 +22,11 @@ struct SystemNetwork: Network {
     }
 
     func listen(
-        at address: Environment.SocketAddress, on wanted: [any Loop], security: (any TransportSecurity)?,
+        at address: Environment.SocketAddress, on requestedLoops: [any Loop], security: (any TransportSecurity)?,
         makeHandler: @escaping @Sendable (any Loop) -> any ConnectionHandler
     ) async throws(NetworkError) -> any Listener {
-        let chosen: [SystemLoop] = wanted.compactMap { $0 as? SystemLoop }
-        guard let first = chosen.first, chosen.count == wanted.count else { throw .closed }
+        let chosen: [SystemLoop] = requestedLoops.compactMap { $0 as? SystemLoop }
+        guard let first = chosen.first, chosen.count == requestedLoops.count else { throw .closed }
         let security: (any ChannelSecurity)? = try channelSecurity(security)
         if chosen.count == 1 || chosen.count == loops.count {
             let children: any EventLoopGroup = chosen.count == 1 ? first.eventLoop : group

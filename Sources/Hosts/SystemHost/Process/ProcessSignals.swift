@@ -11,17 +11,17 @@ package enum ProcessSignals {
         case hangUp
     }
 
-    /// Calls `react` on a dedicated thread for every signal, and ignores SIGPIPE from now on. Call it only once.
+    /// Calls `handler` on a dedicated thread for every signal, and ignores SIGPIPE from now on. Call it only once.
     ///
     /// - Parameter catchesHangUp: whether SIGHUP is also reported. Otherwise it terminates the process as usual.
     /// - Returns: whether the handlers were installed.
     @discardableResult
     package static func onTermination(
-        catchesHangUp: Bool = false, _ react: @escaping @Sendable (Termination) -> Void
+        catchesHangUp: Bool = false, _ handler: @escaping @Sendable (Termination) -> Void
     ) -> Bool {
         let descriptor: Int32 = martlet_catch_termination(catchesHangUp ? 1 : 0)
         guard descriptor >= 0 else { return false }
-        let watch = Watch(descriptor: descriptor, react: react)
+        let watch = Watch(descriptor: descriptor, handler: handler)
         var thread = pthread_t()
         let context: UnsafeMutableRawPointer = Unmanaged.passRetained(watch).toOpaque()
         let status: Int32 = pthread_create(
@@ -42,20 +42,20 @@ package enum ProcessSignals {
 
     private final class Watch: Sendable {
         private let descriptor: Int32
-        private let react: @Sendable (Termination) -> Void
+        private let handler: @Sendable (Termination) -> Void
 
-        init(descriptor: Int32, react: @escaping @Sendable (Termination) -> Void) {
+        init(descriptor: Int32, handler: @escaping @Sendable (Termination) -> Void) {
             self.descriptor = descriptor
-            self.react = react
+            self.handler = handler
         }
 
         func serve() {
             var number: UInt8 = 0
             while retrying({ read(descriptor, &number, 1) }) == 1 {
                 switch Int32(number) {
-                case SIGINT: react(.interrupt)
-                case SIGHUP: react(.hangUp)
-                default: react(.terminate)
+                case SIGINT: handler(.interrupt)
+                case SIGHUP: handler(.hangUp)
+                default: handler(.terminate)
                 }
             }
         }

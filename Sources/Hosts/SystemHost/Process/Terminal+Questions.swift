@@ -21,10 +21,10 @@ extension Terminal {
         }
         var former = termios()
         guard tcgetattr(input, &former) == 0 else { return nil }
-        var unseen: termios = former
+        var withoutEcho: termios = former
         // Read key by key, including Ctrl-C, so that the terminal is restored whatever is typed.
-        unseen.c_lflag &= ~tcflag_t(ECHO | ICANON | ISIG)
-        guard tcsetattr(input, TCSAFLUSH, &unseen) == 0 else { return nil }
+        withoutEcho.c_lflag &= ~tcflag_t(ECHO | ICANON | ISIG)
+        guard tcsetattr(input, TCSAFLUSH, &withoutEcho) == 0 else { return nil }
         defer {
             tcsetattr(input, TCSADRAIN, &former)
             write("\n", at: output)

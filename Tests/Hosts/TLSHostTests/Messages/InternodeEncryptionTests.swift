@@ -94,13 +94,13 @@ import Testing
     private func withSpeakers(
         _ settings: [InternodeEncryption], _ body: ([Speaker]) async throws -> Void
     ) async throws {
-        let places: [(String, String)] = [("dc1", "r1"), ("dc1", "r1"), ("dc1", "r2"), ("dc2", "r1")]
+        let locations: [(String, String)] = [("dc1", "r1"), ("dc1", "r1"), ("dc1", "r2"), ("dc2", "r1")]
         try await withSystem(loopCount: 1) { host in
             var speakers: [Speaker] = []
-            for (index, place) in places.enumerated() {
+            for (index, location) in locations.enumerated() {
                 speakers.append(
                     try await speaker(
-                        UInt64(index + 1), place.0, place.1, settings[index % settings.count], on: host))
+                        UInt64(index + 1), location.0, location.1, settings[index % settings.count], on: host))
             }
             for speaker in speakers { speaker.service.setMembers(speakers.map(\.member)) }
             let result: Result<Void, any Error>

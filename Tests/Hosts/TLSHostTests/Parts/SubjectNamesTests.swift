@@ -32,11 +32,11 @@ import Testing
         let whole: [UInt8] = try bytes("client")
         var generator = SeededGenerator(seed: 7)
         for _ in 0..<2_000 {
-            var damaged: [UInt8] = whole
+            var corrupted: [UInt8] = whole
             for _ in 0..<3 {
-                damaged[Int(generator.next() % UInt64(whole.count))] = UInt8(truncatingIfNeeded: generator.next())
+                corrupted[Int(generator.next() % UInt64(whole.count))] = UInt8(truncatingIfNeeded: generator.next())
             }
-            _ = SubjectNames(certificate: damaged)
+            _ = SubjectNames(certificate: corrupted)
         }
     }
 }
