@@ -26,10 +26,10 @@ public final class EmbeddedNode: Sendable {
         /// Nil once the node has stopped. The reference to the owner keeps a running node alive.
         var running: (node: Node, owner: EmbeddedNode)?
         var sessions: [OpenSession] = []
-        var stopping: (any BackgroundWork)?
+        var shutdownTask: (any BackgroundWork)?
     }
 
-    /// Shared by all nodes; its thread starts with the first password.
+    /// Shared by all nodes. Its thread starts when the first password is hashed.
     private static let passwords: SystemPasswordHashing = SystemPasswordHashing()
 
     /// The data directory.
@@ -41,17 +41,17 @@ public final class EmbeddedNode: Sendable {
     /// Where other nodes connect; nil unless `internodePort` was set.
     public let internodeAddress: SocketAddress?
 
-    private let site: EmbeddedNodeResources
+    private let resources: EmbeddedNodeResources
     private let contactPoint: SocketAddress
     private let state: Mutex<State> = Mutex(State())
 
-    private init(_ node: Node, _ site: EmbeddedNodeResources, _ options: EmbeddedNodeOptions) {
+    private init(_ node: Node, _ resources: EmbeddedNodeResources, _ options: EmbeddedNodeOptions) {
         let client: SocketAddress = node.clientAddress
-        self.directory = site.directory
+        self.directory = resources.directory
         self.nativeAddress = options.nativePort == nil ? nil : client
         self.adminAddress = node.adminAddress
         self.internodeAddress = options.internodePort == nil ? nil : node.internodeAddress
-        self.site = site
+        self.resources = resources
         self.contactPoint = client.host.allSatisfy { $0 == 0 } ? .loopback(port: client.port) : client
         state.withLock { $0.running = (node, self) }
     }
@@ -87,19 +87,19 @@ public final class EmbeddedNode: Sendable {
     static func start(
         in directory: String?, options: EmbeddedNodeOptions, sockets: (any Network)?
     ) async throws -> EmbeddedNode {
-        var made: EmbeddedNodeResources?
+        var resourcesToClose: EmbeddedNodeResources?
         do {
             var configuration: NodeConfiguration = try options.configuration()
             let levels: LogLevels = try configuration.logLevels()
-            let site: EmbeddedNodeResources = try EmbeddedNodeResources(
+            let resources: EmbeddedNodeResources = try EmbeddedNodeResources(
                 directory: directory, shardCount: configuration[.shards],
                 privateAddresses: options.privateAddresses, passwords: passwords, sockets: sockets)
-            made = site
-            try configuration.set("data_file_directories", site.directory)
-            let logs: NodeLog? = options.log.map { NodeLog(levels: levels, time: site.nodeHost.time, write: $0) }
-            return EmbeddedNode(try await Node.start(configuration, on: site.nodeHost, logs: logs), site, options)
+            resourcesToClose = resources
+            try configuration.set("data_file_directories", resources.directory)
+            let logs: NodeLog? = options.log.map { NodeLog(levels: levels, time: resources.nodeHost.time, write: $0) }
+            return EmbeddedNode(try await Node.start(configuration, on: resources.nodeHost, logs: logs), resources, options)
         } catch {
-            await made?.close()
+            await resourcesToClose?.close()
             if error is CancellationError { throw error }
             throw EmbeddedNodeError(message(error))
         }
@@ -114,12 +114,12 @@ public final class EmbeddedNode: Sendable {
     ) async throws -> CQLSession {
         let stopped: EmbeddedNodeError = EmbeddedNodeError(
             "The node has stopped: start another with EmbeddedNode.start.")
-        guard state.withLock({ $0.stopping == nil }) else { throw stopped }
+        guard state.withLock({ $0.shutdownTask == nil }) else { throw stopped }
         let session: CQLSession = try await CQLSession.connect(
-            to: [contactPoint.description], keyspace: keyspace, options: options, logger: logger, host: site.clientHost)
+            to: [contactPoint.description], keyspace: keyspace, options: options, logger: logger, host: resources.clientHost)
         let isRunning: Bool = state.withLock { state in
             state.sessions = state.sessions.filter { $0.session != nil } + [OpenSession(session: session)]
-            return state.stopping == nil
+            return state.shutdownTask == nil
         }
         if isRunning { return session }
         session.close()
@@ -130,14 +130,14 @@ public final class EmbeddedNode: Sendable {
     ///
     /// It may be called more than once, and from a cancelled task. Every call returns when the node has stopped.
     public func stop() async {
-        let host: Host = site.clientHost
-        let stopping: any BackgroundWork = state.withLock { state in
+        let host: Host = resources.clientHost
+        let shutdownTask: any BackgroundWork = state.withLock { state in
             let work: any BackgroundWork =
-                state.stopping ?? host.background.run("stop embedded node", on: host.loops[0]) { await self.shutDown() }
-            state.stopping = work
+                state.shutdownTask ?? host.background.run("stop embedded node", on: host.loops[0]) { await self.shutDown() }
+            state.shutdownTask = work
             return work
         }
-        await stopping.wait()
+        await shutdownTask.wait()
     }
 
     private func shutDown() async {
@@ -145,7 +145,7 @@ public final class EmbeddedNode: Sendable {
         await state.withLock { $0.running?.node }?.stop()
         await state.withLock { $0.running?.node }?.releaseCaches()
         state.withLock { $0.running = nil }
-        await site.close()
+        await resources.close()
     }
 
     private static func message(_ error: any Error) -> String {

@@ -38,7 +38,7 @@ enum ClientWorld {
 }
 
 /// The text of what `body` throws; nil when it throws nothing.
-func words(_ body: () async throws -> Void) async -> String? {
+func errorMessage(_ body: () async throws -> Void) async -> String? {
     do {
         try await body()
         return nil

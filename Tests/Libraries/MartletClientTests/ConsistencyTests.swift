@@ -21,7 +21,7 @@ import Testing
             ]
             for request in requests {
                 try await request(.all)
-                #expect(await words { try await request(.two) }?.contains("consistency level TWO") == true)
+                #expect(await errorMessage { try await request(.two) }?.contains("consistency level TWO") == true)
             }
             let times = try await session.execute("SELECT writetime(v) FROM t").rows.map { try $0.decode(Int.self) }
             #expect(times == [77, 77, 77, 77])

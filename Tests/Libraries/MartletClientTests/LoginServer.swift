@@ -10,7 +10,7 @@ import Synchronization
 /// `Sendable` is unchecked because a simulated world has one thread.
 final class LoginServer: ConnectionHandler, @unchecked Sendable {
     /// What all connections of a server were told.
-    struct Heard: Sendable {
+    struct Recorded: Sendable {
         /// The answers to AUTHENTICATE, as they came.
         var tokens: [[UInt8]] = []
         /// The keys and values that travelled with each statement.
@@ -18,7 +18,7 @@ final class LoginServer: ConnectionHandler, @unchecked Sendable {
     }
 
     final class Record: Sendable {
-        let heard = Mutex(Heard())
+        let recorded = Mutex(Recorded())
     }
 
     private let accepted: [UInt8]
@@ -88,7 +88,7 @@ final class LoginServer: ConnectionHandler, @unchecked Sendable {
             splitter.startFraming(version: header.version, compression: .none)
         case .authResponse:
             let token: [UInt8] = (try? AuthResponseRequest(decoding: body))?.token ?? []
-            record.heard.withLock { $0.tokens.append(token) }
+            record.recorded.withLock { $0.tokens.append(token) }
             if token == accepted {
                 reply(.authSuccess, header) { $0.writeAuthToken(nil) }
             } else {
@@ -100,8 +100,8 @@ final class LoginServer: ConnectionHandler, @unchecked Sendable {
             var reader = ByteReader(body)
             let payload: [String: [UInt8]?] =
                 header.flags.contains(.customPayload) ? (try? reader.readBytesMap()) ?? [:] : [:]
-            record.heard.withLock { heard in
-                heard.payloads.append(payload.mapValues { String(decoding: $0 ?? [], as: UTF8.self) })
+            record.recorded.withLock { recorded in
+                recorded.payloads.append(payload.mapValues { String(decoding: $0 ?? [], as: UTF8.self) })
             }
             answerAboutItself(header, isAsked: String(decoding: envelope.body, as: UTF8.self).contains("system.local"))
         default: connection?.close()
@@ -112,9 +112,9 @@ final class LoginServer: ConnectionHandler, @unchecked Sendable {
     private func answerAboutItself(_ header: FrameHeader, isAsked: Bool) {
         let column = ColumnSpecification(keyspace: "system", table: "local", name: "data_center", type: .text)
         reply(.result, header) { writer in
-            let place = writer.beginRows(ResultMetadata(columns: [column]), version: header.version, pagingState: nil)
+            let countOffset = writer.beginRows(ResultMetadata(columns: [column]), version: header.version, pagingState: nil)
             if isAsked { writer.writeValue(Array("dc1".utf8)) }
-            writer.endRows(place, rowCount: isAsked ? 1 : 0)
+            writer.endRows(countOffset, rowCount: isAsked ? 1 : 0)
         }
     }
 

@@ -10,12 +10,12 @@ import Testing
     /// Logs in, reads once, and tells what the server heard.
     static func connect(
         _ credentials: Credentials?, source: (@Sendable () async throws -> Credentials)? = nil
-    ) throws -> (failure: String?, heard: LoginServer.Heard) {
+    ) throws -> (failure: String?, recorded: LoginServer.Recorded) {
         let world = SimulatedWorld(seed: 1)
         let (address, record) = try LoginServer.start(in: world, accepting: Array("\0anna\0secret".utf8))
         let host: Host = world.makeHost(name: "client").host
         let failure: String? = try world.run(on: host.loops[0]) {
-            await words {
+            await errorMessage {
                 var options = ClusterOptions()
                 options.connection.credentials = credentials
                 options.connection.credentialSource = source
@@ -25,13 +25,13 @@ import Testing
                 session.close()
             }
         }
-        return (failure, record.heard.withLock { $0 })
+        return (failure, record.recorded.withLock { $0 })
     }
 
     @Test func aUserAndAPasswordAreSentAsSASLPlain() throws {
-        let (failure, heard) = try Self.connect(Credentials(user: "anna", password: "secret"))
+        let (failure, recorded) = try Self.connect(Credentials(user: "anna", password: "secret"))
         #expect(failure == nil)
-        #expect(Set(heard.tokens) == [Array("\0anna\0secret".utf8)])
+        #expect(Set(recorded.tokens) == [Array("\0anna\0secret".utf8)])
     }
 
     @Test func aWrongPasswordIsTheServersAnswerWithTheNodesAddress() throws {
@@ -40,27 +40,27 @@ import Testing
     }
 
     @Test func aMissingPasswordIsSaid() throws {
-        let (failure, heard) = try Self.connect(nil)
+        let (failure, recorded) = try Self.connect(nil)
         #expect(failure?.contains("the server requires authentication") == true)
-        #expect(heard.tokens.isEmpty)
+        #expect(recorded.tokens.isEmpty)
     }
 
     @Test func whoeverKnowsThePasswordIsAskedForEachConnection() throws {
         let asked = Mutex(0)
-        let (failure, heard) = try Self.connect(Credentials(user: "anna", password: "old")) {
+        let (failure, recorded) = try Self.connect(Credentials(user: "anna", password: "old")) {
             asked.withLock { $0 += 1 }
             return Credentials(user: "anna", password: "secret")
         }
         #expect(failure == nil)
-        #expect(Set(heard.tokens) == [Array("\0anna\0secret".utf8)])
-        #expect(asked.withLock { $0 } == heard.tokens.count && heard.tokens.count > 1)
+        #expect(Set(recorded.tokens) == [Array("\0anna\0secret".utf8)])
+        #expect(asked.withLock { $0 } == recorded.tokens.count && recorded.tokens.count > 1)
     }
 
     @Test func whoeverDoesNotKnowThePasswordSaysWhy() throws {
         struct Locked: Error {}
-        let (failure, heard) = try Self.connect(nil) { throw Locked() }
+        let (failure, recorded) = try Self.connect(nil) { throw Locked() }
         #expect(failure?.contains("Locked()") == true)
-        #expect(heard.tokens.isEmpty)
+        #expect(recorded.tokens.isEmpty)
     }
 
     @Test(arguments: [
@@ -75,7 +75,7 @@ import Testing
         let owner: Host = server.host
         let failure: String? = try world.run(on: owner.loops[0]) {
             _ = try await owner.network.listen(at: address, on: owner.loops) { _ in OneAnswer(answer) }
-            return await words {
+            return await errorMessage {
                 _ = try await CQLSession.connect(
                     to: ["\(address.hostText):7199"], keyspace: nil, options: ClusterOptions(),
                     logger: Logger(label: "test"), host: host)

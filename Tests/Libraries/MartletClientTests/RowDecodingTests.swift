@@ -95,13 +95,13 @@ import Testing
                     })
             }
             return [
-                await words { _ = try await row("id, name").decode(Person.self) },
-                await words { _ = try await row("id").decode(Person.self) },
-                await words { _ = try await row("size").decode(Int.self) },
-                await words { _ = try await row("size").decode(Measured.self) },
-                await words { _ = try await row("home").decode([String: [Int]].self) },
-                await words { _ = try await row("id, size").decode(Int.self) },
-                await words { _ = try await row("size")["size", as: Bool.self] },
+                await errorMessage { _ = try await row("id, name").decode(Person.self) },
+                await errorMessage { _ = try await row("id").decode(Person.self) },
+                await errorMessage { _ = try await row("size").decode(Int.self) },
+                await errorMessage { _ = try await row("size").decode(Measured.self) },
+                await errorMessage { _ = try await row("home").decode([String: [Int]].self) },
+                await errorMessage { _ = try await row("id, size").decode(Int.self) },
+                await errorMessage { _ = try await row("size")["size", as: Bool.self] },
             ]
         }
         #expect(failures[0] == "column name: null, of type text, cannot be read as String")
@@ -117,9 +117,9 @@ import Testing
         struct Wrong: Codable, Sendable { var town: String }
         let failures: [String?] = try ClientWorld.run(schema: Self.schema) { session, _ in
             [
-                await words { try await session.execute("UPDATE t SET home = \(Wrong(town: "x")) WHERE id = 1") },
-                await words { try await session.execute("UPDATE t SET list = \([Size.small]) WHERE id = 1") },
-                await words { try await session.execute("UPDATE t SET vector = \([Float(1)]) WHERE id = 1") },
+                await errorMessage { try await session.execute("UPDATE t SET home = \(Wrong(town: "x")) WHERE id = 1") },
+                await errorMessage { try await session.execute("UPDATE t SET list = \([Size.small]) WHERE id = 1") },
+                await errorMessage { try await session.execute("UPDATE t SET vector = \([Float(1)]) WHERE id = 1") },
             ]
         }
         #expect(failures[0] == "the value for home: the type frozen<address> has no field 'town'")

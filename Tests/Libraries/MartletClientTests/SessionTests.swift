@@ -62,22 +62,22 @@ import Testing
             "CREATE KEYSPACE one WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
             "CREATE TABLE one.t (id int PRIMARY KEY)",
         ]
-        let places: [(asked: SocketAddress, owner: SocketAddress)] = try ClientWorld.run(
+        let routes: [(asked: SocketAddress, owner: SocketAddress)] = try ClientWorld.run(
             nodes: 3, schema: schema
         ) { session, _ in
-            var places: [(asked: SocketAddress, owner: SocketAddress)] = []
+            var routes: [(asked: SocketAddress, owner: SocketAddress)] = []
             for id in 0..<20 {
                 let result = try await session.execute("SELECT id FROM one.t WHERE id = \(id)")
                 let key: [UInt8] = [0, 0, 0, UInt8(id)]
                 let topology: ClusterTopology = try #require(session.cluster).topology
                 let owner: Int = try #require(
                     topology.replicas(of: Token(ofKey: key.span.bytes), keyspace: "one").first)
-                places.append((result.coordinator, topology.nodes[owner].address))
+                routes.append((result.coordinator, topology.nodes[owner].address))
             }
-            return places
+            return routes
         }
-        #expect(places.allSatisfy { $0.asked == $0.owner })
-        #expect(Set(places.map(\.owner)).count == 3)
+        #expect(routes.allSatisfy { $0.asked == $0.owner })
+        #expect(Set(routes.map(\.owner)).count == 3)
     }
 
     @Test func aCancelledTaskGivesItsRequestUp() throws {
@@ -86,7 +86,7 @@ import Testing
             let time: any TimeSource = cluster.clients.host.time
             let start: UInt64 = time.monotonicNanoseconds
             let failure: String? = await withTaskGroup(of: String?.self) { group in
-                group.addTask { await words { try await session.execute("SELECT * FROM system.local") } }
+                group.addTask { await errorMessage { try await session.execute("SELECT * FROM system.local") } }
                 try? await cluster.clients.sleep(for: .milliseconds(10))
                 group.cancelAll()
                 return await group.next() ?? nil
@@ -114,7 +114,7 @@ import Testing
 
     @Test func whenNoNodeAnswersItIsSaidWhyOfEach() throws {
         let failure: String? = try ClientWorld.run { _, cluster in
-            await words {
+            await errorMessage {
                 _ = try await CQLSession.connect(
                     to: ["\(cluster.node.address.hostText):1"], keyspace: nil, options: ClusterOptions(),
                     logger: Logger(label: "test"), host: cluster.clients.host)
@@ -129,7 +129,7 @@ import Testing
         let failure: String? = try ClientWorld.run(logger: logger) { session, cluster in
             cluster.node.kill()
             try await cluster.clients.sleep(for: .seconds(3))
-            return await words { try await session.execute("SELECT * FROM system.local") }
+            return await errorMessage { try await session.execute("SELECT * FROM system.local") }
         }
         #expect(failure?.contains("cannot connect to") == true)
         let texts: [String] = lines.withLock { $0 }
@@ -139,7 +139,7 @@ import Testing
 
     @Test func aKeyspaceThatIsNotThereIsTheServersError() throws {
         let failure: String? = try ClientWorld.run { _, cluster in
-            await words { _ = try await ClientWorld.connect(cluster, keyspace: "nowhere") }
+            await errorMessage { _ = try await ClientWorld.connect(cluster, keyspace: "nowhere") }
         }
         #expect(failure == "Keyspace 'nowhere' does not exist")
     }
@@ -148,7 +148,7 @@ import Testing
         let failure: String? = try ClientWorld.run { _, cluster in
             var options = ClusterOptions()
             options.security = ClientSecurity()
-            return await words { [options] in _ = try await ClientWorld.connect(cluster, options: options) }
+            return await errorMessage { [options] in _ = try await ClientWorld.connect(cluster, options: options) }
         }
         #expect(failure?.contains("no encryption") == true)
     }

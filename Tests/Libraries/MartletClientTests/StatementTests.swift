@@ -57,10 +57,10 @@ import Testing
         ) { session, _ in
             let (table, name): (String, String) = ("t", "anna")
             return [
-                await words { try await session.execute("DROP TABLE \(table)") },
-                await words { try await session.execute("INSERT INTO t (id, name) VALUES (1, '\(name)')") },
-                await words { try await session.execute("INSERT INTO t (id, name) VALUES (\(name), \(name))") },
-                await words { try await session.execute("INSERT INTO t (id, name) VALUES (\(1 << 40), \(name))") },
+                await errorMessage { try await session.execute("DROP TABLE \(table)") },
+                await errorMessage { try await session.execute("INSERT INTO t (id, name) VALUES (1, '\(name)')") },
+                await errorMessage { try await session.execute("INSERT INTO t (id, name) VALUES (\(name), \(name))") },
+                await errorMessage { try await session.execute("INSERT INTO t (id, name) VALUES (\(1 << 40), \(name))") },
             ]
         }
         #expect(failures[0] == #"DROP takes names, not values: write \(identifier: name) for a name"#)

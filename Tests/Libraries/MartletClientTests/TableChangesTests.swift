@@ -92,7 +92,7 @@ import Testing
             var options: ChangeFeedOptions = ChangeFeedOptions()
             options.retryTimeout = closes ? nil : .seconds(20)
             if closes { session.close() } else { cluster.node.kill() }
-            return await words { for try await _ in session.changes(of: "t", options: options) {} }
+            return await errorMessage { for try await _ in session.changes(of: "t", options: options) {} }
         }
         #expect(error != nil)
     }

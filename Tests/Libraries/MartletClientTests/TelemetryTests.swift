@@ -31,7 +31,7 @@ private enum Observed {
         let (tracer, metrics) = Observed.tools
         let port: Int? = try ClientWorld.run(schema: ["CREATE TABLE spans (id int PRIMARY KEY)"]) { session, _ in
             try await session.execute("SELECT id FROM spans WHERE id = \(1)")
-            _ = await words { try await session.execute("SELECT nothing FROM spans") }
+            _ = await errorMessage { try await session.execute("SELECT nothing FROM spans") }
             return session.cluster?.connectedAddresses.first.map { Int($0.port) }
         }
         let spans = tracer.finishedSpans.filter { $0.operationName == "SELECT spans" }
@@ -54,9 +54,9 @@ private enum Observed {
 
     @Test func theContextOfTheSpanTravelsWithTheRequest() throws {
         let (tracer, _) = Observed.tools
-        let (failure, heard) = try LoginTests.connect(Credentials(user: "anna", password: "secret"))
+        let (failure, recorded) = try LoginTests.connect(Credentials(user: "anna", password: "secret"))
         #expect(failure == nil)
-        let sent: Set<String> = Set(heard.payloads.compactMap { $0[InMemoryTracer.spanIDKey] })
+        let sent: Set<String> = Set(recorded.payloads.compactMap { $0[InMemoryTracer.spanIDKey] })
         let spans: Set<String> = Set(tracer.finishedSpans.filter { $0.operationName == "SELECT logins" }.map(\.spanID))
         #expect(sent.count == 1 && sent.isSubset(of: spans))
     }

@@ -44,11 +44,11 @@ extension ClusterSession {
             if state.localDataCenter.isEmpty { state.localDataCenter = options.routing.localDataCenter ?? own }
             state.topology = topology
             let local: String = state.localDataCenter
-            let wanted: [SocketAddress] = topology.nodes.filter {
+            let addresses: [SocketAddress] = topology.nodes.filter {
                 options.routing.usesNode($0, in: topology, local: local)
             }.map(\.address)
             var kept: [SocketAddress: NodePool] = [:]
-            for address in wanted {
+            for address in addresses {
                 kept[address] =
                     state.pools.removeValue(forKey: address) ?? NodePool(address: address, options: options, host: host)
             }
@@ -104,7 +104,7 @@ extension ClusterSession {
             }
         }
         let isClosed: Bool = state.withLock { state in
-            if !state.isClosed { state.controlWork = work }
+            if !state.isClosed { state.controlTask = work }
             return state.isClosed
         }
         if isClosed { work.cancel() }

@@ -21,12 +21,12 @@ extension ClusterSession {
     package func send(_ request: SessionRequest) async throws -> QueryResult {
         var request: SessionRequest = withClientTimestamp(request)
         if request.content.isBackup { request.isIdempotent = false }
-        var (token, place): (Token?, String?) = (request.token, keyspace)
+        var (token, routingKeyspace): (Token?, String?) = (request.token, keyspace)
         if case .prepared(let statement, let values) = request.content {
             token = ClusterSession.token(of: statement, values)
-            place = statement.markers.columns.first?.keyspace ?? place
+            routingKeyspace = statement.markers.columns.first?.keyspace ?? routingKeyspace
         }
-        let nodes = NodeQueue(try plan(token: token, keyspace: place))
+        let nodes = NodeQueue(try plan(token: token, keyspace: routingKeyspace))
         var result: QueryResult
         if request.isIdempotent, let speculation = options.speculativeExecution {
             result = try await sendSpeculatively(request, on: nodes, speculation)

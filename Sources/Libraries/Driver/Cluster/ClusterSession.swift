@@ -15,7 +15,7 @@ public final class ClusterSession: Sendable, RequestTransport {
         var localDataCenter = ""
         var pools: [SocketAddress: NodePool] = [:]
         var control: ControlConnection?
-        var controlWork: (any BackgroundWork)?
+        var controlTask: (any BackgroundWork)?
         var keyspace: String?
         var turn = 0
         var timestamps = WriteTimestamps()
@@ -135,10 +135,10 @@ public final class ClusterSession: Sendable, RequestTransport {
     public func close() {
         let (pools, control, work) = state.withLock { state in
             state.isClosed = true
-            let left = (Array(state.pools.values), state.control, state.controlWork)
+            let left = (Array(state.pools.values), state.control, state.controlTask)
             state.pools = [:]
             state.control = nil
-            state.controlWork = nil
+            state.controlTask = nil
             return left
         }
         work?.cancel()
@@ -187,7 +187,7 @@ public final class ClusterSession: Sendable, RequestTransport {
     }
 
     func switchKeyspace(_ connection: CQLConnection) async throws {
-        guard let wanted = keyspace, connection.keyspace != wanted else { return }
-        _ = try await connection.query("USE \(Identifier.quoted(wanted))")
+        guard let target = keyspace, connection.keyspace != target else { return }
+        _ = try await connection.query("USE \(Identifier.quoted(target))")
     }
 }

@@ -44,7 +44,7 @@ public enum Replication: Hashable, Sendable {
         case "SimpleStrategy": self = .simple(factor: options["replication_factor"].flatMap { factor($0) } ?? 1)
         case "NetworkTopologyStrategy":
             var factors: [String: Int] = [:]
-            for (center, text) in options where center != "class" { factors[center] = factor(text) }
+            for (dataCenter, text) in options where dataCenter != "class" { factors[dataCenter] = factor(text) }
             self = .network(factors)
         default: self = .none
         }
@@ -131,24 +131,24 @@ public struct ClusterTopology: Sendable {
         for step in 0..<ring.count {
             let index: Int = ring[(start + step) % ring.count].node
             let node: ClusterNode = nodes[index]
-            let center: String = node.dataCenter
-            let targetCount: Int = min(factors[center] ?? 0, nodeCounts[center] ?? 0)
-            guard counts[center, default: 0] < targetCount, seen.insert(index).inserted else { continue }
-            let hasEveryRack: Bool = racks[center, default: []].count == rackCounts[center]
-            if !hasEveryRack, racks[center, default: []].contains(node.rack) {
-                skipped[center, default: []].append(index)
+            let dataCenter: String = node.dataCenter
+            let targetCount: Int = min(factors[dataCenter] ?? 0, nodeCounts[dataCenter] ?? 0)
+            guard counts[dataCenter, default: 0] < targetCount, seen.insert(index).inserted else { continue }
+            let hasEveryRack: Bool = racks[dataCenter, default: []].count == rackCounts[dataCenter]
+            if !hasEveryRack, racks[dataCenter, default: []].contains(node.rack) {
+                skipped[dataCenter, default: []].append(index)
                 continue
             }
-            racks[center, default: []].insert(node.rack)
+            racks[dataCenter, default: []].insert(node.rack)
             chosen.append(index)
-            counts[center, default: 0] += 1
+            counts[dataCenter, default: 0] += 1
             // Once every rack has a replica, the skipped nodes come next.
-            while racks[center]?.count == rackCounts[center], counts[center, default: 0] < targetCount,
-                let waiting = skipped[center], !waiting.isEmpty
+            while racks[dataCenter]?.count == rackCounts[dataCenter], counts[dataCenter, default: 0] < targetCount,
+                let waiting = skipped[dataCenter], !waiting.isEmpty
             {
                 chosen.append(waiting[0])
-                skipped[center] = Array(waiting.dropFirst())
-                counts[center, default: 0] += 1
+                skipped[dataCenter] = Array(waiting.dropFirst())
+                counts[dataCenter, default: 0] += 1
             }
         }
         return chosen

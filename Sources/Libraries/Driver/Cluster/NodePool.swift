@@ -90,12 +90,12 @@ final class NodePool: Sendable {
 
     /// Opens the missing connections. Returns true if another attempt is needed.
     private func needsAnotherAttempt(_ number: Int) async -> Bool {
-        func isWanted() -> Bool {
+        func shouldReconnect() -> Bool {
             !Task.isCancelled && state.withLock { !$0.isClosed && $0.reconnectionGeneration == number }
         }
-        guard isWanted() else { return false }
+        guard shouldReconnect() else { return false }
         _ = await connectMissing()
-        return isWanted() && !isComplete
+        return shouldReconnect() && !isComplete
     }
 
     func close() {
@@ -129,13 +129,13 @@ final class NodePool: Sendable {
         for index in 0..<max(1, options.connectionsPerNode) {
             let isOpen: Bool = state.withLock { $0.isClosed || $0.connections[index]?.isOpen == true }
             if isOpen { continue }
-            var wanted: ConnectionOptions = options.connection
-            wanted.onClose = { [weak self] in self?.connectionEnded() }
+            var connectionOptions: ConnectionOptions = options.connection
+            connectionOptions.onClose = { [weak self] in self?.connectionEnded() }
             let newConnection: CQLConnection
             do {
                 newConnection = try await CQLConnection.connect(
                     to: address, on: host.loops[(loopOffset + index) % host.loops.count], network: host.network,
-                    options: wanted)
+                    options: connectionOptions)
             } catch {
                 state.withLock { $0.lastFailure = error }
                 break

@@ -39,8 +39,8 @@ public struct RoutingPolicy: Sendable, Equatable {
         let remote: [Int] = used.filter { topology.nodes[$0].dataCenter != local }
         var order: [Int] = []
         for group in [localReplicas, others, remote] {
-            let turned: [Int] = RoutingPolicy.rotated(group, turn)
-            order += turned.filter(isUp)
+            let rotatedGroup: [Int] = RoutingPolicy.rotated(group, turn)
+            order += rotatedGroup.filter(isUp)
         }
         return order
     }

@@ -50,10 +50,10 @@ public final class CQLConnection: Sendable {
                 status.state.withLock { $0.isOpen = false }
                 onClose?()
             }
-            holder.made.withLock { $0 = table }
+            holder.value.withLock { $0 = table }
             return table
         }
-        guard let table = holder.made.withLock({ $0 }) else { throw ClientError.connectionClosed(nil) }
+        guard let table = holder.value.withLock({ $0 }) else { throw ClientError.connectionClosed(nil) }
         let connection = CQLConnection(pipeline: pipeline, table: table, status: status, options: options)
         if !options.eventTypes.isEmpty {
             let types: [EventType] = options.eventTypes
@@ -64,7 +64,7 @@ public final class CQLConnection: Sendable {
 
     /// Passes the request table out of the loop on which it is created.
     private final class TableHolder: Sendable {
-        let made = Mutex<RequestTable?>(nil)
+        let value = Mutex<RequestTable?>(nil)
     }
 
     /// Whether requests can still be sent.
@@ -143,7 +143,7 @@ public final class CQLConnection: Sendable {
         _ statements: [BatchStatement], _ type: BatchType, _ request: SessionRequest
     ) async throws -> QueryResult {
         let options: QueryOptions = request.options
-        var taught: Set<[UInt8]> = []
+        var repreparedIDs: Set<[UInt8]> = []
         while true {
             let entries: [BatchedStatement] = try statements.map { try $0.encoded() }
             do {
@@ -153,7 +153,7 @@ public final class CQLConnection: Sendable {
             } catch CQLError.unprepared(let message, let identifier) {
                 guard
                     let unknown = statements.lazy.compactMap(\.prepared).first(where: { $0.statementID == identifier }),
-                    taught.insert(identifier).inserted
+                    repreparedIDs.insert(identifier).inserted
                 else { throw CQLError.unprepared(message: message, statementID: identifier) }
                 try await prepareAgain(unknown)
             }

@@ -108,7 +108,7 @@ public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
     public func send(
         _ opcode: Opcode, flags: FrameFlags = [], writeBody: (inout ByteWriter, ProtocolVersion) -> Void
     ) -> Int16? {
-        guard isOpen, let stream = streams.take() else { return nil }
+        guard isOpen, let stream = streams.acquire() else { return nil }
         frames.begin(opcode, stream: stream, flags: flags, into: &output)
         writeBody(&output, version)
         frames.end(in: &output)
@@ -123,7 +123,7 @@ public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
     public func execute(
         _ template: ExecuteTemplate, flags: FrameFlags = [], writeValues: (inout ByteWriter) -> Void
     ) -> Int16? {
-        guard isOpen, let stream = streams.take() else { return nil }
+        guard isOpen, let stream = streams.acquire() else { return nil }
         frames.begin(.execute, stream: stream, flags: flags, into: &output)
         output.write(template.head)
         if template.valueCount > 0 { writeValues(&output) }
@@ -179,8 +179,8 @@ public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
                 let reason = "it responds with protocol version \(server.number)"
                 if handshake == nil {
                     fail(.malformedResponse(reason))
-                } else if let stranger = rest.first.flatMap({ ForeignProtocol(firstByte: $0) }) {
-                    fail(.unreachable(address, .failed(code: 0, reason: stranger.description)))
+                } else if let foreignProtocol = rest.first.flatMap({ ForeignProtocol(firstByte: $0) }) {
+                    fail(.unreachable(address, .failed(code: 0, reason: foreignProtocol.description)))
                 } else {
                     finish(.versionRefused(message: reason))
                 }

@@ -1,6 +1,6 @@
 /// Allocates the stream IDs of a connection.
 ///
-/// Hot: one `take` and one `release` per request. Nothing is allocated after peak concurrency has been reached.
+/// Hot: one `acquire` and one `release` per request. Nothing is allocated after peak concurrency has been reached.
 struct StreamPool {
     /// Stream IDs are the non-negative 16-bit integers.
     static let maximumLimit: Int = 32_768
@@ -17,7 +17,7 @@ struct StreamPool {
     }
 
     /// Returns a free stream ID, or nil if all are in use.
-    mutating func take() -> Int16? {
+    mutating func acquire() -> Int16? {
         if let stream = free.popLast() {
             isWaiting[Int(stream)] = true
             waitingCount &+= 1

@@ -171,8 +171,8 @@ public final class CQLSession: Sendable {
     package func prepared(_ text: String) async throws -> PreparedStatement {
         let currentKeyspace: String? = keyspace
         if let known = statements.find(text, keyspace: currentKeyspace) { return known }
-        let made = try await prepare(text)
-        statements.insert(made, text: text, keyspace: currentKeyspace)
-        return made
+        let statement = try await prepare(text)
+        statements.insert(statement, text: text, keyspace: currentKeyspace)
+        return statement
     }
 }

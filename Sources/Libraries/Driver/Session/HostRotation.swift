@@ -50,8 +50,8 @@ final class HostRotation: Sendable, RequestTransport {
             }
         }
         guard slots.contains(where: { $0.connection != nil }) else { throw firstError ?? ClientError.noHosts }
-        let made: [Slot] = slots
-        return HostRotation(slots: made, options: options, host: host)
+        let initialSlots: [Slot] = slots
+        return HostRotation(slots: initialSlots, options: options, host: host)
     }
 
     var requestTimeout: Duration { options.connection.requestTimeout }
@@ -81,9 +81,9 @@ final class HostRotation: Sendable, RequestTransport {
     func prepare(_ text: String) async throws -> PreparedStatement {
         let connection = try await nextConnection()
         let statement = try await connection.prepare(text)
-        var taught: [SocketAddress] = [connection.address]
-        for other in openConnections where !taught.contains(other.address) {
-            taught.append(other.address)
+        var preparedAddresses: [SocketAddress] = [connection.address]
+        for other in openConnections where !preparedAddresses.contains(other.address) {
+            preparedAddresses.append(other.address)
             // If this fails, the statement is prepared on that host on first execution.
             _ = try? await other.prepare(text)
         }
@@ -140,9 +140,9 @@ final class HostRotation: Sendable, RequestTransport {
     }
 
     private func switchKeyspace(_ connection: CQLConnection, for request: SessionRequest?) async throws {
-        guard let wanted = keyspace, connection.keyspace != wanted else { return }
+        guard let target = keyspace, connection.keyspace != target else { return }
         // Skip this for a USE, which must work even if the current keyspace has been dropped.
         if case .text(let text, _)? = request?.content, case .use? = (try? CQLParser.parse(text))?.statement { return }
-        _ = try await connection.query("USE \(Identifier.quoted(wanted))")
+        _ = try await connection.query("USE \(Identifier.quoted(target))")
     }
 }

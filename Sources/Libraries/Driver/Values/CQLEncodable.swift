@@ -45,8 +45,8 @@ func mismatch(_ value: Any, _ type: CQLType) -> ClientError {
     .invalidValue("\(value) is not a value of type \(type.cqlName)")
 }
 
-func unreadable(_ wanted: String, _ type: CQLType) -> ClientError {
-    .invalidValue("a value of type \(type.cqlName) cannot be read as \(wanted)")
+func unreadable(_ typeName: String, _ type: CQLType) -> ClientError {
+    .invalidValue("a value of type \(type.cqlName) cannot be read as \(typeName)")
 }
 
 func bigEndianBytes(_ number: some FixedWidthInteger) -> [UInt8] {

@@ -33,19 +33,19 @@ struct ValuePart {
     var isNull: Bool { range == nil }
 
     /// Reads a `CQLDecodable` type directly; any other type decodes itself through a `PartDecoder`.
-    func decode<Value: Decodable>(_ wanted: Value.Type, at path: [any CodingKey]) throws -> Value {
-        guard let direct = wanted as? any CQLDecodable.Type else {
+    func decode<Value: Decodable>(_ valueType: Value.Type, at path: [any CodingKey]) throws -> Value {
+        guard let direct = valueType as? any CQLDecodable.Type else {
             return try Value(from: PartDecoder(part: self, codingPath: path))
         }
-        guard let value = try read(direct, at: path) as? Value else { throw typeMismatch("\(wanted)", at: path) }
+        guard let value = try read(direct, at: path) as? Value else { throw typeMismatch("\(valueType)", at: path) }
         return value
     }
 
-    private func read<Value: CQLDecodable>(_ wanted: Value.Type, at path: [any CodingKey]) throws -> Value {
+    private func read<Value: CQLDecodable>(_ valueType: Value.Type, at path: [any CodingKey]) throws -> Value {
         do {
             if let range { return try Value(cqlBytes: body.span.bytes.extracting(range), type: type) }
             // Servers store no cells for an empty collection, and send null.
-            guard type.isCollection else { throw typeMismatch("\(wanted)", at: path) }
+            guard type.isCollection else { throw typeMismatch("\(valueType)", at: path) }
             let empty: [UInt8] = [0, 0, 0, 0]
             return try Value(cqlBytes: empty.span.bytes, type: type)
         } catch let ClientError.invalidValue(reason) where !isNull {
@@ -54,9 +54,9 @@ struct ValuePart {
     }
 
     /// Returns the error for a value that cannot be read as the requested type.
-    func typeMismatch(_ wanted: String, at path: [any CodingKey]) -> ClientError {
+    func typeMismatch(_ typeName: String, at path: [any CodingKey]) -> ClientError {
         let found: String = isNull ? "null, of type \(type.cqlName)," : "a value of type \(type.cqlName)"
-        return .invalidValue("column \(PartKey.text(path)): \(found) cannot be read as \(wanted)")
+        return .invalidValue("column \(PartKey.text(path)): \(found) cannot be read as \(typeName)")
     }
 
     /// Returns the fields of a user-defined type, or the entries of a map with their keys as text.

@@ -20,9 +20,9 @@ final class RequestTimes: Sendable {
             guard timers.count < RequestTimes.limit else { return nil }
             var dimensions: [(String, String)] = [("db.system.name", "cassandra"), ("db.operation.name", operation)]
             if let failure { dimensions.append(("error.type", failure)) }
-            let made = Timer(label: "db.client.operation.duration", dimensions: dimensions)
-            timers[key] = made
-            return made
+            let created = Timer(label: "db.client.operation.duration", dimensions: dimensions)
+            timers[key] = created
+            return created
         }
         timer?.recordNanoseconds(Int64(clamping: nanoseconds))
     }

@@ -51,7 +51,7 @@ public struct CQLTuple<each Field: CQLValue>: CQLValue {
         } catch {
             throw ClientError.invalidValue("a value of type \(type.cqlName) that ends early")
         }
-        func next<Value: CQLValue>(_ wanted: Value.Type) throws -> Value? {
+        func next<Value: CQLValue>(_ valueType: Value.Type) throws -> Value? {
             defer { index += 1 }
             return try rest[index].map { try Value(cqlBytes: $0.span.bytes, type: types[index]) }
         }

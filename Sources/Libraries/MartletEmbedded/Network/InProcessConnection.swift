@@ -117,15 +117,15 @@ final class InProcessConnection: Connection, @unchecked Sendable {
     }
 
     private func deliver() {
-        let isTaking: Bool = handler != nil && !isPaused
+        let isReading: Bool = handler != nil && !isPaused
         let (bytes, hasInputEnded): ([UInt8], Bool) = inbox.withLock { inbox in
             inbox.isDeliveryScheduled = false
-            defer { if isTaking { inbox.bytes = [] } }
-            return (isTaking ? inbox.bytes : [], inbox.hasInputEnded)
+            defer { if isReading { inbox.bytes = [] } }
+            return (isReading ? inbox.bytes : [], inbox.hasInputEnded)
         }
         guard let handler else { return }
         if isClosing { return end() }
-        if isTaking, hasResumed || !bytes.isEmpty {
+        if isReading, hasResumed || !bytes.isEmpty {
             hasResumed = false
             reportDrained()
             unused += bytes

@@ -106,8 +106,8 @@ final class FakeServer: ConnectionHandler {
         let body: RawSpan = envelope.body.bytes
         guard header.version <= behaviour.newestVersion else {
             frames.version = behaviour.newestVersion
-            let words: String = VersionNegotiation.message(for: header.version.rawValue)
-            frames.writeError(.protocolError(message: words), stream: header.stream, into: &output)
+            let message: String = VersionNegotiation.message(for: header.version.rawValue)
+            frames.writeError(.protocolError(message: message), stream: header.stream, into: &output)
             receiveCompleted()
             connection?.close()
             return
@@ -162,8 +162,8 @@ final class FakeServer: ConnectionHandler {
         guard let request = try? PrepareRequest(decoding: body, version: header.version),
             let text = try? body.text(of: request.query)
         else { return }
-        let place: String? = request.keyspace.hasBytes ? try? body.text(of: request.keyspace) : keyspace
-        let identifier: [UInt8] = Array((text + (place ?? "")).utf8.suffix(16))
+        let effectiveKeyspace: String? = request.keyspace.hasBytes ? try? body.text(of: request.keyspace) : keyspace
+        let identifier: [UInt8] = Array((text + (effectiveKeyspace ?? "")).utf8.suffix(16))
         prepared[identifier] = text
         let markers: [ColumnSpecification] = behaviour.markerTypes.map { type in
             ColumnSpecification(keyspace: "ks", table: "t", name: "m", type: type)
@@ -201,9 +201,9 @@ final class FakeServer: ConnectionHandler {
             }
             reply(.result, header) { writer in
                 let metadata = ResultMetadata(columns: specifications)
-                let place = writer.beginRows(metadata, version: header.version, pagingState: pagingState)
+                let countOffset = writer.beginRows(metadata, version: header.version, pagingState: pagingState)
                 for row in rows { for value in row { writer.writeValue(value) } }
-                writer.endRows(place, rowCount: rows.count)
+                writer.endRows(countOffset, rowCount: rows.count)
             }
         case .error(let error): frames.writeError(error, stream: header.stream, into: &output)
         case .keyspace(let name):
