@@ -67,7 +67,7 @@ final class Compactor: @unchecked Sendable {
     /// - Parameters:
     ///   - generations: identify the inputs. Holding the SSTables themselves would keep them on disk until the end.
     ///   - avoided: tokens that are skipped, along with any corrupt data in their range.
-    ///   - yieldsToLockWaiters: whether to stop after a piece if another task is waiting for exclusive access to the SSTables.
+    ///   - yieldsToLockWaiters: whether to stop after a piece if another task is waiting for the exclusive lock.
     ///   - isAutomatic: whether the scheduler would repeat a compaction that achieved nothing.
     ///   - whenDone: called with the result if the compaction completes.
     /// - Returns: whether the compaction completed.

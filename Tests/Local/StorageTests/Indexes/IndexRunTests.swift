@@ -76,7 +76,7 @@ import Testing
             #expect(end == run.count || sorted[end].term != sorted[first].term)
             let bound = try #require(RowKeyBound(target.rowKey))
             let position: Int = run.index(of: bound, from: first)
-            #expect(position == sorted[first..<end].firstIndex { !ByteOrder.precedes($0.position, target.position) } ?? end)
+            #expect(position == sorted[first..<end].firstIndex { !ByteOrder.precedes($0.rowKey, target.rowKey) } ?? end)
         }
     }
 
