@@ -23,17 +23,22 @@ extension SSTableStatistics {
         writer.write(minLocalDeletionSeconds)
         writer.write(maxLocalDeletionSeconds)
         writer.write(UInt8(isAllDeletedOrExpiring ? 1 : 0))
+        writeBounds(to: &writer)
+        for count in counts { writer.write(UInt64(count)) }
+        tombstoneDropTimes.write(to: &writer)
+        keySketch.write(to: &writer)
+        partitionByteCounts.write(to: &writer)
+        partitionCellCounts.write(to: &writer)
+    }
+
+    /// Writes the lowest and highest token, partition key and clustering key. All versions encode them alike.
+    func writeBounds(to writer: inout ByteWriter) {
         writer.write(firstToken.value)
         writer.write(lastToken.value)
         for bytes in [firstKey, lastKey, minClustering, maxClustering] {
             writer.writeLength(bytes.count)
             writer.write(bytes)
         }
-        for count in counts { writer.write(UInt64(count)) }
-        tombstoneDropTimes.write(to: &writer)
-        keySketch.write(to: &writer)
-        partitionByteCounts.write(to: &writer)
-        partitionCellCounts.write(to: &writer)
     }
 
     var counts: [Int] {
@@ -65,12 +70,7 @@ extension SSTableStatistics {
         minLocalDeletionSeconds = try reader.readInt64()
         maxLocalDeletionSeconds = try reader.readInt64()
         isAllDeletedOrExpiring = try reader.readUInt8() != 0
-        firstToken = Token(try reader.readInt64())
-        lastToken = Token(try reader.readInt64())
-        firstKey = try reader.readArray(try reader.readLength())
-        lastKey = try reader.readArray(try reader.readLength())
-        minClustering = try reader.readArray(try reader.readLength())
-        maxClustering = try reader.readArray(try reader.readLength())
+        try readBounds(&reader)
         try readCounts(&reader, isPacked: false)
         tombstoneDropTimes = try TombstoneHistogram(from: &reader)
         keySketch = try KeySketch(from: &reader)
@@ -78,6 +78,15 @@ extension SSTableStatistics {
         guard version == SSTableStatistics.currentVersion else { return }
         partitionByteCounts = try LogHistogram(from: &reader)
         partitionCellCounts = try LogHistogram(from: &reader)
+    }
+
+    mutating func readBounds(_ reader: inout ByteReader) throws(DecodingError) {
+        firstToken = Token(try reader.readInt64())
+        lastToken = Token(try reader.readInt64())
+        firstKey = try reader.readArray(try reader.readLength())
+        lastKey = try reader.readArray(try reader.readLength())
+        minClustering = try reader.readArray(try reader.readLength())
+        maxClustering = try reader.readArray(try reader.readLength())
     }
 
     mutating func readCounts(_ reader: inout ByteReader, isPacked: Bool) throws(DecodingError) {

@@ -13,12 +13,7 @@ extension SSTableStatistics {
         for moment in [createdSeconds, repairedAtSeconds, minTimestamp, maxTimestamp] { writer.writeVint(moment) }
         for moment in [minLocalDeletionSeconds, maxLocalDeletionSeconds] { writer.writeVint(moment) }
         writer.write(UInt8(isAllDeletedOrExpiring ? 1 : 0))
-        writer.write(firstToken.value)
-        writer.write(lastToken.value)
-        for bytes in [firstKey, lastKey, minClustering, maxClustering] {
-            writer.writeLength(bytes.count)
-            writer.write(bytes)
-        }
+        writeBounds(to: &writer)
         for count in counts { writer.writeUnsignedVint(UInt64(count)) }
         writer.writeLength(tombstoneDropTimes.points.count)
         var seconds: Int64 = 0
@@ -46,12 +41,7 @@ extension SSTableStatistics {
         minLocalDeletionSeconds = try reader.readVint()
         maxLocalDeletionSeconds = try reader.readVint()
         isAllDeletedOrExpiring = try reader.readUInt8() != 0
-        firstToken = Token(try reader.readInt64())
-        lastToken = Token(try reader.readInt64())
-        firstKey = try reader.readArray(try reader.readLength())
-        lastKey = try reader.readArray(try reader.readLength())
-        minClustering = try reader.readArray(try reader.readLength())
-        maxClustering = try reader.readArray(try reader.readLength())
+        try readBounds(&reader)
         try readCounts(&reader, isPacked: true)
         tombstoneDropTimes = try SSTableStatistics.readTimes(&reader)
         partitionByteCounts = try SSTableStatistics.readHistogram(&reader)
