@@ -4,7 +4,7 @@ import CPCRE2
 ///
 /// Steps are counted at callouts, and PCRE2's optimizations that skip callouts are off, so all nodes count alike.
 package final class SearchPattern {
-    package struct Result {
+    package struct Result: Sendable {
         /// The UTF-16 offsets of the match and of each group. Nil if there is no match, or a limit was exceeded.
         package var groups: [Range<Int>?]?
         /// Greater than the limit if that ended the search.
@@ -133,6 +133,7 @@ private struct SearchState {
             if let (index, value) = saved.popLast() { registers[index] = value }
             return false
         case .startOfText: return subject.offset(of: position) == 0
+        case .endOfLastLine: return subject.isEndOfLastLine(at: position)
         case .wordBoundary(let isExpected):
             var markCount: Int = 0
             let isBoundary: Bool = subject.isWordBoundary(at: position, markCount: &markCount)

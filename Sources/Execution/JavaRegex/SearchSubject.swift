@@ -26,6 +26,8 @@ package final class SearchSubject {
         offsets.append(UInt32(offset))
     }
 
+    package var byteCount: Int { 4 * (codePoints.count + offsets.count) }
+
     /// Prepares a search from an offset and returns its index, or nil if it is past the end.
     ///
     /// After an empty match, Java moves on by one code unit, which can be half of a surrogate pair.
@@ -48,6 +50,14 @@ package final class SearchSubject {
 
     func offset(of index: Int) -> Int {
         offsets.isEmpty ? index : Int(offsets[index]) + (index == splitPair?.index ? 1 : 0)
+    }
+
+    /// Implements `$`: the end of the text, or the position before its final line terminator.
+    func isEndOfLastLine(at index: Int) -> Bool {
+        let restCount: Int = codePoints.count - index
+        guard restCount == 1 || restCount == 2 else { return restCount == 0 }
+        if codePoints.suffix(2) == [0x0D, 0x0A] { return restCount == 2 }
+        return restCount == 1 && [0x0A, 0x0D, 0x85, 0x2028, 0x2029].contains(codePoints[index])
     }
 
     /// Implements `\b`, and adds the combining marks that it passes to `markCount`.

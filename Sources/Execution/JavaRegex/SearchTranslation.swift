@@ -1,6 +1,6 @@
 /// Translates the regular expression of a user-defined function, which is in a subset of Java's syntax.
 ///
-/// `JavaPattern` translates the characters, classes and line ends. This type puts callouts between them, so that a search
+/// `JavaPattern` translates the characters and classes. This type puts callouts between them, so that a search
 /// can count its steps. Captures and the counters of repeated groups are callouts too. PCRE2 would copy all its own
 /// captures into every backtracking point, and would not end a counted repetition at an empty iteration, as Java does.
 package struct SearchTranslation {
@@ -17,6 +17,8 @@ package struct SearchTranslation {
         /// Reverts the latest `closeGroup`, `enterLoop` or `endIteration`, and fails.
         case undo
         case startOfText
+        /// Otherwise a lookbehind, of which PCRE2 allows only 2,000 in a pattern.
+        case endOfLastLine
         case wordBoundary(isExpected: Bool)
     }
 
@@ -26,6 +28,8 @@ package struct SearchTranslation {
     private static let maximumCount: Int = 65_535
     /// The most characters that PCRE2 may compare in vain between two callouts.
     private static let runLength: Int = 16
+    /// A heavier character class gets a callout in each iteration, because PCRE2 searches its members one by one.
+    private static let maximumRunWeight: Int = 8
     /// The largest size to which PCRE2 may expand a repeated group.
     private static let maximumCopiedByteCount: Int = 1 << 20
 
@@ -103,7 +107,7 @@ package struct SearchTranslation {
         if reader.consume("\\B") { return try callout(.wordBoundary(isExpected: false)) }
         if reader.consume("\\z") { return try callout(.step(weight: 1)) + "\\z" }
         guard reader.consume("$") || reader.consume("\\Z") else { return nil }
-        return try callout(.step(weight: 3)) + reader.item("$")
+        return try callout(.endOfLastLine)
     }
 
     // MARK: Repetitions
@@ -140,12 +144,13 @@ package struct SearchTranslation {
     }
 
     private mutating func repeated(character: String) throws(JavaPattern.Malformed) -> String {
-        let step: String = try callout(.step(weight: 1 + character.utf8.count / 64))
+        let weight: Int = 1 + character.utf8.count / 64
+        let step: String = try callout(.step(weight: weight))
         guard let counts = try quantifier() else { return step + character }
         let isBounded: Bool = counts.maximum != .max
-        guard (isBounded ? counts.maximum : counts.minimum) <= SearchTranslation.maximumCount else {
-            return try loop(step + character, counts)
-        }
+        guard weight <= SearchTranslation.maximumRunWeight,
+            (isBounded ? counts.maximum : counts.minimum) <= SearchTranslation.maximumCount
+        else { return try loop("(?:" + step + character + ")", counts) }
         let (runCount, rest): (Int, Int) = counts.minimum.quotientAndRemainder(dividingBy: SearchTranslation.runLength)
         let runs: String = runCount == 0 ? "" : "(?:\(step)\(character){\(SearchTranslation.runLength)}){\(runCount)}"
         copiedByteCount += runCount * 4 * (step.utf8.count + character.utf8.count)

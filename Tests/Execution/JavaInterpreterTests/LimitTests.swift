@@ -9,6 +9,8 @@ import Testing
         ("while (true) {}", "steps"), (#""a".repeat(40).matches("(a*)*b");"#, "steps"),
         (#""a".repeat(9000).indexOf("a".repeat(4000) + "b");"#, "steps"),
         (#""a".repeat(9000).split("a{4000}b");"#, "steps"), (#""a".repeat(9000).split("a*b");"#, "steps"),
+        (#""ā".repeat(9000).matches("[" + "Ā".repeat(5000) + "ā]*");"#, "steps"),
+        (#""ā".repeat(9000).matches("[" + "Ā".repeat(5000) + "ā]*?x");"#, "steps"),
         (#""a".repeat(45000).matches("(a|b)*");"#, "backtracking"),
         (#""a".matches("(".repeat(48) + ")".repeat(48));"#, "nesting"),
         ("java.math.BigInteger.TEN.pow(1 << 30);", "steps"), ("java.math.BigDecimal.TEN.setScale(1 << 30);", "bits"),
@@ -26,6 +28,23 @@ import Testing
     @Test(arguments: [("(a|b)*", 400_000), (".{0,100000}", 80_000), ("(ab){0,70000}", 6), ("(?:(?:ab){50})*", 200_000)])
     func aLongMatchFitsTheDefaultLimits(pattern: String, length: Int) {
         #expect(outcome(#"return "" + "ab".repeat(\#(length / 2)).matches("\#(pattern)");"#) == "true")
+    }
+
+    @Test func aPatternCanHaveThousandsOfLineEnds() {
+        #expect(outcome(#"return "" + "b".matches("^a$|".repeat(3000) + "^b$");"#) == "true")
+    }
+
+    @Test(arguments: [(2, 200, "a"), (9, 2, "a"), (9, 200, "steps")])
+    func matchersKeepTheirDecodedTextsOnlyUpToTheMemoryLimit(count: Int, searchCount: Int, expected: String) {
+        let body = """
+            String s = "a".repeat(40000); List<Object> kept = new ArrayList<>(); java.util.regex.Matcher m = null;
+            for (int i = 0; i < \(count); i++) {
+                m = java.util.regex.Pattern.compile("a").matcher(s); m.find(); kept.add(m);
+            }
+            for (int i = 0; i < \(searchCount); i++) m.find();
+            return m.group();
+            """
+        #expect(outcome(body, context: context).split(separator: " ").contains(Substring(expected)))
     }
 
     @Test func cyclesAreCollectedAndLiveObjectsAreNot() {

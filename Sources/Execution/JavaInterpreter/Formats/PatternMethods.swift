@@ -55,10 +55,15 @@ enum PatternMethods {
     }
 }
 
+/// The size of the decoded texts that the matchers of one heap keep between searches.
+final class SubjectMemory {
+    var byteCount: Int = 0
+}
+
 private final class MatcherObject: JavaObject {
     let pattern: PatternObject
     private let text: Text
-    private lazy var subject: SearchSubject = SearchSubject(text)
+    private var cached: (subject: SearchSubject, usage: SubjectMemory)?
     private var groups: [Range<Int>?]?
     private var next: Int = 0
 
@@ -67,9 +72,14 @@ private final class MatcherObject: JavaObject {
         super.init(.matcher)
     }
 
+    deinit {
+        if let cached { cached.usage.byteCount -= cached.subject.byteCount }
+    }
+
     override var byteCount: Int { pattern.byteCount + 2 * text.count }
 
     func find(isWhole: Bool = false, _ call: Call) throws -> Bool {
+        let subject: SearchSubject = try cached?.subject ?? decodeText(on: call.machine)
         groups = try pattern.search(subject, from: isWhole ? 0 : next, isWhole: isWhole, on: call.machine)
         guard let match = groups?[0] else { return false }
         next = match.upperBound + match.isEmpty.value
@@ -106,6 +116,19 @@ private final class MatcherObject: JavaObject {
         parts.append(start..<text.count)
         while limit == 0, start > 0, parts.last?.isEmpty == true { parts.removeLast() }
         return try call.machine.array(of: .string, parts.map { try call.string(Text(text[$0])) })
+    }
+
+    /// Once the cached texts have reached the memory limit, each search decodes its text again and is charged for that.
+    private func decodeText(on machine: Machine) throws -> SearchSubject {
+        let subject: SearchSubject = SearchSubject(text)
+        let usage: SubjectMemory = machine.subjectMemory
+        if usage.byteCount < machine.context.limits.byteCount {
+            usage.byteCount += subject.byteCount
+            cached = (subject, usage)
+        } else {
+            try machine.spend(text.count / 8)
+        }
+        return subject
     }
 
     private func expand(_ template: Text, into result: inout Text, _ call: Call) throws {

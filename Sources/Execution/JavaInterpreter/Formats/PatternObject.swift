@@ -1,9 +1,12 @@
 import JavaRegex
+import Synchronization
 
 /// A compiled regular expression, whose work counts against the limits of a call.
 final class PatternObject: JavaObject {
     /// While a search runs, its backtracking points may take this multiple of the memory limit. Each takes 128 bytes.
     private static let backtrackingFactor: Int = 10
+    /// Held by a search that needs more than the memory limit, so that this memory does not grow with the shard count.
+    private static let largeSearch: Mutex<Void> = Mutex(())
 
     let source: Text
     private let pattern: SearchPattern
@@ -29,8 +32,13 @@ final class PatternObject: JavaObject {
         let limits: JavaLimits = machine.context.limits
         let byteLimit: Int = PatternObject.backtrackingFactor * min(limits.byteCount, 1 << 32)
         let stepLimit: Int = limits.stepCount - machine.stepCount
-        let result: SearchPattern.Result = pattern.search(
-            subject, from: start, isWhole: isWhole, stepLimit: stepLimit, byteLimit: byteLimit)
+        var result: SearchPattern.Result = pattern.search(
+            subject, from: start, isWhole: isWhole, stepLimit: stepLimit, byteLimit: limits.byteCount)
+        if result.isOutOfMemory {
+            result = PatternObject.largeSearch.withLock { _ in
+                pattern.search(subject, from: start, isWhole: isWhole, stepLimit: stepLimit, byteLimit: byteLimit)
+            }
+        }
         try machine.spend(min(result.stepCount, stepLimit))
         if result.stepCount > stepLimit { throw Machine.exceeded(limits.stepCount, "steps") }
         if result.isOutOfMemory { throw Machine.exceeded(byteLimit, "bytes of memory for backtracking") }

@@ -16,6 +16,7 @@ final class Machine {
     /// Nil while constants are evaluated.
     private(set) var signature: FunctionSignature?
     var random: SplitMix64
+    private(set) lazy var subjectMemory: SubjectMemory = SubjectMemory()
     @exclusivity(unchecked) private var heap: [JavaObject?] = []
     @exclusivity(unchecked) private var freeIndices: [Int] = []
     @exclusivity(unchecked) private var remainingStepCount: Int
