@@ -35,26 +35,14 @@ def test_status_shows_every_node(cluster):
     assert "127.0.0.3" in json.dumps(report)
 
 
-def test_a_killed_node_is_shown_down_within_ten_seconds_and_up_again_within_two(cluster):
-    cluster.run("kill", 3)
-    killed = time.monotonic()
-    while "DN  127.0.0.3" not in nodetool(cluster, "status"):
-        assert time.monotonic() - killed < 10
-        time.sleep(0.1)
-    cluster.run("start", 3)
-    started = time.monotonic()
-    while "UN  127.0.0.3" not in nodetool(cluster, "status"):
-        assert time.monotonic() - started < 2
-        time.sleep(0.1)
-
-
-def test_a_stopped_node_is_shown_down_within_a_second(cluster):
-    cluster.run("stop", 3)
-    stopped = time.monotonic()
-    while "DN  127.0.0.3" not in nodetool(cluster, "status", number=2):
-        assert time.monotonic() - stopped < 1
-        time.sleep(0.05)
-    cluster.run("start", 3)
+def test_a_killed_or_stopped_node_is_shown_down_and_then_up(cluster):
+    """GossipLoopTests checks how soon, in virtual time."""
+    for command, state in (("kill", "DN"), ("start", "UN"), ("stop", "DN"), ("start", "UN")):
+        cluster.run(command, 3)
+        deadline = time.monotonic() + 60
+        while any(f"{state}  127.0.0.3" not in nodetool(cluster, "status", number=number) for number in (1, 2)):
+            assert time.monotonic() < deadline, command
+            time.sleep(0.1)
 
 
 @pytest.mark.parametrize(

@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import random
+import re
 import shutil
 import subprocess
 import threading
@@ -71,6 +72,11 @@ class Load:
             except Exception as error:
                 self.failures.append(repr(error))
 
+    def wait_for_writes(self, count):
+        target = len(self.written) + count
+        while len(self.written) < target and not self.failures:
+            time.sleep(0.05)
+
     @contextlib.contextmanager
     def running(self):
         for thread in self.threads:
@@ -90,11 +96,11 @@ def test_three_nodes_grow_to_six_and_shrink_to_three_under_load(cluster):
             for number in (4, 5, 6):
                 cluster.run("add")
                 assert f"UN  127.0.0.{number}" in nodetool(cluster, "status")
-                time.sleep(1)
+                load.wait_for_writes(100)
             for number in (6, 5, 4):
                 nodetool(cluster, "decommission", number=number)
                 assert f"127.0.0.{number}" not in nodetool(cluster, "status")
-                time.sleep(1)
+                load.wait_for_writes(100)
         assert not load.failures, load.failures[:5]
         assert len(load.written) > 300
         assert ids(session) >= load.written | set(range(3000))
@@ -172,6 +178,14 @@ def wait_for(cluster, words, seconds=20, command="status"):
     return text
 
 
+def wait_for_streaming(cluster):
+    """Returns once node 4 has a stream."""
+    end = time.monotonic() + 60
+    while not re.search("Receiving |Sending ", text := nodetool(cluster, "netstats", number=4)):
+        assert time.monotonic() < end, text
+        time.sleep(0.1)
+
+
 @pytest.fixture
 def slow_cluster(tmp_path):
     """Streams take a few seconds here, so that something can happen in the middle."""
@@ -203,7 +217,7 @@ def whole(cluster, level=Level.ALL):
 def test_a_join_goes_on_where_it_was_when_the_node_is_killed(slow_cluster):
     with under_way(slow_cluster, "cluster", "add", "--dir", slow_cluster.folder):
         wait_for(slow_cluster, "UJ  127.0.0.4")
-        time.sleep(1)
+        wait_for_streaming(slow_cluster)
         slow_cluster.run("kill", 4)
         wait_for(slow_cluster, "DJ  127.0.0.4")
     assert "join 127.0.0.4" in nodetool(slow_cluster, "ringchanges")
@@ -218,7 +232,7 @@ def test_a_join_is_taken_back_by_another_node(slow_cluster):
         identity = next(
             word for line in wait_for(slow_cluster, "UJ  127.0.0.4").splitlines() if "127.0.0.4" in line
             for word in line.split() if word.count("-") == 4)
-        time.sleep(1)
+        wait_for_streaming(slow_cluster)
         slow_cluster.run("kill", 4)
         wait_for(slow_cluster, "DJ  127.0.0.4")
         nodetool(slow_cluster, "abortbootstrap", "--node", identity)
@@ -235,7 +249,7 @@ def test_a_decommission_goes_on_when_the_node_is_killed(slow_cluster):
     command = ["nodetool", "-h", "127.0.0.4", "-p", slow_cluster.admin_port(), "decommission"]
     with under_way(slow_cluster, *command):
         wait_for(slow_cluster, "UL  127.0.0.4")
-        time.sleep(1)
+        wait_for_streaming(slow_cluster)
         slow_cluster.run("kill", 4)
         wait_for(slow_cluster, "DL  127.0.0.4")
     assert whole(slow_cluster, Level.QUORUM)
@@ -252,7 +266,7 @@ def test_a_decommission_is_taken_back(slow_cluster):
     command = ["nodetool", "-h", "127.0.0.4", "-p", slow_cluster.admin_port(), "decommission"]
     with under_way(slow_cluster, *command):
         wait_for(slow_cluster, "UL  127.0.0.4")
-        time.sleep(1)
+        wait_for_streaming(slow_cluster)
         nodetool(slow_cluster, "abortdecommission", number=4)
         assert wait_for(slow_cluster, "UN  127.0.0.4").count("UN  ") == 4
     assert whole(slow_cluster)

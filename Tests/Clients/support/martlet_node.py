@@ -26,10 +26,13 @@ _given = set()
 def free_port():
     """A port that stays free until somebody listens there.
 
-    Not one from the system: it gives out those again, to whoever connects or listens at port 0.
+    Not one from the system: it gives out those again, to whoever connects or listens at port 0. Each pytest-xdist
+    worker draws from its own ports, because the port of another worker's stopped node looks free.
     """
+    worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
+    worker_count = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
     while True:
-        port = random.randrange(10_000, 32_000)
+        port = random.randrange(10_000 + worker, 32_000, worker_count)
         if port in _given:
             continue
         with socket.socket() as probe:
