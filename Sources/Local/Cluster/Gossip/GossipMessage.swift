@@ -56,7 +56,7 @@ package struct GossipMessage: Hashable, Sendable {
         self.heartbeat = try GossipMessage.readHeartbeat(&reader)
         let digestCount: Int = try GossipMessage.readCount(&reader, limit: GossipMessage.maximumNodeCount)
         for _ in 0..<digestCount {
-            let id: NodeID = try GossipMessage.readNodeID(&reader)
+            let id: NodeID = NodeID(try reader.readUUID())
             let generation: Int32 = try reader.readInt32()
             digests.append(GossipDigest(id: id, generation: generation, version: try reader.readUInt32()))
         }
@@ -91,11 +91,6 @@ package struct GossipMessage: Hashable, Sendable {
         return count
     }
 
-    private static func readNodeID(_ reader: inout ByteReader) throws(DecodingError) -> NodeID {
-        let high: UInt64 = try reader.readUInt64()
-        return NodeID(UUID(high: high, low: try reader.readUInt64()))
-    }
-
     private static func readHeartbeat(_ reader: inout ByteReader) throws(DecodingError) -> Heartbeat {
         let generation: Int32 = try reader.readInt32()
         let offset: Int = reader.offset
@@ -107,7 +102,7 @@ package struct GossipMessage: Hashable, Sendable {
     }
 
     private static func readState(_ reader: inout ByteReader) throws(DecodingError) -> EndpointState {
-        let id: NodeID = try readNodeID(&reader)
+        let id: NodeID = NodeID(try reader.readUUID())
         let heartbeat: Heartbeat = try readHeartbeat(&reader)
         var state = EndpointState(id: id, heartbeat: heartbeat, version: try reader.readUInt32())
         let count: Int = try readCount(&reader, limit: EndpointState.maximumEntryCount)

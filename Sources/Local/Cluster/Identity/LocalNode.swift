@@ -138,8 +138,7 @@ package struct LocalNodeFile: Sendable {
     private static func decode(_ bytes: [UInt8]) throws(DecodingError) -> LocalNode {
         var reader = ByteReader(bytes.span.bytes)
         guard try reader.readUInt8() == version else { throw .invalid(offset: 0, what: "its version is unknown") }
-        let high = try reader.readUInt64()
-        let low = try reader.readUInt64()
+        let hostID: UUID = try reader.readUUID()
         var texts: [String] = []
         for _ in 0..<3 {
             let byteCount = try reader.readLength()
@@ -159,7 +158,7 @@ package struct LocalNodeFile: Sendable {
         for _ in 0..<count { tokens.append(Token(try reader.readInt64())) }
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
         return LocalNode(
-            hostID: UUID(high: high, low: low), names: texts, tokens: tokens, firstStart: firstStart,
+            hostID: hostID, names: texts, tokens: tokens, firstStart: firstStart,
             generation: generation)
     }
 }

@@ -82,9 +82,9 @@ package struct Hello: Equatable, Sendable {
         _ = try reader.readUInt8()
         let nameByteCount = Int(try reader.readUInt16())
         self.clusterName = String(decoding: try reader.readArray(nameByteCount), as: UTF8.self)
-        self.clusterID = try Envelope.readUUID(&reader)
-        self.sender = NodeID(try Envelope.readUUID(&reader))
-        self.expectedPeer = NodeID(try Envelope.readUUID(&reader))
+        self.clusterID = try reader.readUUID()
+        self.sender = NodeID(try reader.readUUID())
+        self.expectedPeer = NodeID(try reader.readUUID())
         let hostByteCount = Int(try reader.readUInt8())
         guard hostByteCount == 4 || hostByteCount == 16 else {
             throw .invalid(offset: reader.offset, what: "an invalid address length")
@@ -171,8 +171,8 @@ package enum HandshakeResponse: Equatable, Sendable {
         switch try reader.readUInt8() {
         case 1:
             let formats = FormatVersion(rawValue: try reader.readUInt16())
-            let node = NodeID(try Envelope.readUUID(&reader))
-            let clusterID = try Envelope.readUUID(&reader)
+            let node = NodeID(try reader.readUUID())
+            let clusterID = try reader.readUUID()
             self = .welcome(
                 Welcome(formats: formats, node: node, clusterID: clusterID, epoch: try reader.readUInt64()))
         case 2:
@@ -222,10 +222,5 @@ private enum Envelope {
         let stored = bytes.loadUnaligned(fromByteOffset: byteCount - sumByteCount, as: UInt32.self)
         guard Checksum.crc32c(covered) == UInt32(bigEndian: stored) else { return .malformed }
         return .complete(UnsafeRawBufferPointer(rebasing: covered[headByteCount...]), consumed: byteCount)
-    }
-
-    static func readUUID(_ reader: inout ByteReader) throws(DecodingError) -> UUID {
-        let high = try reader.readUInt64()
-        return UUID(high: high, low: try reader.readUInt64())
     }
 }
