@@ -12,8 +12,8 @@ package enum StressText {
     package static var head: String { line("type", columns.map(\.name)) }
 
     private static func line(_ type: String, _ cells: [String]) -> String {
-        let padded: [String] = zip(columns, cells).map { column, cell in right(cell, column.width) }
-        return left(type, 10) + padded.joined(separator: ",")
+        let padded: [String] = zip(columns, cells).map { column, cell in rightAligned(cell, column.width) }
+        return leftAligned(type, 10) + padded.joined(separator: ",")
     }
 
     /// Returns the progress line for the last second.
@@ -67,7 +67,7 @@ package enum StressText {
             ("Total operation time", clock.joined(separator: ":")),
         ]
         let faults: [String] = report.failures.map { "  \($0.count) × \($0.message)" }
-        return "\nResults:\n" + lines.map { "\(left($0.0, 26)): \($0.1)\n" }.joined()
+        return "\nResults:\n" + lines.map { "\(leftAligned($0.0, 26)): \($0.1)\n" }.joined()
             + (faults.isEmpty ? "" : faults.joined(separator: "\n") + "\n") + "\nEND\n"
     }
 
@@ -78,11 +78,11 @@ package enum StressText {
         return String(digits)
     }
 
-    private static func left(_ text: String, _ width: Int) -> String {
+    private static func leftAligned(_ text: String, _ width: Int) -> String {
         text + String(repeating: " ", count: max(0, width - text.count))
     }
 
-    private static func right(_ text: String, _ width: Int) -> String {
+    static func rightAligned(_ text: String, _ width: Int) -> String {
         String(repeating: " ", count: max(0, width - text.count)) + text
     }
 }
