@@ -114,13 +114,9 @@ package final class ConditionalWorkload: Workload, @unchecked Sendable {
             recorder.end(ticket, result)
             return true
         case .refused(let reason): recorder.forget(ticket, because: reason)
-        case .unknown(let reason):
-            // A failed read has no effect.
-            if action == .read {
-                recorder.forget(ticket, because: reason)
-            } else {
-                recorder.leaveOpen(ticket, because: reason)
-            }
+        // A failed read has no effect.
+        case .unknown(let reason) where action == .read: recorder.forget(ticket, because: reason)
+        case .unknown(let reason): recorder.leaveOpen(ticket, because: reason)
         }
         return false
     }

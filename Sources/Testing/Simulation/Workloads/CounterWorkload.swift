@@ -70,12 +70,9 @@ package final class CounterWorkload: Workload, @unchecked Sendable {
             }
             return true
         case .refused(let reason): recorder.forget(ticket, because: reason)
-        case .unknown(let reason):
-            if action == .read {
-                recorder.forget(ticket, because: reason)
-            } else {
-                recorder.leaveOpen(ticket, because: reason)
-            }
+        // A failed read has no effect.
+        case .unknown(let reason) where action == .read: recorder.forget(ticket, because: reason)
+        case .unknown(let reason): recorder.leaveOpen(ticket, because: reason)
         }
         return false
     }
