@@ -98,10 +98,10 @@ package struct SSTableTool: Sendable {
 
     private func verify(_ file: TableFile, _ table: FolderTable) async throws -> String {
         switch file {
-        case .martlet(let own):
-            if let corruption = own.toleratedCorruption { throw corruption }
-            try await own.verify()
-            return "good, \(own.statistics.partitionCount) partitions, \(own.statistics.rowCount) rows"
+        case .martlet(let sstable):
+            if let corruption = sstable.toleratedCorruption { throw corruption }
+            try await sstable.verify()
+            return "good, \(sstable.statistics.partitionCount) partitions, \(sstable.statistics.rowCount) rows"
         case .cassandra(let cassandra):
             try await cassandra.checkDigest()
             var counts = PieceCounts()
@@ -128,10 +128,10 @@ package struct SSTableTool: Sendable {
         var lines: [(String, String)] = [("SSTable", file.path), ("Table", "\(table.keyspace).\(table.name)")]
         func seconds(_ value: Int64) -> String { value == .max || value == .min ? "never" : String(value) }
         switch file {
-        case .martlet(let own):
-            let known: SSTableStatistics = own.statistics
+        case .martlet(let sstable):
+            let known: SSTableStatistics = sstable.statistics
             lines += [
-                ("Format", "martlet"), ("Bytes", "\(own.byteCount)"),
+                ("Format", "martlet"), ("Bytes", "\(sstable.byteCount)"),
                 ("Minimum timestamp", "\(known.minTimestamp)"), ("Maximum timestamp", "\(known.maxTimestamp)"),
                 ("SSTable min local deletion time", seconds(known.minLocalDeletionSeconds)),
                 ("SSTable max local deletion time", seconds(known.maxLocalDeletionSeconds)),

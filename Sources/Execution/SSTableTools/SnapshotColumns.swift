@@ -43,13 +43,13 @@ package enum SnapshotColumns {
                     + "Drop the table, and create it from the snapshot's schema.cql.")
         }
         for column in snapshot.visibleColumns {
-            guard let own = counterpart(of: column, in: table) else { continue }
-            let dropped: Int64? = droppedAt(own, in: table)
+            guard let liveColumn = counterpart(of: column, in: table) else { continue }
+            let dropped: Int64? = droppedAt(liveColumn, in: table)
             // A column that was re-added with another ID does not see these cells.
-            if dropped != nil, own.id != column.id { continue }
+            if dropped != nil, liveColumn.id != column.id { continue }
             // ALTER TABLE may add it again with other field names.
             let isReplaced: Bool = dropped ?? .min > droppedAt(column, in: snapshot) ?? .min
-            if canRead(column, as: own), isReplaced || !hasReorderedFields(own.type, column.type) { continue }
+            if canRead(column, as: liveColumn), isReplaced || !hasReorderedFields(liveColumn.type, column.type) { continue }
             throw mismatch(column, table, path: path)
         }
     }
@@ -63,8 +63,8 @@ package enum SnapshotColumns {
                 ? found.definition
                 : SchemaInference.definition(keyspace: "", name: "", id: table.id, headers: [file.header])
             for column in source?.columns ?? [] {
-                guard let own = counterpart(of: column, in: table), hasReorderedFields(own.type, column.type),
-                    file.statistics.maximumTimestamp > droppedAt(own, in: table) ?? .min
+                guard let liveColumn = counterpart(of: column, in: table), hasReorderedFields(liveColumn.type, column.type),
+                    file.statistics.maximumTimestamp > droppedAt(liveColumn, in: table) ?? .min
                 else { continue }
                 throw mismatch(column, table, path: found.path)
             }
@@ -92,14 +92,14 @@ package enum SnapshotColumns {
     }
 
     /// Values only have to stay valid. Clustering keys and cell paths must also keep their order.
-    private static func canRead(_ column: ColumnDefinition, as own: ColumnDefinition) -> Bool {
-        guard own.kind == column.kind, own.type.isMultiCell == column.type.isMultiCell,
-            own.isDescending == column.isDescending
+    private static func canRead(_ column: ColumnDefinition, as liveColumn: ColumnDefinition) -> Bool {
+        guard liveColumn.kind == column.kind, liveColumn.type.isMultiCell == column.type.isMultiCell,
+            liveColumn.isDescending == column.isDescending
         else {
             return false
         }
-        let (new, old): (CQLType, CQLType) = (own.type.withoutUserTypes, column.type.withoutUserTypes)
-        if own.type.isCompatible(column.type) || new.isCompatible(old) { return true }
+        let (new, old): (CQLType, CQLType) = (liveColumn.type.withoutUserTypes, column.type.withoutUserTypes)
+        if liveColumn.type.isCompatible(column.type) || new.isCompatible(old) { return true }
         if column.kind == .partitionKey, widensToVarint(new, old) { return false }
         return column.kind != .clustering && old != .counter && new.canReadValues(of: old) && new.canReadPaths(of: old)
     }
@@ -112,9 +112,9 @@ package enum SnapshotColumns {
     /// Fields are stored by position. They may have been renamed, but not reordered.
     private static func hasReorderedFields(_ type: CQLType, _ other: CQLType) -> Bool {
         if zip(type.parts, other.parts).contains(where: hasReorderedFields) { return true }
-        guard case .userDefined(let own, _) = type, case .userDefined(let otherType, _) = other else { return false }
-        return zip(own.fieldNames, otherType.fieldNames).contains {
-            $0 != $1 && otherType.fieldNames.contains($0) && own.fieldNames.contains($1)
+        guard case .userDefined(let userType, _) = type, case .userDefined(let otherType, _) = other else { return false }
+        return zip(userType.fieldNames, otherType.fieldNames).contains {
+            $0 != $1 && otherType.fieldNames.contains($0) && userType.fieldNames.contains($1)
         }
     }
 }

@@ -274,9 +274,9 @@ package struct TableImport: Sendable {
         _ file: TableFile, _ table: TableDefinition, _ folderTable: FolderTable,
         _ receive: (PartitionPiece) async throws -> Void
     ) async throws {
-        if case .martlet(let own) = file, own.statistics.tableID != table.id {
+        if case .martlet(let sstable) = file, sstable.statistics.tableID != table.id {
             throw SSTableToolError(
-                "\(file.path) belongs to table id \(own.statistics.tableID), but \(table.keyspace).\(table.name) has "
+                "\(file.path) belongs to table id \(sstable.statistics.tableID), but \(table.keyspace).\(table.name) has "
                     + "id \(table.id). Drop that table, or import the SSTables into another cluster.")
         }
         let source: any PieceSource = try await file.source(

@@ -33,7 +33,7 @@ struct ChangeValues {
         guard showsMasks, let mask = column.mask else {
             return ChangeValues.exponential(bytes, of: column) ?? ChangeValues.json(bytes, as: column.type)
         }
-        bindings.work.reset()
+        bindings.meter.reset()
         return ChangeValues.json(try mask.call([bytes], bindings), as: column.type)
     }
 

@@ -28,8 +28,8 @@ struct ChangedRow {
         let (slots, columns): ([Int], [CompiledColumn]) =
             isStatic ? (table.staticSlots, table.statics) : (table.regularSlots, table.regulars)
         var reader: RowReader = try RowReader(bytes.span.bytes)
-        if let own = reader.marker, own.expiresSeconds > liveAt ?? .min {
-            marker = ChangedRow.times(own.timestamp, own.ttl, own.expiresSeconds)
+        if let rowMarker = reader.marker, rowMarker.expiresSeconds > liveAt ?? .min {
+            marker = ChangedRow.times(rowMarker.timestamp, rowMarker.ttl, rowMarker.expiresSeconds)
         } else if keepsDead {
             expiredInsert = reader.marker?.timestamp
         }
@@ -109,8 +109,8 @@ struct ChangedRow {
                 try ChangedRow.addShards(of: counterContexts[cell.column] ?? value(cell), to: &text)
             }
             if cell.isTombstone, !values.isMasked(column) { text.add("deleted", "true") }
-            if case let own = (cell.timestamp, cell.ttl, cell.seconds), times.members.isEmpty || times.of != own {
-                times = (own, ChangedRow.times(cell.timestamp, cell.ttl, cell.seconds))
+            if case let cellTimes = (cell.timestamp, cell.ttl, cell.seconds), times.members.isEmpty || times.of != cellTimes {
+                times = (cellTimes, ChangedRow.times(cell.timestamp, cell.ttl, cell.seconds))
             }
             text.add(times.members)
             text.endElement()

@@ -69,7 +69,7 @@ struct ConditionDecision {
         _ step: ModificationExecution, _ found: StoredPartition, _ work: PartitionWork
     ) throws -> Bool {
         let position = try self.position(step, found, work)
-        try step.bindings.work.add(position.regulars.rowBytes.count + position.statics.rowBytes.count)
+        try step.bindings.meter.add(position.regulars.rowBytes.count + position.statics.rowBytes.count)
         let exists: Bool = step.plan.namesRows ? position.regulars.isLive : position.statics.isLive
         switch step.plan.condition {
         case .none: return true
@@ -77,7 +77,7 @@ struct ConditionDecision {
         case .notExists: return !exists
         case .columns(let conditions):
             for condition in conditions {
-                let value: [UInt8]? = try position.array(condition.column, step.bindings.work)
+                let value: [UInt8]? = try position.array(condition.column, step.bindings.meter)
                 guard try holds(condition, value, step.bindings) else { return false }
             }
             return true

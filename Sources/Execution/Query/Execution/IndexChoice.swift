@@ -30,7 +30,7 @@ extension SelectPlan {
     ///
     /// Partitions are searched one at a time, so a text search with a long IN list reads the partitions instead.
     func mayUseIndex(for read: SelectRead) -> Bool {
-        if read.commands.count > 64, best != nil || restrictions.searchesText { return false }
+        if read.commands.count > 64, bm25Ordering != nil || restrictions.searchesText { return false }
         return !(read.consistency.isSerial && restrictions.namesPartitions)
     }
 }

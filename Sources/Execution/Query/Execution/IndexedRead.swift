@@ -56,7 +56,7 @@ final class IndexedRead: @unchecked Sendable {
     /// Reads the matches in token ranges, searching as many ranges concurrently as are expected to fill the page.
     /// Returns true if no more rows are needed.
     private func readMatches(_ parts: [PlacedRead]) async throws -> Bool {
-        var window = ReadWindow(isOpen: !read.run.endsByCount)
+        var window = ReadWindow(readsAllParts: !read.run.endsByCount)
         var left: ArraySlice<PlacedRead> = parts[...]
         while let first = left.first {
             let some: ArraySlice<PlacedRead> = left.prefix(window.count)
@@ -64,7 +64,7 @@ final class IndexedRead: @unchecked Sendable {
                 return true
             }
             left = left.dropFirst(some.count)
-            window.record(parts: some.count, rows: read.run.rowCount, missing: read.run.missingRowCount)
+            window.record(completedCount: some.count, rows: read.run.rowCount, missingRowCount: read.run.missingRowCount)
         }
         return false
     }
@@ -248,16 +248,16 @@ extension ShardReader {
         if let texts = read.run.bindings.texts {
             let statistics: [TextStatistics] = try await proxy.statistics(
                 of: texts.scorers.map { ($0.index, $0.query.terms) }, plan.table, read, context)
-            for (scorer, own) in zip(texts.scorers, statistics) { scorer.use(own) }
+            for (scorer, indexStatistics) in zip(texts.scorers, statistics) { scorer.use(indexStatistics) }
             if let scorer = texts.ranking {
                 try await readRanked(read, scorer, plan, bindings, context)
                 return true
             }
         }
-        if let nearest = plan.nearest {
+        if let annOrdering = plan.annOrdering {
             // Scanning the partition is just as fast.
             if plan.restrictions.namesPartitions { return false }
-            try await VectorSearchRead(self, read, plan, nearest, bindings, context).run()
+            try await VectorSearchRead(self, read, plan, annOrdering, bindings, context).run()
             return true
         }
         guard plan.mayUseIndex(for: read), let first = read.commands.first?.partitions,

@@ -200,7 +200,7 @@ package struct ModificationExecution {
 
     /// Charges the passes over a stored row: one, plus more for each list change by index or value.
     func addWork(of changes: [ColumnChange], over row: [UInt8]) throws(CQLError) {
-        if !row.isEmpty { try bindings.work.add(row.count * (1 + 2 * changes.count(where: \.needsRead))) }
+        if !row.isEmpty { try bindings.meter.add(row.count * (1 + 2 * changes.count(where: \.needsRead))) }
     }
 
     private func cells(_ changes: [ColumnChange], _ current: (any CurrentRow)?) throws(CQLError) -> [PendingCell] {
@@ -209,13 +209,13 @@ package struct ModificationExecution {
             var before: (any CurrentRow)? = current
             if change.needsRead, !cells.isEmpty {
                 // A list change sees the effects of earlier changes in the same statement.
-                try bindings.work.add(cells: cells[...])
+                try bindings.meter.add(cells: cells[...])
                 let stored: any CurrentRow = current ?? StoredRow(now: times.nowSeconds)
                 before = try stored.changed(by: cells, timestamp: times.timestamp)
             }
             let start: Int = cells.count
             try add(change, before, to: &cells)
-            try bindings.work.add(cells: cells[start...])
+            try bindings.meter.add(cells: cells[start...])
         }
         return cells
     }
@@ -288,7 +288,7 @@ package struct ModificationExecution {
                     + "with cosine similarity")
         }
         if let limit = column.textByteLimit, let text = value.bytes {
-            try TextIndexCheck.check(text, of: column, limit: limit, bindings.work)
+            try TextIndexCheck.check(text, of: column, limit: limit, bindings.meter)
         }
         guard column.isMultiCell else {
             if let bytes = value.bytes { cells.append(live(column, bytes)) } else { cells.append(tombstone(column)) }
@@ -323,7 +323,7 @@ package struct ModificationExecution {
     private func addElements(
         _ bytes: [UInt8], _ column: CompiledColumn, to cells: inout [PendingCell]
     ) throws(CQLError) {
-        if column.hasDecimalPaths { try bindings.work.add(bytes, as: column.type) }
+        if column.hasDecimalPaths { try bindings.meter.add(bytes, as: column.type) }
         do throws(DecodingError) {
             switch column.type {
             case .set:
@@ -383,7 +383,7 @@ package struct ModificationExecution {
             return
         }
         for element in elements {
-            if column.hasDecimalPaths { try bindings.work.add(element, as: column.type.parts[0]) }
+            if column.hasDecimalPaths { try bindings.meter.add(element, as: column.type.parts[0]) }
             do throws(DecodingError) {
                 cells.append(tombstone(column, path: try path(element.span.bytes, column)))
             } catch { throw .invalid(message: "Invalid value for column \(column.name)") }
@@ -423,7 +423,7 @@ package struct ModificationExecution {
                 let part: String = column.type.kind == .set ? "set element" : "map key"
                 throw .invalid(message: "Invalid \(evaluated == .unset ? "unset" : "null") \(part)")
             }
-            if column.hasDecimalPaths { try bindings.work.add(bytes, as: column.type.parts[0]) }
+            if column.hasDecimalPaths { try bindings.meter.add(bytes, as: column.type.parts[0]) }
             do throws(DecodingError) {
                 return try path(bytes.span.bytes, column)
             } catch { throw .invalid(message: "Invalid map key for column \(column.name)") }

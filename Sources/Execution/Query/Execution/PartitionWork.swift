@@ -69,15 +69,15 @@ struct PartitionWork: Sendable {
             if !step.plan.staticChanges.isEmpty {
                 try step.addWork(of: step.plan.staticChanges, over: current.staticRow)
             }
-            var own = PartitionUpdate(table: table, key: key)
-            try step.apply(to: &own, statics: current.current(current.staticRow, now: now)) {
+            var stepUpdate = PartitionUpdate(table: table, key: key)
+            try step.apply(to: &stepUpdate, statics: current.current(current.staticRow, now: now)) {
                 clustering throws(CQLError) in
                 let row: [UInt8]? = current.rows[clustering]
                 try step.addWork(of: step.plan.regularChanges, over: row ?? [])
                 return current.current(row, now: now)
             }
-            if isReadByLaterSteps { try current.apply(own) }
-            update.add(own)
+            if isReadByLaterSteps { try current.apply(stepUpdate) }
+            update.add(stepUpdate)
         }
         guard !update.isEmpty else { return [] }
         var writer = ByteWriter()

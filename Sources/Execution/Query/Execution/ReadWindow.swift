@@ -8,15 +8,15 @@ struct ReadWindow {
     static var maximumCount: Int { internalLimit(32, small: 3) }
     /// The total size limit for the pages of all parts in flight.
     private static let byteLimit = 4 << 20
-    private static let smallestByteLimit = 64 << 10
+    private static let minimumByteLimit = 64 << 10
 
     private(set) var count: Int
     private var requestedCount = 0
     private var rowCount = 0
 
-    /// - Parameter isOpen: whether all parts will be needed, however many rows they have.
-    init(isOpen: Bool) {
-        count = isOpen ? ReadWindow.maximumCount : 1
+    /// - Parameter readsAllParts: whether all parts will be needed, however many rows they have.
+    init(readsAllParts: Bool) {
+        count = readsAllParts ? ReadWindow.maximumCount : 1
     }
 
     /// Creates a window for reads by partition key, assuming one row per partition.
@@ -28,20 +28,20 @@ struct ReadWindow {
     ///
     /// - Parameters:
     ///   - rows: the total number of rows found so far.
-    ///   - missing: the number of rows still needed to fill the page.
-    mutating func record(parts: Int, rows: Int, missing: Int) {
-        requestedCount += parts
+    ///   - missingRowCount: the number of rows still needed to fill the page.
+    mutating func record(completedCount: Int, rows: Int, missingRowCount: Int) {
+        requestedCount += completedCount
         rowCount = rows
         guard rowCount > 0 else {
             count = ReadWindow.maximumCount
             return
         }
-        let needed: Double = Double(max(1, missing)) * Double(requestedCount) / Double(rowCount)
+        let needed: Double = Double(max(1, missingRowCount)) * Double(requestedCount) / Double(rowCount)
         count = needed >= Double(ReadWindow.maximumCount) ? ReadWindow.maximumCount : max(1, Int(needed.rounded(.up)))
     }
 
     /// Returns the size limit of each page when `count` parts are in flight.
     static func byteLimit(of count: Int) -> Int {
-        max(smallestByteLimit, byteLimit / max(4, count))
+        max(minimumByteLimit, byteLimit / max(4, count))
     }
 }

@@ -70,7 +70,7 @@ final class ReplicaPageRead: @unchecked Sendable {
             window = ReadWindow(rows: run.missingRowCount)
         } else {
             trace?.add("Computing ranges to query: there are \(parts.count)")
-            window = ReadWindow(isOpen: !run.endsByCount)
+            window = ReadWindow(readsAllParts: !run.endsByCount)
         }
         var next = 0
         while next < parts.count {
@@ -88,7 +88,7 @@ final class ReplicaPageRead: @unchecked Sendable {
                 next = 0
             }
             if run.isPageFull, next < parts.count { return }
-            window.record(parts: count, rows: run.rowCount, missing: run.missingRowCount)
+            window.record(completedCount: count, rows: run.rowCount, missingRowCount: run.missingRowCount)
         }
         read.isComplete = true
     }

@@ -110,7 +110,7 @@ final class RowGroup {
             if first.isEmpty, !output.selector.containsAggregate, !output.selector.columns.isEmpty {
                 // Without a row the columns are null. An expression that fails on nulls is null too.
                 values.append(try? SelectorEvaluation.value(output.selector, bindings, aggregates: results))
-                try bindings.work.add(0)  // too much work is still an error
+                try bindings.meter.add(0)  // too much work is still an error
             } else {
                 let selector: CompiledSelector = first.isEmpty ? output.selector : first[index]
                 values.append(try budget.keep(SelectorEvaluation.value(selector, bindings, aggregates: results)))

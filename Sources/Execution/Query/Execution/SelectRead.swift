@@ -60,10 +60,10 @@ final class SelectRead: @unchecked Sendable {
         }
         try SelectRead.checkSorting(plan, limit: limit, pageSize: context.pageSize)
         var bindings: Bindings = bindings
-        if plan.best != nil || !plan.textCalls.isEmpty, byText == nil {
+        if plan.bm25Ordering != nil || !plan.textCalls.isEmpty, byText == nil {
             bindings.texts = try TextSearchState(plan, bindings)
         }
-        var ranking: RowRanking? = try plan.nearest.map { .nearest(try $0.vector(bindings), $0.index.column) }
+        var ranking: RowRanking? = try plan.annOrdering.map { .nearest(try $0.vector(bindings), $0.index.column) }
         if byText == nil, let scorer = bindings.texts?.ranking { ranking = .best(scorer) }
         self.resultLimit = limit
         self.run = SelectRun(
@@ -102,7 +102,7 @@ final class SelectRead: @unchecked Sendable {
         if plan.isRanked, limit > rankedLimit {
             throw .invalid(
                 message:
-                    "Use of \(plan.nearest == nil ? "BM25" : "ANN") OF in an ORDER BY clause requires a LIMIT that is not "
+                    "Use of \(plan.annOrdering == nil ? "BM25" : "ANN") OF in an ORDER BY clause requires a LIMIT that is not "
                     + "greater than \(rankedLimit). LIMIT was \(limit)")
         }
         if plan.sortsRows, !plan.isRanked, pageSize > 0, limit > pageSize {
@@ -136,11 +136,11 @@ final class SelectRead: @unchecked Sendable {
             first = resuming.rowMark.isEmpty ? keyIndex + 1 : keyIndex
         }
         for (index, key) in keys.enumerated().dropFirst(first) {
-            var own = slices
+            var partitionSlices = slices
             if let resuming, index == first, !resuming.rowMark.isEmpty {
-                own = rest(of: slices, after: resuming.rowMark)
+                partitionSlices = rest(of: slices, after: resuming.rowMark)
             }
-            commands.append(command(.one(token: Token(ofKey: key.span.bytes), key: key), own))
+            commands.append(command(.one(token: Token(ofKey: key.span.bytes), key: key), partitionSlices))
         }
     }
 

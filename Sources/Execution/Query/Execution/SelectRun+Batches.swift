@@ -47,7 +47,7 @@ extension SelectRun {
 
     /// Resets the work meter and returns its cost in steps. A batch cannot yield, so an expensive row disables batches.
     func drainWorkSteps() -> Int {
-        let count: Int = bindings.work.reset() >> 13
+        let count: Int = bindings.meter.reset() >> 13
         if count >= SelectRun.stepsPerYield { batchSchedule.disable() }
         return count
     }
@@ -116,7 +116,7 @@ extension SelectPlan {
         // Batches bypass `ViewVisibility`.
         if table.views.isView { return 0 }
         let filters: [Filter] = restrictions.filters
-        if filters.count + aggregates.count > 32 || filters.contains(where: \.analyzesText) || best != nil { return 0 }
+        if filters.count + aggregates.count > 32 || filters.contains(where: \.analyzesText) || bm25Ordering != nil { return 0 }
         if plainColumns == nil {
             if outputs.count > 256 || grouping.function != nil { return 0 }
             for case .call in outputs.map(\.selector) + aggregates.compactMap(\.argument) { return 0 }

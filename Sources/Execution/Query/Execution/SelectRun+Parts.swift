@@ -17,7 +17,7 @@ extension SelectRun {
     /// Returns a partial run, limited to the rows that this run can still use.
     func makePart() -> SelectRun {
         var bindings: Bindings = self.bindings
-        bindings.work = WorkMeter()
+        bindings.meter = WorkMeter()
         let part = SelectRun(
             plan: plan, bindings: bindings, ranking: ranking, limit: limits.remaining,
             perPartitionLimit: limits.perPartitionLimit,

@@ -148,8 +148,8 @@ package final class SelectRun: @unchecked Sendable {
 
     /// The number of rows to ask for in one request.
     var rowCountToFetch: Int {
-        let isOpen: Bool = plan.isAggregate || plan.sortsRows || !plan.restrictions.filters.isEmpty
-        return isOpen ? SelectRun.maximumInnerPageSize : min(max(1, missingRowCount), SelectRun.maximumInnerPageSize)
+        let needsExtraRows: Bool = plan.isAggregate || plan.sortsRows || !plan.restrictions.filters.isEmpty
+        return needsExtraRows ? SelectRun.maximumInnerPageSize : min(max(1, missingRowCount), SelectRun.maximumInnerPageSize)
     }
 
     /// Whether a row count (the page size or LIMIT) can end the read early.
@@ -277,7 +277,7 @@ package final class SelectRun: @unchecked Sendable {
     private func matchesFilters() throws -> Bool {
         var words: AnalyzedFilter.RowWords = []
         for (place, filter) in plan.restrictions.filters.enumerated() {
-            let value: [UInt8]? = try position.array(filter.column, bindings.work)
+            let value: [UInt8]? = try position.array(filter.column, bindings.meter)
             if let value, let analyzed = filters.analyzed(at: place) {
                 analysisStepCount &+= value.count >> 7
                 guard try analyzed.matches(value, &words) else { return false }

@@ -9,11 +9,11 @@ package enum SelectorEvaluation {
         _ selector: CompiledSelector, _ position: CurrentPosition, _ bindings: Bindings, _ aggregates: [[UInt8]?]
     ) throws -> [UInt8]? {
         switch selector {
-        case .column(let column): return try position.array(column, bindings.work)
+        case .column(let column): return try position.array(column, bindings.meter)
         case .cellTimes(let times):
             // The cells of a collection are found by walking the row.
             if times.column.isMultiCell {
-                try bindings.work.add(position.regulars.rowBytes.count + position.statics.rowBytes.count)
+                try bindings.meter.add(position.regulars.rowBytes.count + position.statics.rowBytes.count)
             }
             return try times.value(position, bindings)
         case .term(let expression): return try expression.evaluate(bindings).bytes

@@ -164,10 +164,10 @@ public final class ShardExecutor: @unchecked Sendable {
         case .nothing: return .void
         case .unavailable(_, let refusal): throw refusal
         case .describe(let describe):
-            var own: RequestContext = context
-            own.keyspace = keyspace
+            var describeContext: RequestContext = context
+            describeContext.keyspace = keyspace
             return try node.schemaChanges.describe(
-                describe, catalog.schema, own, coordination.view.topology, clusterName: node.local.clusterName)
+                describe, catalog.schema, describeContext, coordination.view.topology, clusterName: node.local.clusterName)
         }
     }
 

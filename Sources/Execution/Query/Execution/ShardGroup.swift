@@ -64,19 +64,19 @@ public final class ShardGroup: @unchecked Sendable {
     ///
     /// - Parameters:
     ///   - items: the items for each shard. Shards without items are skipped.
-    ///   - own: the caller's shard, whose items run inline.
+    ///   - localShard: the caller's shard, whose items run inline.
     package func run<Item: Sendable, Value: Sendable>(
-        _ items: [[Item]], from own: Int,
+        _ items: [[Item]], from localShard: Int,
         _ work: @escaping @Sendable (ShardExecutor, [Item]) async throws -> Value
     ) async throws -> [Value] {
         var started: [LoopWork<Value, any Error>] = []
-        for (shard, part) in items.enumerated() where shard != own && !part.isEmpty {
+        for (shard, part) in items.enumerated() where shard != localShard && !part.isEmpty {
             started.append(start(on: shard) { executor in try await work(executor, part) })
         }
         var results: [Result<Value, any Error>] = []
-        if !items[own].isEmpty {
+        if !items[localShard].isEmpty {
             do {
-                results.append(.success(try await work(executors[own], items[own])))
+                results.append(.success(try await work(executors[localShard], items[localShard])))
             } catch { results.append(.failure(error)) }
         }
         for outcome in started {

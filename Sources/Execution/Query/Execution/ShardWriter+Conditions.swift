@@ -80,7 +80,7 @@ extension ShardWriter {
         do {
             let rows: QueryRows = try await coordination.paxos.decide(request) { pages, ballot in
                 // Contention repeats the evaluation. The repetitions must not add up to exceed the work limit.
-                work.steps.first?.bindings.work.reset()
+                work.steps.first?.bindings.meter.reset()
                 let found: StoredPartition = try StoredPartition(pages)
                 let decision = try ConditionDecision(work, found, isBatch: isBatch)
                 trace?.add(

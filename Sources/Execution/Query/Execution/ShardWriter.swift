@@ -70,7 +70,7 @@ final class ShardWriter: @unchecked Sendable {
             if dataClock.isOutvoted, context.nowSeconds == nil {
                 bindings.nowMicroseconds = max(bindings.nowMicroseconds, dataClock.agreed)
             }
-            if let meter { bindings.work = meter } else { meter = bindings.work }
+            if let meter { bindings.meter = meter } else { meter = bindings.meter }
             let times = try WriteTimes(plan, bindings, defaultTimestamp: timestamp)
             let usesServerTimestamp: Bool = context.timestamp == nil && times.usesDefaultTimestamp
             if !usesServerTimestamp,

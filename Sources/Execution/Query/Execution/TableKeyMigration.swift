@@ -110,9 +110,9 @@ private final class TableKeyMigration {
     private func enterPartition(_ key: [UInt8], _ staticRow: [UInt8]) throws {
         self.key = key
         let parts: [[UInt8]] = try PartitionKey.components(of: key.span.bytes, count: table.partitionKey.count)
-        var own: [[UInt8]] = []
-        for (part, column) in zip(parts, table.partitionKey) { own.append(try column.form.normal(part.span.bytes)) }
-        normalizedKey = try Restrictions.partitionKey(own, table)
+        var normalizedParts: [[UInt8]] = []
+        for (part, column) in zip(parts, table.partitionKey) { normalizedParts.append(try column.form.normal(part.span.bytes)) }
+        normalizedKey = try Restrictions.partitionKey(normalizedParts, table)
         update = PartitionUpdate(table: table, key: normalizedKey)
         latest = .min
         guard !staticRow.isEmpty, let row = try StoredCells(staticRow, self.columns, now: now, isMoving: isMoving)

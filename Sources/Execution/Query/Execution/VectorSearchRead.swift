@@ -19,21 +19,21 @@ final class VectorSearchRead: @unchecked Sendable {
     private let reader: ShardReader
     private let read: SelectRead
     private let plan: SelectPlan
-    private let nearest: NearestOrder
+    private let annOrdering: NearestOrder
     private let bindings: Bindings
     private let context: RequestContext
 
     private var search: CandidateSearch { CandidateSearch(reader: reader, read: read, plan: plan, context: context) }
 
     init(
-        _ reader: ShardReader, _ read: SelectRead, _ plan: SelectPlan, _ nearest: NearestOrder,
+        _ reader: ShardReader, _ read: SelectRead, _ plan: SelectPlan, _ annOrdering: NearestOrder,
         _ bindings: Bindings,
         _ context: RequestContext
     ) {
         self.reader = reader
         self.read = read
         self.plan = plan
-        self.nearest = nearest
+        self.annOrdering = annOrdering
         self.bindings = bindings
         self.context = context
     }
@@ -62,9 +62,9 @@ final class VectorSearchRead: @unchecked Sendable {
 
     /// Reads index candidates until there are enough rows. Returns false if the caller must scan instead.
     private func readNearest(_ whole: [ReadCommand]) async throws -> Bool {
-        guard let vector = try nearest.vector.evaluate(bindings).bytes else { return true }
+        guard let vector = try annOrdering.vector.evaluate(bindings).bytes else { return true }
         let targetCount: Int = read.run.missingRowCount
-        let target: IndexTarget = nearest.index.target
+        let target: IndexTarget = annOrdering.index.target
         // The index holds only vectors that are cells, not those in the primary key.
         guard target.column != nil else { return false }
         // Index files store the dimension count in 16 bits.

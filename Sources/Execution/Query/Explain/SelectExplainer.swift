@@ -53,8 +53,8 @@ struct SelectExplainer {
         }
         if plan.isRanked {
             let rankings: [String?] = [
-                plan.best.map { "highest BM25 scores by column \($0.index.column.name)" },
-                plan.nearest.map { "nearest neighbors by column \($0.index.column.name)" },
+                plan.bm25Ordering.map { "highest BM25 scores by column \($0.index.column.name)" },
+                plan.annOrdering.map { "nearest neighbors by column \($0.index.column.name)" },
             ]
             let detail: String = rankings.compactMap(\.self).joined(separator: " and ")
             steps.append(("Top-K", plan.isHybrid ? "reciprocal rank fusion of " + detail : detail))
@@ -82,8 +82,8 @@ struct SelectExplainer {
             choice.rowCount.map { $0 == 1 ? "1 row" : "\($0) rows" } ?? "too many rows to count"
         }
         var depth: Int = depth
-        if let nearest = plan.nearest, !plan.restrictions.namesPartitions {
-            let name: String = nearest.index.definition.name
+        if let annOrdering = plan.annOrdering, !plan.restrictions.namesPartitions {
+            let name: String = annOrdering.index.definition.name
             let detail: String =
                 choices.isEmpty
                 ? "\(name)" : "\(name), or an exact search if few rows match the predicates"
@@ -179,10 +179,10 @@ struct SelectExplainer {
         to explanation: inout Explanation
     ) async throws {
         let trace: RequestTrace = context.trace.map { RequestTrace(branchOf: $0) } ?? makeTrace()
-        var own: RequestContext = context
-        own.trace = trace
+        var tracedContext: RequestContext = context
+        tracedContext.trace = trace
         let result: QueryResult = try await reader.select(
-            explained.plan, values, own, text: explained.text)
+            explained.plan, values, tracedContext, text: explained.text)
         let elapsed: Int64 = trace.elapsedMicroseconds
         await trace.settle(within: SelectExplainer.traceTimeout, on: reader.loop)
         guard case .rows(let rows) = result.kind else { return }

@@ -52,7 +52,7 @@ enum JSONFunctions {
                 throw .functionFailure(
                     name, [.text], "Could not decode JSON string '\(text.prefix(256))': \(error.description)")
             }
-            try bindings.work.add(json: document, as: type)
+            try bindings.meter.add(json: document, as: type)
             do throws(InvalidValue) {
                 return try type.valueBytes(ofWholeJSON: document)
             } catch {

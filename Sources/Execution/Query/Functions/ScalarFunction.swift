@@ -40,9 +40,9 @@ package struct ScalarFunction: Sendable {
 
     /// Calls the function. Nil represents null.
     package func call(_ arguments: [[UInt8]?], _ bindings: borrowing Bindings) throws(CQLError) -> [UInt8]? {
-        try bindings.work.add(call: self, arguments)
+        try bindings.meter.add(call: self, arguments)
         let result: [UInt8]? = try body(arguments, bindings)
-        try bindings.work.add((result?.count ?? 0) * (isAccessor ? 1 : WorkMeter.unitsPerByte))
+        try bindings.meter.add((result?.count ?? 0) * (isAccessor ? 1 : WorkMeter.unitsPerByte))
         return result
     }
 }

@@ -55,7 +55,7 @@ final class UserAggregateState: AggregateState {
                 }
             }
         } catch { throw stateFunction.failure("Malformed arguments: \(error)") }
-        try bindings.work.add(tuple.count * WorkMeter.unitsPerByte)
+        try bindings.meter.add(tuple.count * WorkMeter.unitsPerByte)
         try stateFunction.metered(bindings) { _, context, stepCount throws(JavaFailure) in
             try aggregation.add(arguments, context: context, stepCount: &stepCount)
         }
@@ -72,7 +72,7 @@ final class UserAggregateState: AggregateState {
                 throw stateFunction.failure(error.description)
             }
         }
-        try bindings.work.add((value?.count ?? 0) * WorkMeter.unitsPerByte)
+        try bindings.meter.add((value?.count ?? 0) * WorkMeter.unitsPerByte)
         return value
     }
 }

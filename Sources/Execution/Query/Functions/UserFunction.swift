@@ -50,7 +50,7 @@ package final class UserFunction: Sendable {
         let validator: ValueValidator = ValueValidator(definition.returnType)
         return ScalarFunction(self) { [self] arguments, bindings throws(CQLError) in
             guard let result = try call(arguments, bindings) else { return nil }
-            try bindings.work.add(result, as: definition.returnType)
+            try bindings.meter.add(result, as: definition.returnType)
             do throws(InvalidValue) { return try validator.normal(result) } catch { throw failure(error.description) }
         }
     }
@@ -90,7 +90,7 @@ package final class UserFunction: Sendable {
     func metered<Value>(
         _ bindings: borrowing Bindings, _ run: (JavaFunction, JavaCallContext, inout Int) throws(JavaFailure) -> Value
     ) throws(CQLError) -> Value {
-        let program: JavaFunction = try program(bindings.work)
+        let program: JavaFunction = try program(bindings.meter)
         let context: JavaCallContext = JavaCallContext(
             nowMilliseconds: bindings.nowMicroseconds / 1_000,
             randomSeed: program.usesRandomness ? try randomSeed(bindings) : 0)
@@ -99,7 +99,7 @@ package final class UserFunction: Sendable {
         do throws(JavaFailure) {
             outcome = .success(try run(program, context, &stepCount))
         } catch { outcome = .failure(failure(error.description)) }
-        try bindings.work.add(stepCount * UserFunction.unitsPerStep)
+        try bindings.meter.add(stepCount * UserFunction.unitsPerStep)
         return try outcome.get()
     }
 

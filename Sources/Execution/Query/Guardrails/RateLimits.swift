@@ -40,8 +40,8 @@ package struct RateLimits: Hashable, Sendable {
     }
 
     private func limit(_ kind: Kind, _ name: @autoclosure () -> String) -> Limit? {
-        let own: Int? = overrides[kind]?[name()]
-        guard let perSecond = own ?? defaults[kind], perSecond > 0 else { return nil }
-        return Limit(kind: kind, perSecond: perSecond, isOverride: own != nil)
+        let overridden: Int? = overrides[kind]?[name()]
+        guard let perSecond = overridden ?? defaults[kind], perSecond > 0 else { return nil }
+        return Limit(kind: kind, perSecond: perSecond, isOverride: overridden != nil)
     }
 }

@@ -112,7 +112,7 @@ extension ShardExecutor {
             let meter: WorkMeter = WorkMeter()
             for step in steps {
                 var bindings: Bindings = step.bindings
-                bindings.work = meter
+                bindings.meter = meter
                 try check.write(step, bindings, now: time.wallMicroseconds)
             }
             let now: UInt64 = time.monotonicNanoseconds

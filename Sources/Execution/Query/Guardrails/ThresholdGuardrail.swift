@@ -33,8 +33,8 @@ package enum ThresholdGuardrail: String, CaseIterable, Sendable {
     }
 
     func violation(_ subject: String, _ value: Int, _ limit: Int, isFailure: Bool) -> GuardrailViolation {
-        let own: String? = isFailure ? failure(subject, value, limit) : nil
-        let text: String = own ?? message(subject, value, limit, level: isFailure ? "failure" : "warning")
+        let customText: String? = isFailure ? failure(subject, value, limit) : nil
+        let text: String = customText ?? message(subject, value, limit, level: isFailure ? "failure" : "warning")
         return GuardrailViolation(rawValue, text, isFailure: isFailure)
     }
 

@@ -50,12 +50,12 @@ extension [UInt8] {
     fileprivate mutating func joinRow(_ other: UnsafeRawBufferPointer, keyByteCount: Int) -> Bool {
         let rowCountOffset: Int = 27 + keyByteCount
         let head = UnsafeRawBufferPointer(rebasing: other[..<rowCountOffset])
-        let isJoined: Bool = withUnsafeMutableBytes { own in
-            guard head.last == 0, own.count > head.count,
-                ByteOrder.compare(UnsafeRawBufferPointer(rebasing: own[..<rowCountOffset]), head) == 0
+        let isJoined: Bool = withUnsafeMutableBytes { encodedBytes in
+            guard head.last == 0, encodedBytes.count > head.count,
+                ByteOrder.compare(UnsafeRawBufferPointer(rebasing: encodedBytes[..<rowCountOffset]), head) == 0
             else { return false }
-            let rowCount = UInt32(bigEndian: own.loadUnaligned(fromByteOffset: rowCountOffset, as: UInt32.self))
-            own.storeBytes(of: (rowCount + 1).bigEndian, toByteOffset: rowCountOffset, as: UInt32.self)
+            let rowCount = UInt32(bigEndian: encodedBytes.loadUnaligned(fromByteOffset: rowCountOffset, as: UInt32.self))
+            encodedBytes.storeBytes(of: (rowCount + 1).bigEndian, toByteOffset: rowCountOffset, as: UInt32.self)
             return true
         }
         guard isJoined else { return false }

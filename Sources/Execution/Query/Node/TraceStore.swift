@@ -126,10 +126,10 @@ private struct TraceStore {
     /// Returns an event ID. IDs sort by time, and keep the order of events from the same node.
     private func identifier(of event: TraceEvent, after last: inout [SocketAddress: UInt64]) -> UUID {
         let time = UInt64(bitPattern: event.wallMicroseconds &* 10 &+ UUID.unixEpoch)
-        let own: UInt64 = max(time, (last[event.source] ?? 0) &+ 1)
-        last[event.source] = own
+        let uniqueTime: UInt64 = max(time, (last[event.source] ?? 0) &+ 1)
+        last[event.source] = uniqueTime
         // The multicast bit marks a node that is not a hardware address (RFC 9562, section 6.10).
-        return .timeBased(timestamp: own, low: executor.host.entropy.next() | 0x0000_0100_0000_0000)
+        return .timeBased(timestamp: uniqueTime, low: executor.host.entropy.next() | 0x0000_0100_0000_0000)
     }
 }
 

@@ -54,7 +54,7 @@ extension Restrictions {
             var byteCount: Int = 0
             for prefix in prefixes {
                 for choice in choices {
-                    let longer: ClusteringPrefix = try prefix.appending(choice, columns, bindings.work)
+                    let longer: ClusteringPrefix = try prefix.appending(choice, columns, bindings.meter)
                     try Restrictions.addKeyBytes(longer.key.count, to: &byteCount)
                     extended.append(longer)
                 }
@@ -185,7 +185,7 @@ extension Restrictions {
         var slices: [ClusteringSlice] = []
         var equal = prefix
         for (column, value) in zip(columns, values) {
-            let next = try Restrictions.appended(value, column, to: equal, bindings.work)
+            let next = try Restrictions.appended(value, column, to: equal, bindings.meter)
             if isLower != column.definition.isDescending {
                 slices.append(ClusteringSlice(start: ClusteringBound.after(next), end: ClusteringBound.after(equal)))
             } else {

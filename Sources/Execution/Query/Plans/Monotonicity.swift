@@ -86,8 +86,8 @@ extension CompiledSelector {
         switch (self, other) {
         case (.column(let left), .column(let right)): left === right
         case (.term(.constant(let left)), .term(.constant(let right))): left == right
-        case (.call(let left, let own), .call(let right, let others)):
-            left.name == right.name && own.elementsEqual(others) { $0.isSame(as: $1) }
+        case (.call(let left, let leftArguments), .call(let right, let rightArguments)):
+            left.name == right.name && leftArguments.elementsEqual(rightArguments) { $0.isSame(as: $1) }
         default: false
         }
     }

@@ -177,7 +177,7 @@ extension Restrictions {
         for key in keys {
             let bytes: [UInt8] = try Restrictions.partitionKey(key, table)
             try Restrictions.addKeyBytes(bytes.count, to: &byteCount)
-            try bindings.work.add(512 + bytes.count)
+            try bindings.meter.add(512 + bytes.count)
             encoded.append(bytes)
         }
         return encoded

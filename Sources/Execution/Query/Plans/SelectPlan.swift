@@ -48,14 +48,14 @@ package struct RowOrder: Sendable {
     /// The number of leading clustering columns that determine the order.
     package var columnCount = 0
     /// Set if rows are ordered by vector similarity instead of by key.
-    package var nearest: NearestOrder?
-    /// Set when the rows with the highest BM25 scores come first. With `nearest`, both rankings are fused.
-    package var best: TextCondition?
+    package var annOrdering: NearestOrder?
+    /// Set when the rows with the highest BM25 scores come first. With `annOrdering`, both rankings are fused.
+    package var bm25Ordering: TextCondition?
 
     package init() {}
 
     /// The indexes that rank the rows.
-    var indexes: [CompiledIndex] { [nearest?.index, best?.index].compactMap(\.self) }
+    var indexes: [CompiledIndex] { [annOrdering?.index, bm25Ordering?.index].compactMap(\.self) }
 }
 
 /// ORDER BY column ANN OF vector.
@@ -104,8 +104,8 @@ package final class SelectPlan: Sendable {
     package let sortsRows: Bool
     /// The number of leading clustering columns to sort by.
     package let sortedColumnCount: Int
-    package let nearest: NearestOrder?
-    let best: TextCondition?
+    package let annOrdering: NearestOrder?
+    let bm25Ordering: TextCondition?
     let textCalls: TextCalls
     package let limit: Expression?
     package let perPartitionLimit: Expression?
@@ -176,8 +176,8 @@ package final class SelectPlan: Sendable {
         self.isReversed = order.isReversed
         self.sortsRows = order.sortsRows
         self.sortedColumnCount = order.columnCount
-        self.nearest = order.nearest
-        self.best = order.best
+        self.annOrdering = order.annOrdering
+        self.bm25Ordering = order.bm25Ordering
         self.textCalls = textCalls
         self.limit = limit
         self.perPartitionLimit = perPartitionLimit
@@ -201,7 +201,7 @@ package final class SelectPlan: Sendable {
         self.restrictedMasks = restrictedMasks
         let acceptsEveryRow: Bool =
             restrictions.filters.isEmpty && grouping.columnCount == 0 && !isDistinct && !order.sortsRows
-            && order.nearest == nil
+            && order.annOrdering == nil
         self.returnsEveryRow = acceptsEveryRow && aggregates.isEmpty
         self.countsEveryRow = acceptsEveryRow && !aggregates.isEmpty && aggregates.allSatisfy { $0.argument == nil }
         let isSimple: Bool = returnsEveryRow && plainColumns != nil && perPartitionLimit == nil && indexes.isEmpty
@@ -213,8 +213,8 @@ package final class SelectPlan: Sendable {
 
     /// Whether the plan is a range scan of the base table, without an index.
     var isScan: Bool { !restrictions.namesPartitions && indexes.isEmpty && !isRanked }
-    var isRanked: Bool { nearest != nil || best != nil }
-    var isHybrid: Bool { nearest != nil && best != nil }
+    var isRanked: Bool { annOrdering != nil || bm25Ordering != nil }
+    var isHybrid: Bool { annOrdering != nil && bm25Ordering != nil }
     package var groupColumnCount: Int { grouping.columnCount }
     package var isAggregate: Bool { !aggregates.isEmpty || groupColumnCount > 0 }
 

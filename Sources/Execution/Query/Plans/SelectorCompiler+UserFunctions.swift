@@ -29,7 +29,7 @@ extension SelectorCompiler {
             guard aggregates.count == aggregateCount else { throw nestedAggregate }
             let tuple: ScalarFunction = .construction(of: .tuple(function.argumentTypes), partCount: parts.count)
             let state: AggregateFunction = try UserAggregateState.function(
-                of: user, binder.markers.functions.aggregateMemory, binder.markers.work)
+                of: user, binder.markers.functions.aggregateMemory, binder.markers.meter)
             selector = try aggregate(state, .call(tuple, parts), named: callText).selector
         } else if function.user == nil, let native {
             guard aggregates.count == aggregateCount else { throw nestedAggregate }

@@ -454,8 +454,8 @@ extension SelectorCompiler {
 extension Selector {
     /// Whether this needs parentheses as an operand.
     fileprivate func isWeaker(than operation: ArithmeticOperator, isRight: Bool) -> Bool {
-        guard case .operation(_, let own, _) = self else { return false }
-        let isSum: Bool = own == .add || own == .subtract
+        guard case .operation(_, let innerOperator, _) = self else { return false }
+        let isSum: Bool = innerOperator == .add || innerOperator == .subtract
         let isInSum: Bool = operation == .add || operation == .subtract
         return isSum ? isRight || !isInSum : isRight && !isInSum
     }

@@ -28,7 +28,7 @@ struct FrozenTypeName {
     }
 
     func isNative(_ name: NativeTypeName) -> Bool {
-        if case .native(let own) = kind { own == name } else { false }
+        if case .native(let nativeName) = kind { nativeName == name } else { false }
     }
 
     /// The type's text in error messages.

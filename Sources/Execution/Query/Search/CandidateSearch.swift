@@ -70,10 +70,10 @@ struct CandidateSearch: @unchecked Sendable {
         }
         var answers: [IndexResponse] = []
         for part in parts {
-            var own: IndexCommand = search
-            own.partitions = part.command.partitions
+            var partSearch: IndexCommand = search
+            partSearch.partitions = part.command.partitions
             let answer: IndexResponse = try await reader.proxy.searchIndex(
-                own, part.replicas, plan.table, read, context)
+                partSearch, part.replicas, plan.table, read, context)
             if answer == .tooMany || answer == .notReady { return [answer] }
             answers.append(answer)
         }

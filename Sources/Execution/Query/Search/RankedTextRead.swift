@@ -100,12 +100,12 @@ extension ShardReader {
         let search: CandidateSearch = CandidateSearch(reader: self, read: read, plan: plan, context: context)
         try await RankedTextRead(search: search, scorer: scorer, bindings: bindings).run()
         read.isComplete = true
-        guard let nearest = plan.nearest else { return }
+        guard let annOrdering = plan.annOrdering else { return }
         let byVector: SelectRead = try makeRead(plan, read.run.bindings, context, besides: read)
         if plan.restrictions.namesPartitions {
             try await self.read(byVector.commands, endsInside: false, byVector, plan, context)
         } else {
-            try await VectorSearchRead(self, byVector, plan, nearest, bindings, context).run()
+            try await VectorSearchRead(self, byVector, plan, annOrdering, bindings, context).run()
         }
         read.run.fuse(with: byVector.run, limit: read.resultLimit)
     }

@@ -39,7 +39,7 @@ extension SelectRun {
     /// Returns the sort key of the current row, or nil if the row is not returned.
     func order(by ranking: RowRanking) throws -> [UInt8]? {
         guard let value = try position.array(ranking.column), let measure = ranking.measure(value) else { return nil }
-        guard plan.best != nil else { return measure }
+        guard plan.bm25Ordering != nil else { return measure }
         analysisStepCount &+= value.count >> 7
         let key: [UInt8] = [UInt8](position.key)
         let clustering: [UInt8] = position.hasRow && !plan.isDistinct ? [UInt8](position.clustering) : []

@@ -9,7 +9,7 @@ extension SelectExplainer {
         to explanation: inout Explanation
     ) async throws {
         func quoted(_ term: [UInt8]) -> String { CQLType.text.cqlLiteral(of: term.span.bytes) }
-        guard plan.best != nil || plan.restrictions.searchesText else { return }
+        guard plan.bm25Ordering != nil || plan.restrictions.searchesText else { return }
         let texts: TextSearchState = try TextSearchState(plan, read.run.bindings)
         let queryTerms: [(index: CompiledIndex, terms: [[UInt8]])] = texts.searches.map {
             ($0.index, $0.query.mode == .prefix ? [] : $0.query.terms)

@@ -21,10 +21,10 @@ extension SelectPlanner {
         order.sortsRows = true
         for ordering in orderings {
             let column: CompiledColumn = try table.required(ordering.column)
-            if let term = ordering.nearestTo { order.nearest = try nearest(column, to: term, ordering, statement) }
-            if let term = ordering.rankedBy { order.best = try best(column, by: term, ordering, statement) }
+            if let term = ordering.nearestTo { order.annOrdering = try nearest(column, to: term, ordering, statement) }
+            if let term = ordering.rankedBy { order.bm25Ordering = try best(column, by: term, ordering, statement) }
         }
-        if order.best == nil, restrictions.namesPartitions, !restrictions.namesOnePartition {
+        if order.bm25Ordering == nil, restrictions.namesPartitions, !restrictions.namesOnePartition {
             throw .invalid(
                 message: "Select on indexed columns and with IN clause for the PRIMARY KEY are not supported")
         }

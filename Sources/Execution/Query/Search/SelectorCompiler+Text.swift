@@ -73,7 +73,7 @@ extension ScalarFunction {
             if arguments.count > 1, let query = arguments[1] {
                 queries = [try TextQuery.of(query, .any, analyzers, column: index.column.name)]
             }
-            try bindings.work.add(text.count * (WorkMeter.unitsPerByte * queries.count + count))
+            try bindings.meter.add(text.count * (WorkMeter.unitsPerByte * queries.count + count))
             return CollectionValue.list(Snippet.find(in: text, queries, count: count, length: length).map(\.value))
         }
     }
@@ -102,7 +102,7 @@ extension ScalarFunction {
             throw .invalid(
                 message: "The text has \(text.count) bytes, and this analyzer takes at most \(chain.byteLimit)")
         }
-        try bindings.work.add(50_000 + text.count * chain.tokensPerCharacter * 128)
+        try bindings.meter.add(50_000 + text.count * chain.tokensPerCharacter * 128)
         var terms: [[UInt8]] = []
         text.withUnsafeBytes { Analyzer(chain).forEachToken(in: $0) { terms.append([UInt8]($0.term)) } }
         return CollectionValue.list(terms)

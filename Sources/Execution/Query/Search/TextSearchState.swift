@@ -20,13 +20,13 @@ final class TextSearchState: Sendable {
 
     init(_ plan: SelectPlan, _ bindings: Bindings) throws(CQLError) {
         var (scorers, byKey): ([TextScorer], [Key: TextScorer]) = ([], [:])
-        for condition in [plan.best].compactMap(\.self) + plan.textCalls.scores {
+        for condition in [plan.bm25Ordering].compactMap(\.self) + plan.textCalls.scores {
             let key: Key = Key(index: condition.index.target.id, text: try condition.text(bindings))
             guard byKey[key] == nil else { continue }
             scorers.append(TextScorer(condition.index, try condition.query(bindings)))
             byKey[key] = scorers.last
         }
-        let ranking: TextScorer? = plan.best == nil ? nil : scorers.first
+        let ranking: TextScorer? = plan.bm25Ordering == nil ? nil : scorers.first
         var searches: [(index: CompiledIndex, query: TextQuery)] = ranking.map { [($0.index, $0.query)] } ?? []
         for condition in plan.restrictions.filters.compactMap(\.check.textCondition) {
             searches.append((condition.index, try condition.query(bindings)))

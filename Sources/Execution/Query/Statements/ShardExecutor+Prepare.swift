@@ -18,10 +18,10 @@ extension ShardExecutor {
 
     /// Prepares a statement for EXECUTE, caches it on every shard, and stores it so that it survives a restart.
     package func prepare(_ text: String, keyspace: String?) async throws -> PreparedStatement {
-        let own = StatementID(text: text, keyspace: keyspace)
+        let keyspaceScopedID = StatementID(text: text, keyspace: keyspace)
         let unqualified = StatementID(text: text, keyspace: nil)
         if let known = statements.find(unqualified), !known.plan.hasUnresolvedKeyspace { return known }
-        if let known = statements.find(own) { return known }
+        if let known = statements.find(keyspaceScopedID) { return known }
         let statement = try parse(text, keyspace: keyspace)
         if case .unavailable(_, let refusal) = statement.plan { throw refusal }
         // A text whose names are all qualified is the same statement regardless of the session's keyspace.
@@ -31,7 +31,7 @@ extension ShardExecutor {
         {
             canonical = same
         }
-        let ids: [StatementID] = canonical.id == own ? [own] : [canonical.id, own]
+        let ids: [StatementID] = canonical.id == keyspaceScopedID ? [keyspaceScopedID] : [canonical.id, keyspaceScopedID]
         let shared = canonical
         let byteCount: Int = StatementCache.byteCount(of: shared)
         guard byteCount <= statements.byteLimit else {

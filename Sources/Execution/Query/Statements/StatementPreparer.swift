@@ -181,9 +181,9 @@ package struct StatementPreparer {
     ) throws(CQLError) -> BatchPlan {
         var plans: [ModificationPlan] = []
         for inner in statement.statements {
-            var own: MarkerSpecifications = markers.member
-            plans.append(try modification(inner, &own))
-            markers.merge(own)
+            var nestedMarkers: MarkerSpecifications = markers.forNestedStatement
+            plans.append(try modification(inner, &nestedMarkers))
+            markers.merge(nestedMarkers)
         }
         guard let first = plans.first else {
             return BatchPlan(kind: statement.kind, plans: [], timestamp: nil, timeToLive: nil)

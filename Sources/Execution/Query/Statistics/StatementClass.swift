@@ -28,8 +28,8 @@ extension ShardExecutor {
     ) async throws -> Value {
         var kind: RequestKind = batchKind
         if let statement {
-            guard let own = self.kind(of: statement, context) else { return try await work() }
-            kind = own
+            guard let statementKind = self.kind(of: statement, context) else { return try await work() }
+            kind = statementKind
         }
         let start: UInt64 = host.time.monotonicNanoseconds
         do {

@@ -36,8 +36,8 @@ struct SizeEstimator {
     private static func localPrimaryRanges(of local: NodeID, _ topology: Topology) -> [RingRange] {
         let tokens: [Token] = topology.owners.filter { $0.datacenter == topology.localDatacenter }.flatMap(\.tokens)
             .sorted()
-        let own: Set<Token> = Set(topology.member(local)?.tokens ?? [])
-        return tokens.indices.filter { own.contains(tokens[$0]) }.map { index in
+        let localTokens: Set<Token> = Set(topology.member(local)?.tokens ?? [])
+        return tokens.indices.filter { localTokens.contains(tokens[$0]) }.map { index in
             RingRange(after: tokens[index == 0 ? tokens.count - 1 : index - 1], through: tokens[index])
         }
     }

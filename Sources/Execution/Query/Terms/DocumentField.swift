@@ -13,15 +13,15 @@ package struct DocumentField: Sendable {
     /// Parses a document into its values by column name.
     func parse(_ document: Expression, _ bindings: borrowing Bindings) throws(CQLError) -> [String: JSONValue] {
         guard let bytes = try document.evaluate(bindings).bytes else { throw DocumentField.isNull }
-        try bindings.work.add(16 * bytes.count)
+        try bindings.meter.add(16 * bytes.count)
         let text = String(decoding: bytes, as: UTF8.self)
         var found: [String: JSONValue] = [:]
         for member in try DocumentField.members(of: text) {
-            let own = CQLType.jsonName(member.name)
-            guard knownNames.contains(own) else {
-                throw .invalid(message: "JSON values map contains unrecognized column: \(own)")
+            let columnName = CQLType.jsonName(member.name)
+            guard knownNames.contains(columnName) else {
+                throw .invalid(message: "JSON values map contains unrecognized column: \(columnName)")
             }
-            found[own] = member.value
+            found[columnName] = member.value
         }
         return found
     }

@@ -23,7 +23,7 @@ package struct Bindings: Sendable {
     package var nowMicroseconds: Int64
     /// Generates unique time UUIDs.
     package var timeUUIDs: TimeUUIDSource?
-    var work: WorkMeter = WorkMeter()
+    var meter: WorkMeter = WorkMeter()
     /// The document of an INSERT JSON by column name, once it is parsed.
     var document: [String: JSONValue]?
     /// Set for a SELECT that ranks by text, or calls `bm25` or `snippets`.
@@ -73,11 +73,11 @@ package indirect enum Expression: Sendable {
     package func evaluate(_ bindings: borrowing Bindings) throws(CQLError) -> TermValue {
         switch self {
         case .constant(let bytes):
-            try bindings.work.add(32 + (bytes?.count ?? 0))
+            try bindings.meter.add(32 + (bytes?.count ?? 0))
             return bytes.map(TermValue.bytes) ?? .null
         case .marker(let index, let validator, let type):
             let value = try bindings.value(index)
-            try bindings.work.add(value.bytes, as: type)
+            try bindings.meter.add(value.bytes, as: type)
             guard case .bytes(let bytes) = value else { return value }
             do throws(InvalidValue) {
                 return .bytes(try validator.normal(bytes))
@@ -122,8 +122,8 @@ package indirect enum Expression: Sendable {
             }
             return try function.call(values, bindings).map(TermValue.bytes) ?? .null
         case .documentField(let document, let field):
-            if let members = bindings.document { return try field.value(in: members, bindings.work) }
-            return try field.value(in: try field.parse(document, bindings), bindings.work)
+            if let members = bindings.document { return try field.value(in: members, bindings.meter) }
+            return try field.value(in: try field.parse(document, bindings), bindings.meter)
         }
     }
 

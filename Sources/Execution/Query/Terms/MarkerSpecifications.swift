@@ -8,7 +8,7 @@ package struct MarkerSpecifications: Sendable {
     /// For each partition key column, the marker that supplies its value, if any.
     package var partitionKeyMarkers: [Int?]
     /// Meters the work of planning the statement. Copies share it.
-    let work: WorkMeter = WorkMeter()
+    let meter: WorkMeter = WorkMeter()
     /// Copies share this too.
     let functions: FunctionResolver
     /// Set while the conditions and writes of a transaction are planned. Copies share it.
@@ -23,15 +23,15 @@ package struct MarkerSpecifications: Sendable {
     package var count: Int { names.count }
 
     /// A copy for one statement of a batch. It starts empty, so that filling it in does not copy the others' markers.
-    var member: MarkerSpecifications {
-        var own: MarkerSpecifications = self
-        (own.found, own.partitionKeyMarkers) = ([:], [])
-        return own
+    var forNestedStatement: MarkerSpecifications {
+        var nestedMarkers: MarkerSpecifications = self
+        (nestedMarkers.found, nestedMarkers.partitionKeyMarkers) = ([:], [])
+        return nestedMarkers
     }
 
-    mutating func merge(_ member: MarkerSpecifications) {
-        found.merge(member.found) { _, later in later }
-        partitionKeyMarkers = member.partitionKeyMarkers
+    mutating func merge(_ forNestedStatement: MarkerSpecifications) {
+        found.merge(forNestedStatement.found) { _, later in later }
+        partitionKeyMarkers = forNestedStatement.partitionKeyMarkers
     }
 
     /// Records the specification of the marker at `index`. A named marker keeps its own name.

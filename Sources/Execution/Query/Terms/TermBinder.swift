@@ -7,7 +7,7 @@ package struct TermBinder {
     package var markers: MarkerSpecifications
     private let table: CompiledTable
     private let resolver: TypeResolver
-    private var work: WorkMeter { markers.work }
+    private var work: WorkMeter { markers.meter }
 
     /// - Parameter definition: the table's keyspace, whose types the statement may name.
     package init(markers: MarkerSpecifications, table: CompiledTable, keyspace definition: KeyspaceDefinition) {
@@ -262,8 +262,8 @@ package struct TermBinder {
             receiver: receiver)
         if chosen.user?.definition.isAggregate == true { throw TermBinder.misplacedAggregate }
         // Compile now, because plans need to know if the function is volatile. A disabled one fails only when called.
-        _ = try? chosen.user?.program(markers.work)
-        try markers.work.add(0)  // too much work is still an error
+        _ = try? chosen.user?.program(markers.meter)
+        try markers.meter.add(0)  // too much work is still an error
         return chosen.user?.normalizing ?? chosen
     }
 

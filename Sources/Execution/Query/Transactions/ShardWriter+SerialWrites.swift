@@ -50,7 +50,7 @@ extension ShardWriter {
         }
         let request: TransactionRequest = TransactionRequest(partitions, levels, configuration.timeouts, trace)
         let mutations: [[UInt8]] = try await group.coordination.transactions.run(request) { snapshots in
-            workItems.first?.steps.first?.bindings.work.reset()
+            workItems.first?.steps.first?.bindings.meter.reset()
             let earliest: Int64 = dataClock.next()
             let mutations: [[UInt8]] = try workItems.indices.map { (index: Int) in
                 let (work, pages): (PartitionWork, [MergedPage]) = (workItems[index], snapshots[index].pages[0])

@@ -5,7 +5,7 @@ import Environment
 import Primitives
 import Storage
 
-/// One transaction's reads of one partition, and the mutation that its writes produce from them.
+/// A transaction's reads and writes in one partition.
 ///
 /// Single rows, whether selected or overwritten, share the first read. Each range has a separate read.
 struct TransactionPartition {
@@ -44,24 +44,24 @@ struct TransactionPartition {
     }
 
     func request(nowSeconds: Int64, _ budget: TransactionBudget) throws -> TransactionRequest.Partition {
-        let named: [[UInt8]] = rows + (try work(of: steps.flatMap(\.self)).clusteringKeys())
-        var reads: [PartitionRead] = [budget.read(rows: named, of: key, in: table, nowSeconds: nowSeconds)] + ranges
-        for (own, times) in zip(steps, deletedTimes) {
-            reads += try times.reads(of: work(of: own), nowSeconds: nowSeconds)
+        let clusteringKeys: [[UInt8]] = rows + (try work(of: steps.flatMap(\.self)).clusteringKeys())
+        var reads: [PartitionRead] = [budget.read(rows: clusteringKeys, of: key, in: table, nowSeconds: nowSeconds)] + ranges
+        for (branchSteps, times) in zip(steps, deletedTimes) {
+            reads += try times.reads(of: work(of: branchSteps), nowSeconds: nowSeconds)
         }
         return TransactionRequest.Partition(table: table.definition.id, key: key, reads: reads)
     }
 
     /// A page with one row of the first read, and the static row.
-    func page(of clustering: [UInt8], in found: StoredPartition) throws -> MergedPage {
-        var one: StoredPartition = StoredPartition()
-        (one.staticRow, one.rows[clustering]) = (found.staticRow, found.rows[clustering])
-        let mutation: [UInt8] = try encoded(one)
+    func page(of clustering: [UInt8], in existing: StoredPartition) throws -> MergedPage {
+        var singleRow: StoredPartition = StoredPartition()
+        (singleRow.staticRow, singleRow.rows[clustering]) = (existing.staticRow, existing.rows[clustering])
+        let mutation: [UInt8] = try encoded(singleRow)
         var writer: ByteWriter = ByteWriter(capacity: mutation.count + 4)
         writer.write(UInt32(truncatingIfNeeded: mutation.count))
         writer.write(mutation)
         let page: ReadPage = ReadPage(
-            covered: nil, liveRowCount: one.rows.count, tombstoneCount: 0, digest: PageDigest(),
+            covered: nil, liveRowCount: singleRow.rows.count, tombstoneCount: 0, digest: PageDigest(),
             fragments: writer.array())
         return MergedPage(pages: [page], covered: nil)
     }
@@ -73,43 +73,43 @@ struct TransactionPartition {
     ///   - earliest: the timestamp to use, unless the overwritten data has a later one.
     /// - Returns: the mutation, which may be empty, and the statements with all their values.
     func write(
-        branch: Int, over found: StoredPartition, _ snapshot: PartitionSnapshot, _ bindings: Bindings, earliest: Int64,
+        branch: Int, over existing: StoredPartition, _ snapshot: PartitionSnapshot, _ bindings: Bindings, earliest: Int64,
         _ entropy: any Entropy
     ) throws -> (mutation: [UInt8], executed: [ModificationExecution]) {
         var branchWork: PartitionWork = work(of: steps[branch])
         if branchWork.steps.isEmpty { return ([], []) }
         var timestamp: Int64 = max(earliest, try deletedTimes[branch].time(after: snapshot.pages[0], of: branchWork))
-        var (current, written): (StoredPartition, StoredPartition) = (found, StoredPartition())
+        var (current, written): (StoredPartition, StoredPartition) = (existing, StoredPartition())
         var isEmpty: Bool = true
         for (index, step) in steps[branch].enumerated() {
             branchWork.steps[index] = try bound(step, to: bindings, current)
-            // Ten list paths fit in a microsecond. The last must not exceed `timestamp`; the next write is later.
+            // List cell paths are timeuuids with 100 ns ticks. Advance the timestamp to cover them.
             let listPathSource: TimeUUIDSource = TimeUUIDSource(from: timestamp, tie: entropy.next(), entropy: entropy)
             timestamp += Int64(try step.listPathCount() / 10)
-            var own: PartitionWork = PartitionWork(table: table, key: key, steps: [branchWork.steps[index]])
+            var stepWork: PartitionWork = PartitionWork(table: table, key: key, steps: [branchWork.steps[index]])
                 .written(at: timestamp, tie: 0, entropy, isDecided: true)
-            own.steps[0].listPathSource = listPathSource
+            stepWork.steps[0].listPathSource = listPathSource
             timestamp += TransactionPartition.microsecondsPerStep
-            let mutation: [UInt8] = try own.evaluated(after: current)
+            let mutation: [UInt8] = try stepWork.evaluated(after: current)
             if mutation.isEmpty { continue }
             let change: StoredPartition = try StoredPartition(mutation.span.bytes)
-            try bindings.work.add(TransactionPartition.work(ofMerging: change, into: current))
+            try bindings.meter.add(TransactionPartition.mergeCost(of: change, into: current))
             try written.merge(change)
             try current.merge(change)
             isEmpty = false
         }
         if isEmpty { return ([], branchWork.steps) }
         branchWork.mutation = try encoded(written)
-        var image: StoredPartition = found
-        image.rows = found.rows.filter { written.rows[$0.key] != nil }
+        var image: StoredPartition = existing
+        image.rows = existing.rows.filter { written.rows[$0.key] != nil }
         return (try branchWork.encoded(after: image), branchWork.steps)
     }
 
     /// The cost in `WorkMeter` units. A range or partition deletion visits all rows.
-    private static func work(ofMerging change: StoredPartition, into current: StoredPartition) -> Int {
-        let isWide: Bool = !change.deletion.isNone || !change.ranges.isEmpty
+    private static func mergeCost(of change: StoredPartition, into current: StoredPartition) -> Int {
+        let hasRangeOrPartitionDeletion: Bool = !change.deletion.isNone || !change.ranges.isEmpty
         let perRow: Int = 512 + 32 * (current.ranges.count + change.ranges.count)
-        let keys: some Sequence<[UInt8]> = (isWide ? current : change).rows.keys
+        let keys: some Sequence<[UInt8]> = (hasRangeOrPartitionDeletion ? current : change).rows.keys
         return keys.reduce(4 * current.staticRow.count) { $0 + perRow + 4 * (current.rows[$1]?.count ?? 0) }
     }
 
@@ -117,15 +117,15 @@ struct TransactionPartition {
     {
         let plan: ModificationPlan = step.execution.plan
         var stepBindings: Bindings = step.execution.bindings
-        (stepBindings.values, stepBindings.work) = (bindings.values, bindings.work)
+        (stepBindings.values, stepBindings.meter) = (bindings.values, bindings.meter)
         if !step.storedValues.isEmpty {
             // The step gets a copy of all values.
-            try stepBindings.work.add(64 * stepBindings.values.count)
+            try stepBindings.meter.add(64 * stepBindings.values.count)
             let clustering: [UInt8]? = plan.namesRows ? try step.execution.clusteringKeys().first : nil
             let position: CurrentPosition = try current.position(clustering, work(of: []), now: stepBindings.nowSeconds)
             for stored in step.storedValues {
                 stepBindings.values[stored.slot] =
-                    try position.array(stored.column, stepBindings.work).map(TermValue.bytes) ?? .null
+                    try position.array(stored.column, stepBindings.meter).map(TermValue.bytes) ?? .null
             }
         }
         return ModificationExecution(plan: plan, bindings: stepBindings, times: step.execution.times)
@@ -134,9 +134,9 @@ struct TransactionPartition {
     private func encoded(_ partition: StoredPartition) throws -> [UInt8] {
         var empty: ByteWriter = ByteWriter(capacity: 64 + key.count)
         try PartitionUpdate(table: table, key: key).write(to: &empty)
-        let head: [UInt8] = empty.array()
+        let header: [UInt8] = empty.array()
         var writer: ByteWriter = ByteWriter()
-        try partition.write(like: head.span.bytes, to: &writer)
+        try partition.write(like: header.span.bytes, to: &writer)
         return writer.array()
     }
 }

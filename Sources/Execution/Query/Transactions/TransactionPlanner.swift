@@ -1,7 +1,7 @@
 import CQL
 import DataModel
 
-/// Plans a transaction: each statement as usual, plus the rules that make all keys known before anything is read.
+/// Plans each statement of a transaction, and checks that no primary key depends on a read.
 struct TransactionPlanner {
     private let preparer: StatementPreparer
     private let markerCount: Int
@@ -32,9 +32,9 @@ struct TransactionPlanner {
         markers.transaction = values
         var writes: [[TransactionPlan.Write]] = []
         for branch in statement.branches {
-            var own: [TransactionPlan.Write] = []
-            for modification in branch.modifications { own.append(try write(modification, &markers)) }
-            writes.append(own)
+            var branchWrites: [TransactionPlan.Write] = []
+            for modification in branch.modifications { branchWrites.append(try write(modification, &markers)) }
+            writes.append(branchWrites)
         }
         var readTable: CompiledTable? = values.variables.first?.select.table
         if case .select(let select) = answer { readTable = readTable ?? select.table }
@@ -44,10 +44,10 @@ struct TransactionPlanner {
         }
         var binder: TermBinder = TermBinder(markers: markers, table: table, keyspace: try preparer.keyspace(table))
         var branches: [TransactionPlan.Branch] = []
-        for (branch, own) in zip(statement.branches, writes) {
+        for (branch, branchWrites) in zip(statement.branches, writes) {
             var condition: TransactionPlan.Condition?
-            if let written = branch.condition { condition = try self.condition(written, &binder) }
-            branches.append(TransactionPlan.Branch(condition: condition, writes: own))
+            if let parsedCondition = branch.condition { condition = try self.condition(parsedCondition, &binder) }
+            branches.append(TransactionPlan.Branch(condition: condition, writes: branchWrites))
         }
         binder.markers.transaction = nil
         var id: Expression?
@@ -65,14 +65,14 @@ struct TransactionPlanner {
         if statement.readsChanges { throw .invalid(message: "A transaction cannot read a change feed") }
         if statement.timeout != nil { throw TransactionPlanner.misplacedTimeout }
         try TransactionPlanner.check(try preparer.table(statement.table))
-        var own: MarkerSpecifications = markers.member
-        let plan: SelectPlan = try preparer.select(statement, &own)
-        markers.merge(own)
+        var nestedMarkers: MarkerSpecifications = markers.forNestedStatement
+        let plan: SelectPlan = try preparer.select(statement, &nestedMarkers)
+        markers.merge(nestedMarkers)
         guard plan.restrictions.namesPartitions else {
             throw .invalid(message: "A SELECT in a transaction must restrict the whole partition key with = or IN")
         }
-        if plan.nearest != nil { throw .invalid(message: "A transaction cannot order by ANN") }
-        if plan.best != nil || !plan.textCalls.scores.isEmpty {
+        if plan.annOrdering != nil { throw .invalid(message: "A transaction cannot order by ANN") }
+        if plan.bm25Ordering != nil || !plan.textCalls.scores.isEmpty {
             throw .invalid(message: "A transaction cannot use BM25, which depends on the whole table")
         }
         return plan
@@ -118,20 +118,20 @@ struct TransactionPlanner {
         -> TransactionPlan.Write
     {
         guard Statement(statement).timeouts.isEmpty else { throw TransactionPlanner.misplacedTimeout }
-        var own: MarkerSpecifications = markers.member
-        let plan: ModificationPlan = try preparer.modification(statement, &own)
-        markers.merge(own)
+        var nestedMarkers: MarkerSpecifications = markers.forNestedStatement
+        let plan: ModificationPlan = try preparer.modification(statement, &nestedMarkers)
+        markers.merge(nestedMarkers)
         try TransactionPlanner.check(plan.table)
         if plan.condition.isPresent {
             throw .invalid(message: "Writes in a transaction cannot have their own conditions; use IF … THEN … END IF")
         }
         if plan.timestamp != nil { throw .invalid(message: "Writes in a transaction cannot have USING TIMESTAMP") }
-        var hasReadKey: Bool = false
+        var keyDependsOnRead: Bool = false
         _ = plan.restrictions.mappingKeys { (key: Expression) in
-            if key.usesSlot(from: markerCount) { hasReadKey = true }
+            if key.usesSlot(from: markerCount) { keyDependsOnRead = true }
             return key
         }
-        if hasReadKey {
+        if keyDependsOnRead {
             throw .invalid(message: "The primary keys of a transaction's writes must not depend on what it reads")
         }
         return TransactionPlan.Write(plan: plan, storedValues: values.takeStoredValues())

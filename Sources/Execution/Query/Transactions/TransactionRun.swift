@@ -234,7 +234,7 @@ final class TransactionRun: @unchecked Sendable {
 
     private func evaluate(_ snapshots: [PartitionSnapshot]) throws -> Evaluation {
         var bindings: Bindings = self.bindings
-        bindings.work = WorkMeter()
+        bindings.meter = WorkMeter()
         let storedPartitions: [StoredPartition] = try partitions.indices.map {
             try StoredPartition(snapshots[$0].pages[0])
         }
@@ -359,15 +359,15 @@ extension TransactionRequest {
 extension RequestContext {
     /// As in a lightweight transaction, the consistency level applies to the commit. A serial level commits at ANY.
     fileprivate var forTransaction: RequestContext {
-        var own: RequestContext = self
-        if consistency.isSerial { (own.serialConsistency, own.consistency) = (consistency, .any) }
-        return own
+        var adjusted: RequestContext = self
+        if consistency.isSerial { (adjusted.serialConsistency, adjusted.consistency) = (consistency, .any) }
+        return adjusted
     }
 
     /// The context in which a transaction's reads execute.
     var forTransactionReads: RequestContext {
-        var own: RequestContext = forTransaction
-        (own.consistency, own.pageSize, own.pagingState) = (own.serialConsistency, -1, nil)
-        return own
+        var adjusted: RequestContext = forTransaction
+        (adjusted.consistency, adjusted.pageSize, adjusted.pagingState) = (adjusted.serialConsistency, -1, nil)
+        return adjusted
     }
 }

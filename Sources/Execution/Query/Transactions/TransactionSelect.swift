@@ -78,9 +78,9 @@ struct TransactionSelect: Sendable {
 
     /// Each read has its own work meter, because it may run on another shard, and runs once per attempt.
     private func makeRead() throws -> SelectRead {
-        var own: Bindings = bindings
-        own.work = WorkMeter()
-        return try SelectRead(plan, own, context, tombstones: tombstones, RequestTimeouts(), host)
+        var selectBindings: Bindings = bindings
+        selectBindings.meter = WorkMeter()
+        return try SelectRead(plan, selectBindings, context, tombstones: tombstones, RequestTimeouts(), host)
     }
 }
 

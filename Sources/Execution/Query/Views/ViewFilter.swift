@@ -123,7 +123,7 @@ package struct ViewFilter {
         let expression: Expression = try binder.bind(
             term, to: comparison.operandType(for: column.type), named: column.name)
         // Only a compiled function is known to be constant.
-        for function in binder.markers.functions.uses.called { _ = try function.program(bindings.work) }
+        for function in binder.markers.functions.uses.called { _ = try function.program(bindings.meter) }
         guard !expression.isVolatile else {
             throw .invalid(
                 message: "Cannot use \(term.cqlText) when defining a materialized view: its value is not constant")
