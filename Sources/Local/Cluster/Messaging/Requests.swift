@@ -58,7 +58,7 @@ public struct ReplyAddress: Equatable, Sendable {
     @inlinable public var isTraced: Bool { trace != 0 }
 
     /// Whether the sender expects a response. If not, a response is dropped.
-    public var isWanted: Bool { id != 0 }
+    public var expectsResponse: Bool { id != 0 }
 }
 
 /// Whether a link accepts a message.

@@ -154,7 +154,7 @@ extension ShardMessages {
     }
 
     private func beginReply(_ replyAddress: ReplyAddress, _ flags: UInt8) -> PeerLink? {
-        guard replyAddress.isWanted, let link = links[replyAddress.link], link.serial == replyAddress.serial else {
+        guard replyAddress.expectsResponse, let link = links[replyAddress.link], link.serial == replyAddress.serial else {
             return nil
         }
         guard now < replyAddress.deadlineNanoseconds else {
