@@ -23,7 +23,7 @@ enum MeasureFiles {
                 let rows = SampleRows(kind, count: rowCount)
                 if arguments.count > 2 { try rows.dump(to: "\(arguments[2])/\(kind).rows") }
                 for compression in ["none", "lz4", "zstd"] {
-                    for form in SSTableFormat.allCases { try measure(rows, compression, form) }
+                    for format in SSTableFormat.allCases { try measure(rows, compression, format) }
                 }
             }
         } catch {
@@ -32,7 +32,7 @@ enum MeasureFiles {
         }
     }
 
-    private static func measure(_ rows: SampleRows, _ compression: String, _ form: SSTableFormat) throws {
+    private static func measure(_ rows: SampleRows, _ compression: String, _ format: SSTableFormat) throws {
         let world = SimulatedWorld(seed: 1)
         let machine = world.makeHost(name: "a")
         machine.disk.faults.cacheMissProbability = 0
@@ -45,7 +45,7 @@ enum MeasureFiles {
         try world.run {
             try await disk.createDirectory("/t")
             var cost = Cost()
-            let written: Int = try await write(rows, of: definition, form, to: disk)
+            let written: Int = try await write(rows, of: definition, format, to: disk)
             let writing: Double = cost.lap(rows.entries.count)
             let file: SSTable = try await SSTable.open(path: "/t/1.sst", disk: disk)
             _ = cost.lap(1)
@@ -55,7 +55,7 @@ enum MeasureFiles {
             let perRow: Int = file.byteCount * 100 / rows.entries.count
             print(
                 "{\"figure\":\"files\",\"rows\":\"\(rows.kind)\",\"compression\":\"\(compression)\","
-                    + "\"form\":\(form.rawValue),\"bytes\":\(written),"
+                    + "\"form\":\(format.rawValue),\"bytes\":\(written),"
                     + "\"hundredths_per_row\":\(perRow),\"raw\":\(file.statistics.rawByteCount),"
                     + "\"resident\":\(file.residentByteCount),\"write_ns\":\(Int(writing)),"
                     + "\"scan_ns\":\(Int(scanning)),\"read_ns\":\(reading),\"cold_read_ns\":\(missing)}")
@@ -64,10 +64,10 @@ enum MeasureFiles {
     }
 
     private static func write(
-        _ rows: SampleRows, of table: TableDefinition, _ form: SSTableFormat, to disk: any Disk
+        _ rows: SampleRows, of table: TableDefinition, _ format: SSTableFormat, to disk: any Disk
     ) async throws -> Int {
         let options = SSTableWriter.Options(
-            table: table, form: form, generation: 1, expectedPartitionCount: rows.partitionCount, createdSeconds: 500)
+            table: table, format: format, generation: 1, expectedPartitionCount: rows.partitionCount, createdSeconds: 500)
         let writer: SSTableWriter = try await SSTableWriter.create(in: "/t", disk: disk, options: options)
         var key: [UInt8]?
         for entry in rows.entries {

@@ -16,10 +16,10 @@ final class FeedResponseCollector: Awaited<Bool>, @unchecked Sendable {
         if requests.isEmpty { return [:] }
         let (fanout, count): (FeedResponseCollector, Int) = (FeedResponseCollector(), requests.count)
         for (target, body) in requests {
-            node.parts.host.background.run("ask about changes", on: loop) {
+            node.services.host.background.run("ask about changes", on: loop) {
                 let outcome: Result<[UInt8], MessageFailure>
                 do throws(MessageFailure) {
-                    outcome = .success(try await node.parts.messages.request(verb, body, to: target, timeout: timeout))
+                    outcome = .success(try await node.services.messages.request(verb, body, to: target, timeout: timeout))
                 } catch { outcome = .failure(error) }
                 fanout.outcomes[target] = outcome
                 if fanout.outcomes.count == count { fanout.finish(true) }

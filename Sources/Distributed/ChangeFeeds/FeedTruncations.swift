@@ -25,8 +25,8 @@ struct FeedTruncations: Sendable {
     /// - Throws: `TruncationFailure` if a node goes down or still has writes in flight at the deadline.
     func pauseWrites(to base: UUID, until deadline: UInt64) async throws -> (@Sendable () async -> Void)? {
         guard let table = node.shards[0].replica.changes?.log(of: base) else { return nil }
-        let (host, members): (Host, [NodeID]) = (node.parts.host, members)
-        let (lease, time): (UInt64, Int64) = (host.entropy.next(), node.parts.clock.data.agreed)
+        let (host, members): (Host, [NodeID]) = (node.services.host, members)
+        let (lease, time): (UInt64, Int64) = (host.entropy.next(), node.services.clock.data.agreed)
         let closing: StatusRequest = StatusRequest(log: table, base: base, time: time, gate: (lease, true))
         let opening: StatusRequest = StatusRequest(log: table, base: base, time: time, gate: (lease, false))
         do {
@@ -60,7 +60,7 @@ struct FeedTruncations: Sendable {
     }
 
     private func drain(_ members: [NodeID], _ closing: StatusRequest, until deadline: UInt64) async throws {
-        let time: any TimeSource = node.parts.host.time
+        let time: any TimeSource = node.services.host.time
         while case let drainedCount = await requestStatus(members, closing).values.count(where: { $0.settled > 0 }),
             drainedCount < members.count
         {
@@ -87,7 +87,7 @@ struct FeedTruncations: Sendable {
         // A truncation has to work on a full disk.
         do { try await ledger.reserve(newest) } catch { warn(of: base, "\(error)") }
         for shard in node.replica.shards {
-            await shard.store.loop.value { () -> Void in shard.changes?.placeTruncation(of: base, after: newest) }
+            await shard.store.loop.value { () -> Void in shard.changes?.orderTruncation(of: base, after: newest) }
         }
     }
 
@@ -107,12 +107,12 @@ struct FeedTruncations: Sendable {
             let isTruncating: Bool =
                 node.truncation.isTruncating(table.id) || answers.values.contains(where: \.isTruncating)
             if let stamp = answers.values.map(\.truncation).max(), !isTruncating {
-                let times: TruncationTimes = node.parts.truncations
-                if stamp > times.begun(table.id) { try await times.adopt(stamp, of: table.id) }
+                let times: TruncationTimes = node.services.truncations
+                if stamp > times.started(table.id) { try await times.adopt(stamp, of: table.id) }
             } else if retryCount < FeedTruncations.retryLimit {
                 retryCount += 1
                 if asked.isEmpty { asked = others }
-                try await node.parts.host.time.sleep(for: FeedTruncations.pollInterval)
+                try await node.services.host.time.sleep(for: FeedTruncations.pollInterval)
                 continue
             } else if table.options.cdc {
                 warn(of: table.id, isTruncating ? "the table is being truncated" : "no other node answered")
@@ -125,7 +125,7 @@ struct FeedTruncations: Sendable {
     private func requestStatus(_ nodes: [NodeID], _ request: StatusRequest) async -> [NodeID: FeedStatus] {
         await FeedResponseCollector.send(
             .changeStatus, nodes.map { ($0, request.bytes) }, timeout: FeedTruncations.timeout, node,
-            on: node.parts.host.loops[0]
+            on: node.services.host.loops[0]
         ).compactMapValues { try? FeedStatus($0.get()) }
     }
 

@@ -62,7 +62,7 @@ package final class NodeChanges: Sendable {
     }
 
     package func follow(_ schema: Schema) {
-        let host: Host = node.parts.host
+        let host: Host = node.services.host
         state.withLock { state in
             state.feeds = schema.changeFeeds
             if state.feeds.isEmpty { state.expiry.take()?.cancel() }
@@ -77,7 +77,7 @@ package final class NodeChanges: Sendable {
         guard let feed else { return }
         let request: StatusRequest = StatusRequest(log: table, base: feed.baseID, time: 0)
         let status: FeedStatus = try FeedStatus(
-            await node.parts.messages.request(
+            await node.services.messages.request(
                 .changeStatus, request.bytes, to: source, timeout: NodeChanges.inheritanceTimeout))
         try await ledger.close(status.closed)
         try await ledger.expire(table, through: status.horizon)
@@ -96,7 +96,7 @@ package final class NodeChanges: Sendable {
     package func recordLoss(in table: UUID) async throws {
         let feed: ChangeFeed? = try await node.replica.run(on: 0) { $0.store.table(table)?.definition.changeFeed }
         guard let feed else { return }
-        let request: StatusRequest = StatusRequest(log: table, base: feed.baseID, time: node.parts.clock.data.agreed)
+        let request: StatusRequest = StatusRequest(log: table, base: feed.baseID, time: node.services.clock.data.agreed)
         let status: FeedStatus = await ChangeReplica(node: node, ledger: ledger).status(request)
         try await ledger.expire(table, through: status.now + 1)
     }
@@ -111,7 +111,7 @@ package final class NodeChanges: Sendable {
     private var truncations: FeedTruncations { FeedTruncations(node: node, ledger: ledger, log: log) }
 
     private func warnOfStaleImage(in table: TableDefinition, _ reason: String) {
-        let minute: UInt64 = node.parts.host.time.monotonicNanoseconds / 60_000_000_000
+        let minute: UInt64 = node.services.host.time.monotonicNanoseconds / 60_000_000_000
         let isFirst: Bool = state.withLock { state in
             if state.staleImages.minute != minute { state.staleImages = (minute, []) }
             return state.staleImages.tables.insert(table.id).inserted
@@ -123,7 +123,7 @@ package final class NodeChanges: Sendable {
     }
 
     private func handle(_ verb: Verb, _ body: @escaping @Sendable (ChangeReplica, [UInt8]) async throws -> [UInt8]) {
-        node.parts.messages.handle(verb) { [weak self] message in
+        node.services.messages.handle(verb) { [weak self] message in
             guard let self, !state.withLock({ $0.isStopped }) else {
                 throw Refusal(code: ReplicaFailure.nodeDown.rawValue, reason: "The node is stopping")
             }
@@ -137,8 +137,8 @@ package final class NodeChanges: Sendable {
         var failing: Set<UUID> = []
         var timers: [UUID: RetentionTimer] = [:]
         while true {
-            do { try await node.parts.host.time.sleep(for: NodeChanges.expiryPeriod) } catch { return }
-            guard node.parts.clock.data.hasMeasuredSkew else { continue }
+            do { try await node.services.host.time.sleep(for: NodeChanges.expiryPeriod) } catch { return }
+            guard node.services.clock.data.hasMeasuredSkew else { continue }
             let feeds: [(base: TableDefinition, log: TableDefinition)] = state.withLock { $0.feeds }
             for id in Set(timers.keys).subtracting(feeds.map(\.log.id)) { timers[id] = nil }
             for (base, table) in feeds {
@@ -158,11 +158,11 @@ package final class NodeChanges: Sendable {
 
     /// Returns the latest time whose changes have been kept for the full retention period.
     private func cutoff(after seconds: UInt32, _ timer: inout RetentionTimer?) async throws -> Int64 {
-        let (wall, retention): (Int64, Int64) = (node.parts.clock.data.agreed, Int64(seconds) * 1_000_000)
+        let (wall, retention): (Int64, Int64) = (node.services.clock.data.agreed, Int64(seconds) * 1_000_000)
         let now: Int64 = ledger.clock.advance(to: 0).now
         var next: RetentionTimer = timer.take() ?? RetentionTimer()
         guard now > wall + retention else { return wall - retention }
-        next.observe(now, uptime: .nanoseconds(node.parts.host.time.monotonicNanoseconds), retention: .seconds(seconds))
+        next.observe(now, uptime: .nanoseconds(node.services.host.time.monotonicNanoseconds), retention: .seconds(seconds))
         try await ledger.close(next.closed)
         timer = next
         return max(wall - retention, next.expired)

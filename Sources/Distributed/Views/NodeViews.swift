@@ -44,7 +44,7 @@ package final class NodeViews: @unchecked Sendable {
         checker = ViewChecker(registry, requests)
     }
 
-    private var loop: any Loop { node.parts.host.loops[0] }
+    private var loop: any Loop { node.services.host.loops[0] }
 
     /// Starts deriving view updates.
     package func start(_ schema: Schema) async throws {
@@ -139,7 +139,7 @@ package final class NodeViews: @unchecked Sendable {
 
     /// Stops builds and checks, without waiting for other nodes.
     package func stopBackgroundWork() async {
-        await node.parts.host.background.run("stop view maintenance", on: loop) { [self] in
+        await node.services.host.background.run("stop view maintenance", on: loop) { [self] in
             registry.isStopped = true
             ticker?.cancel()
             for work in replaying { work.cancel() }

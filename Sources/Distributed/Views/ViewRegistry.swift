@@ -44,13 +44,13 @@ final class ViewRegistry: @unchecked Sendable {
         (self.node, self.writers, self.log) = (node, writers, log)
     }
 
-    var host: Host { node.parts.host }
+    var host: Host { node.services.host }
     var topology: Topology { node.shards[0].view.topology }
     /// The current monotonic time.
     var now: Duration { .nanoseconds(host.time.monotonicNanoseconds) }
     var members: [NodeID] { topology.members.filter { $0.state != .left }.map(\.id) }
     /// The nodes that an operator has declared lost and that are down, sorted by ID. View checks do not wait for them.
-    var lostNodes: [NodeID] { (metadata?.lostNodes ?? []).filter { !node.parts.liveness.isAlive($0) }.sorted() }
+    var lostNodes: [NodeID] { (metadata?.lostNodes ?? []).filter { !node.services.liveness.isAlive($0) }.sorted() }
 
     /// Applies new cluster metadata, and returns the entries of the views that have been dropped.
     func update(_ next: ClusterMetadata) -> [Entry] {
@@ -59,7 +59,7 @@ final class ViewRegistry: @unchecked Sendable {
         let before: [Entry] = entries
         entries = ViewProjection.all(in: next.schema, messages: node.shards[0].view.messages).map { projection in
             guard let entry = before.first(where: { $0.build.belongs(to: projection.view) }) else {
-                return Entry(projection, checks: CheckSchedule(generation: node.parts.generation, at: now), log: log)
+                return Entry(projection, checks: CheckSchedule(generation: node.services.generation, at: now), log: log)
             }
             if projection.revealsCells(hiddenIn: entry.projection) {
                 entry.checks.request("a dropped column was added again", at: now)
@@ -91,9 +91,9 @@ final class ViewRegistry: @unchecked Sendable {
     /// Sends a request, and names the node in its errors.
     func sendRequest(_ target: NodeID, _ verb: Verb, _ body: [UInt8], timeout: Duration) async throws -> [UInt8] {
         if isStopped { throw ViewFailure.stopping }
-        guard node.parts.liveness.isAlive(target) else { throw ViewFailure("\(name(of: target)) is down") }
+        guard node.services.liveness.isAlive(target) else { throw ViewFailure("\(name(of: target)) is down") }
         do throws(MessageFailure) {
-            return try await node.parts.messages.request(verb, body, to: target, timeout: timeout)
+            return try await node.services.messages.request(verb, body, to: target, timeout: timeout)
         } catch {
             if case .refused(_, _, let reason) = error { throw ViewFailure("\(name(of: target)): \(reason)") }
             throw ViewFailure("\(name(of: target)): \(error)")

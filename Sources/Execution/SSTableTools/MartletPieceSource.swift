@@ -37,7 +37,7 @@ final class MartletPieceSource: PieceSource {
                 } else {
                     try beginPartition()
                 }
-                if let piece = writer.takePieceIfFull() { return piece }
+                if let piece = writer.finishPieceIfFull() { return piece }
             case .end:
                 guard isInPartition else { return nil }
                 isInPartition = false

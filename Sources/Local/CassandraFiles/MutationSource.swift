@@ -82,7 +82,7 @@ package final class MutationSource: PieceSource {
             guard open == nil else { throw InvalidValue("a range tombstone without an end") }
             return writer.end()
         }
-        return writer.takePieceIfFull()
+        return writer.finishPieceIfFull()
     }
 
     private func add(_ row: CassandraRow) throws {

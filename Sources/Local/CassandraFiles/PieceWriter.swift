@@ -26,7 +26,7 @@ package struct PieceCounts: Sendable, Equatable {
 
 /// Splits the partitions of an SSTable into mutations, each of which exceeds a size limit by at most about one row.
 ///
-///     begin ─▶ staticRow? ─▶ row* and range* ─▶ end        after each call, `takePieceIfFull` may return a piece
+///     begin ─▶ staticRow? ─▶ row* and range* ─▶ end        after each call, `finishPieceIfFull` may return a piece
 package struct PieceWriter: ~Copyable {
     private let table: UUID
     private let byteLimit: Int
@@ -130,7 +130,7 @@ package struct PieceWriter: ~Copyable {
     }
 
     /// Returns a piece if the size limit is reached. The partition then continues in a new piece.
-    package mutating func takePieceIfFull() -> PartitionPiece? {
+    package mutating func finishPieceIfFull() -> PartitionPiece? {
         guard writer.count + rangeByteCount >= byteLimit else { return nil }
         let piece: PartitionPiece? = end()
         beginPiece()

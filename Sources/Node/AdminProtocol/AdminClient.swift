@@ -110,7 +110,7 @@ package struct AdminClient: Sendable {
     /// - Throws: also if the connection closes before the operation finishes. The operation keeps running.
     package func operate(
         _ path: String, _ query: [HTTPRequest.Parameter],
-        hear: @escaping @Sendable (OperationReport) -> Void,
+        onProgress: @escaping @Sendable (OperationReport) -> Void,
         isEnough: @escaping @Sendable (OperationReport) -> Bool = { _ in false }
     ) async throws(AdminClientError) -> OperationReport {
         let last = LastReport()
@@ -119,7 +119,7 @@ package struct AdminClient: Sendable {
         ) {
             guard let report = try? OperationReport(json: $0) else { return true }
             last.update(report)
-            hear(report)
+            onProgress(report)
             return !isEnough(report)
         }
         if case .ended = outcome {

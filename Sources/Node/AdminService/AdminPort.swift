@@ -105,12 +105,12 @@ package final class AdminPort: NodeManagement {
         { [views = administration.views] table in try await views.viewRows(table) }
     }
 
-    package func started(_ parts: Node.Parts, _ logs: NodeLog) async throws {
-        try await administration.started(parts, logs)
+    package func started(_ services: Node.Services, _ logs: NodeLog) async throws {
+        try await administration.started(services, logs)
     }
 
-    package func beginHistory(of parts: Node.Parts) -> any BackgroundWork {
-        HistoryRecorder(parts, store: administration.history, sampler: administration.sampler).begin()
+    package func beginHistory(of services: Node.Services) -> any BackgroundWork {
+        HistoryRecorder(services, store: administration.history, sampler: administration.sampler).begin()
     }
 
     package func schemaChanged(_ change: SchemaChange) {

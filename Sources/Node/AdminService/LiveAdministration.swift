@@ -92,16 +92,16 @@ final class LiveAdministration: NodeAdministration {
     }
 
     /// Called once all of the node's components exist.
-    func started(_ parts: Node.Parts, _ logs: NodeLog) async throws {
+    func started(_ services: Node.Services, _ logs: NodeLog) async throws {
         self.logs.attach(logs)
-        parts.engine.describeTables { [weak log = parts.metadata] in
+        services.engine.describeTables { [weak log = services.metadata] in
             if $0.isChangeLog { return "-- These SSTables belong to a change log, and cannot be imported." }
             return ViewStatementText.snapshot(of: $0, in: log?.current?.schema)
         }
-        parts.engine.setSnapshotThrottle(linksPerSecond: settings.current[.snapshotLinksPerSecond])
-        try await parts.engine.setBackups(settings.current[.incrementalBackups])
-        try await CompactionHistory.record(of: parts)
-        lifecycle.started(parts)
+        services.engine.setSnapshotThrottle(linksPerSecond: settings.current[.snapshotLinksPerSecond])
+        try await services.engine.setBackups(settings.current[.incrementalBackups])
+        try await CompactionHistory.record(of: services)
+        lifecycle.started(services)
     }
 
     func nodeWillStop() {

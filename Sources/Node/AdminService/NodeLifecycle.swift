@@ -7,7 +7,7 @@ import Synchronization
 final class NodeLifecycle: Sendable {
     fileprivate enum LifecycleState {
         case starting
-        case running(Node.Parts)
+        case running(Node.Services)
         case stopping
     }
 
@@ -15,8 +15,8 @@ final class NodeLifecycle: Sendable {
 
     fileprivate var now: LifecycleState { state.withLock { $0 } }
 
-    func started(_ parts: Node.Parts) {
-        state.withLock { $0 = .running(parts) }
+    func started(_ services: Node.Services) {
+        state.withLock { $0 = .running(services) }
     }
 
     func nodeWillStop() {
@@ -25,11 +25,11 @@ final class NodeLifecycle: Sendable {
 }
 
 /// Gives a group of routes the parts of the running node that it uses, and no others.
-struct PartsSource<Parts>: Sendable {
+struct PartsSource<Services>: Sendable {
     private let lifecycle: NodeLifecycle
-    private let narrow: @Sendable (Node.Parts) -> Parts
+    private let narrow: @Sendable (Node.Services) -> Services
 
-    init(_ lifecycle: NodeLifecycle, _ narrow: @escaping @Sendable (Node.Parts) -> Parts) {
+    init(_ lifecycle: NodeLifecycle, _ narrow: @escaping @Sendable (Node.Services) -> Services) {
         self.lifecycle = lifecycle
         self.narrow = narrow
     }
@@ -41,15 +41,15 @@ struct PartsSource<Parts>: Sendable {
     }
 
     /// Returns the node's components and its latest cluster metadata.
-    func current() throws(AdminFailure) -> (parts: Parts, metadata: ClusterMetadata) {
+    func current() throws(AdminFailure) -> (services: Services, metadata: ClusterMetadata) {
         switch lifecycle.now {
         case .starting: throw .unavailable("The node is starting.")
         case .stopping: throw .unavailable("The node is stopping.")
-        case .running(let parts):
-            guard let metadata = parts.metadata.current else {
+        case .running(let services):
+            guard let metadata = services.metadata.current else {
                 throw .unavailable("The node has not joined a cluster yet.")
             }
-            return (narrow(parts), metadata)
+            return (narrow(services), metadata)
         }
     }
 }

@@ -19,7 +19,7 @@ package final class ArchiveTap: ShardObserver {
     }
 
     package func truncated(_ table: TableStore) {
-        let stamp: Int64 = truncations.begun(table.id)
+        let stamp: Int64 = truncations.started(table.id)
         // Otherwise the truncation was passed on by the source of a stream, which records it itself.
         if stamp > truncations.finished(table.id) { note(.truncation, table, stamp: stamp) }
     }

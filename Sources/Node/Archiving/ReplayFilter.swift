@@ -16,10 +16,10 @@ package struct ReplayFilter {
     private var tables: [UUID: Table] = [:]
 
     /// - Parameter tokens: the tokens to replay, by table ID. Other tables are skipped.
-    package init(_ definitions: [TableDefinition], wanted: [UUID: TokenRanges], times: Range<Int64>) {
+    package init(_ definitions: [TableDefinition], tokens: [UUID: TokenRanges], times: Range<Int64>) {
         self.times = times
         for table in definitions {
-            tables[table.id] = wanted[table.id].map { Table(tokens: $0, incarnation: table.incarnation) }
+            tables[table.id] = tokens[table.id].map { Table(tokens: $0, incarnation: table.incarnation) }
         }
     }
 

@@ -29,10 +29,10 @@ package struct BackupContext: Sendable {
         destinations: BackupDestinations, staging: RestoreStaging, features: RestorableFeatures = RestorableFeatures(),
         log: Logger
     ) {
-        self.host = coordination.parts.host
-        self.local = coordination.parts.local
-        self.messenger = coordination.parts.messages
-        self.liveness = coordination.parts.liveness
+        self.host = coordination.services.host
+        self.local = coordination.services.local
+        self.messenger = coordination.services.messages
+        self.liveness = coordination.services.liveness
         self.metadata = metadata
         self.engine = engine
         self.coordination = coordination
@@ -44,7 +44,7 @@ package struct BackupContext: Sendable {
     }
 
     /// Microseconds since the Unix epoch, on the clock that timestamps writes.
-    var now: Int64 { coordination.parts.clock.data.current }
+    var now: Int64 { coordination.services.clock.data.current }
 
     func newID() -> UUID { .version4(high: host.entropy.next(), low: host.entropy.next()) }
 

@@ -110,7 +110,7 @@ package final class BackupService: Sendable {
     package func wait(for id: UUID, check: () async throws -> Void = {}) async throws -> BackupJob {
         while true {
             var job: BackupJob = try self.job(id)
-            if job.hasEnded, context.coordination.parts.applied.epoch > job.epoch {
+            if job.hasEnded, context.coordination.services.applied.epoch > job.epoch {
                 let warnings: [String] = try await visibility.wait(for: job)
                 job.outcome.warnings += warnings
                 return job

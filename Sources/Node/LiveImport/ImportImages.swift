@@ -12,17 +12,17 @@ import Storage
 /// Imported cells are often older than the table's. Without images, the feed would show them as the new rows.
 struct ImportImages: Sendable {
     private let table: TableDefinition
-    private let parts: any ImportParts
+    private let services: any ImportServices
     private let byteLimit: Int
 
     /// Nil if the table's changes have no images.
     ///
     /// - Parameter byteLimit: the size of the largest mutation without an image.
-    init?(of id: UUID, byteLimit: Int, _ parts: any ImportParts) {
-        guard let table = parts.metadata.current?.schema.changeFeeds.first(where: { $0.base.id == id })?.base,
+    init?(of id: UUID, byteLimit: Int, _ services: any ImportServices) {
+        guard let table = services.metadata.current?.schema.changeFeeds.first(where: { $0.base.id == id })?.base,
             table.options.changes.hasImages || table.isCounter
         else { return nil }
-        (self.table, self.parts, self.byteLimit) = (table, parts, byteLimit)
+        (self.table, self.services, self.byteLimit) = (table, services, byteLimit)
     }
 
     /// Groups mutations so that each is written after the earlier ones of its partition, which its image must include.
@@ -42,10 +42,10 @@ struct ImportImages: Sendable {
     func attached(to writes: [PartitionWrite], timeoutMilliseconds: UInt32) async throws -> [PartitionWrite] {
         let imageReads: [LoopWork<PartitionWrite, any Error>] = writes.map { write in
             let mutation: [UInt8] = write.mutation
-            let index: Int = parts.group.slices.shard(of: Token(ofMutation: mutation.span.bytes) ?? .minimum)
-            return LoopWork<PartitionWrite, any Error>("read images", on: parts.host.loops[index], of: parts.host) {
+            let index: Int = services.group.slices.shard(of: Token(ofMutation: mutation.span.bytes) ?? .minimum)
+            return LoopWork<PartitionWrite, any Error>("read images", on: services.host.loops[index], of: services.host) {
                 let found: StoredPartition = try await ImageReader(
-                    parts.coordination.shards[index], table, write.replication, timeoutMilliseconds: timeoutMilliseconds
+                    services.coordination.shards[index], table, write.replication, timeoutMilliseconds: timeoutMilliseconds
                 ).image(before: mutation)
                 let change: [UInt8] = try found.attached(to: mutation)
                 // The commit log stores the mutation twice and its image once.

@@ -27,21 +27,21 @@ package final class LiveImportTarget: ImportTarget {
     }
 
     private let tableImports: Mutex<[TableImport]> = Mutex([])
-    private let parts: any ImportParts
+    private let services: any ImportServices
     private let writes: PartitionWrites
     private static let timeoutMilliseconds: UInt32 = 10_000
     /// Writes are retried with exponential backoff while replicas are overloaded or briefly down.
     private static let attemptCount = 6
     private static let initialBackoff: Duration = .milliseconds(250)
 
-    package init(_ parts: any ImportParts) {
-        self.parts = parts
+    package init(_ services: any ImportServices) {
+        self.services = services
         self.writes = PartitionWrites(
-            node: parts.coordination.replica, writers: parts.coordination.shards.map(\.writes), host: parts.host)
+            node: services.coordination.replica, writers: services.coordination.shards.map(\.writes), host: services.host)
     }
 
     private func schema() throws -> Schema {
-        guard let metadata = parts.metadata.current else {
+        guard let metadata = services.metadata.current else {
             throw AdminFailure.unavailable("The node has not joined a cluster yet.")
         }
         return metadata.schema
@@ -51,16 +51,16 @@ package final class LiveImportTarget: ImportTarget {
         try schema().table(keyspace, name)
     }
     package func hasKeyspace(_ name: String) throws -> Bool { try schema().keyspace(name) != nil }
-    package var allowsCompactTables: Bool { (parts.metadata.current?.formats ?? .first) >= .compactTables }
+    package var allowsCompactTables: Bool { (services.metadata.current?.formats ?? .first) >= .compactTables }
 
     package func createTable(_ table: TableDefinition) async throws {
-        let changes: any SchemaStatements = parts.group.executors[0].node.schemaChanges
+        let changes: any SchemaStatements = services.group.executors[0].node.schemaChanges
         for piece in StatementSplitter.split(CreateStatementText.snapshotSchema(table)).pieces {
             var statement: Statement = try CQLParser.parse(piece.text).statement
             var omittedOptions: Set<String> = table.id.high == 0 ? ["id"] : []
             if table.options.compaction.isEmpty { omittedOptions.insert("compaction") }
             // Skip indexes until the whole cluster supports them.
-            if case .createIndex = statement, (parts.metadata.current?.formats ?? .first) < .indexes { continue }
+            if case .createIndex = statement, (services.metadata.current?.formats ?? .first) < .indexes { continue }
             if !omittedOptions.isEmpty, case .createTable(let create) = statement {
                 statement = .createTable(create.reduced(keepsCompactStorage: true) { !omittedOptions.contains($0.name) })
             }
@@ -78,20 +78,20 @@ package final class LiveImportTarget: ImportTarget {
             _ = try await ticket(for: table)
             return
         }
-        let start: Int64 = parts.coordination.parts.clock.next()
-        let truncationCutoff: Int64 = max(start, parts.coordination.parts.truncations.newest)
+        let start: Int64 = services.coordination.services.clock.next()
+        let truncationCutoff: Int64 = max(start, services.coordination.services.truncations.newest)
         // A new table appears in the schema before the storage engine opens it.
-        let isApplied: Bool = await parts.coordination.parts.applied.wait(
+        let isApplied: Bool = await services.coordination.services.applied.wait(
             for: try schema().epoch, within: .milliseconds(LiveImportTarget.timeoutMilliseconds),
-            on: parts.host.loops[0])
-        guard let ingest = try await TableIngest.begin(table, in: parts.engine, origin: .import) else {
+            on: services.host.loops[0])
+        guard let ingest = try await TableIngest.begin(table, in: services.engine, origin: .import) else {
             guard isApplied else {
                 throw AdminFailure.unavailable(
                     "The node has not applied the latest schema yet. Check its log, and import again.")
             }
             return try TableIngest.Outcome.dropped.requireLive()
         }
-        let hold: ImportHold = parts.importHold(of: table)
+        let hold: ImportHold = services.importHold(of: table)
         try await hold.begin()
         tableImports.withLock {
             $0.append(TableImport(ingest: ingest, hold: hold, startMicroseconds: start, truncationCutoff: truncationCutoff))
@@ -100,7 +100,7 @@ package final class LiveImportTarget: ImportTarget {
 
     package func end() async {
         await ImportHold.end(tableImports.withLock { $0.map(\.hold) })
-        for table in tableImports.withLock({ exchange(&$0, with: []) }) { parts.views.noteImport(into: table.ingest.tableID) }
+        for table in tableImports.withLock({ exchange(&$0, with: []) }) { services.views.noteImport(into: table.ingest.tableID) }
     }
 
     /// Returns a ticket with the import's start time, so that replicas reject the rows after any later truncation.
@@ -110,18 +110,18 @@ package final class LiveImportTarget: ImportTarget {
     private func ticket(for table: UUID) async throws -> WriteTicket {
         let found: TableImport? = tableImports.withLock { $0.first { $0.ingest.tableID == table } }
         try await (found?.ingest.check() ?? .dropped).requireLive()
-        let truncations: TruncationTimes = parts.coordination.parts.truncations
+        let truncations: TruncationTimes = services.coordination.services.truncations
         let truncationCutoff: Int64 = found?.truncationCutoff ?? 0
-        if truncations.begun(table) > truncationCutoff { try TableIngest.Outcome.truncated.requireLive() }
-        return WriteTicket(.import, truncation: min(truncationCutoff, truncations.newest), madeAt: found?.startMicroseconds)
+        if truncations.started(table) > truncationCutoff { try TableIngest.Outcome.truncated.requireLive() }
+        return WriteTicket(.import, truncation: min(truncationCutoff, truncations.newest), createdAtMicroseconds: found?.startMicroseconds)
     }
 
     package func write(_ pieces: [PartitionPiece], of table: UUID) async throws {
-        guard let replication = parts.coordination.tables.find(table) else {
+        guard let replication = services.coordination.tables.find(table) else {
             return try TableIngest.Outcome.dropped.requireLive()
         }
-        let hasFeed: Bool = parts.hasFeed(table)
-        let recordLimit: Int = parts.coordination.replica.mutationLimit
+        let hasFeed: Bool = services.hasFeed(table)
+        let recordLimit: Int = services.coordination.replica.mutationLimit
         let limit: Int = hasFeed ? ChangeStamper.safeByteCount(within: recordLimit) : recordLimit
         var mutations: [[UInt8]] = []
         for piece in pieces { mutations += try MutationSplitter.split(piece.bytes, byteLimit: limit) }
@@ -130,7 +130,7 @@ package final class LiveImportTarget: ImportTarget {
                 "A value of \(large.count) bytes exceeds the commit log's limit of \(limit), "
                     + (hasFeed ? "with a change feed about a quarter" : "half") + " of commitlog_segment_size.")
         }
-        let images: ImportImages? = ImportImages(of: table, byteLimit: limit, parts)
+        let images: ImportImages? = ImportImages(of: table, byteLimit: limit, services)
         for round in images == nil ? [mutations] : ImportImages.rounds(of: mutations) {
             try await send(round.map { PartitionWrite(mutation: $0, replication: replication) }, to: table, images)
         }
@@ -153,10 +153,10 @@ package final class LiveImportTarget: ImportTarget {
             guard let failure = failures.compactMap({ $0 }).first else { return }
             try requireReachableQuorum(after: failure, isLastAttempt: attempt == LiveImportTarget.attemptCount)
             guard attempt < LiveImportTarget.attemptCount else {
-                throw AdminFailure.unavailable(try await parts.group.run(on: 0) { $0.clientError(failure).message })
+                throw AdminFailure.unavailable(try await services.group.run(on: 0) { $0.clientError(failure).message })
             }
             waiting = zip(waiting, failures).compactMap { $1 == nil ? nil : $0 }
-            try await parts.host.time.sleep(for: backoff)
+            try await services.host.time.sleep(for: backoff)
             backoff = backoff * 2
         }
     }
@@ -164,7 +164,7 @@ package final class LiveImportTarget: ImportTarget {
     /// Explains a missing quorum: immediately if the cluster is too small for one, otherwise after the last attempt.
     private func requireReachableQuorum(after failure: CoordinationFailure, isLastAttempt: Bool) throws(AdminFailure) {
         guard case .unavailable(_, let required, let alive) = failure else { return }
-        let nodeCount: Int = parts.metadata.current?.members.count { $0.state != .left } ?? required
+        let nodeCount: Int = services.metadata.current?.members.count { $0.state != .left } ?? required
         guard nodeCount < required || isLastAttempt else { return }
         let remedy: String =
             nodeCount < required

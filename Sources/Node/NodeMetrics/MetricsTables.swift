@@ -64,7 +64,7 @@ package enum MetricsTables {
         ),
         (
             "martlet_table_filter_false_positives_total", "Bloom filter false positives.",
-            { $0.filterMistakeCount }
+            { $0.filterFalsePositiveCount }
         ),
         ("martlet_table_range_reads_total", "Local range reads.", { $0.rangeCount }),
         ("martlet_table_writes_total", "Local writes.", { $0.writeCount }),

@@ -52,15 +52,15 @@ struct BenchProgram {
             throw ExitCode(2)
         }
         await system.shutdown()
-        let processorCount: Int = ProcessResources.cpuCount
+        let cpuCount: Int = ProcessResources.cpuCount
         for (index, report) in reports.enumerated() {
             reports[index].environment = BenchReport.RunEnvironment(
                 startedMilliseconds: started, target: report.setup?.targets.first ?? "", machine: ReportFile.machine,
-                processorCount: processorCount, threadCount: min(threads, plan.connections))
+                cpuCount: cpuCount, threadCount: min(threads, plan.connections))
             // The kernel updates its counters in ticks of up to 10 ms.
             guard report.seconds >= 0.1 else { continue }
             reports[index].warnings += BenchWarnings.bottlenecks(
-                report.used, threadCount: min(threads, plan.connections), processorCount: processorCount)
+                report.used, threadCount: min(threads, plan.connections), cpuCount: cpuCount)
         }
         try write(reports, summary: summary(reports))
         return reports

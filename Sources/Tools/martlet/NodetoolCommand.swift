@@ -25,14 +25,14 @@ struct NodetoolCommand: AsyncParsableCommand {
         let nearby: [NodetoolProgram.LocalAdminEndpoint] = await ClusterFolder.endpoints(system).map {
             NodetoolProgram.LocalAdminEndpoint(host: $0.address, port: $0.adminPort)
         }
-        let person = NodetoolCredentials(
+        let credentialSource = NodetoolCredentials(
             user: ProcessResources.environmentVariable(LoginSources.userVariable),
             password: ProcessResources.environmentVariable(LoginSources.passwordVariable)
         ) { question, isSecret in
             Terminal.prompt(question, isSecret: isSecret)
         }
         let program = NodetoolProgram(
-            host: system.host, nearby: nearby, person: person, isErrorTerminal: Terminal.isTerminal(.error)
+            host: system.host, nearby: nearby, credentialSource: credentialSource, isErrorTerminal: Terminal.isTerminal(.error)
         ) { text in
             Terminal.write(text, to: .output)
         } writeError: { text in

@@ -13,11 +13,11 @@ import Testing
     @Test func requestsFailBeforeOrAfterTheirEffect() throws {
         let (near, far) = (try store(on: "near"), try store(on: "far"))
         world.objects.faults.unreachableFrom = ["far"]
-        world.objects.faults.failureAfterEffect = 1
+        world.objects.faults.failureAfterEffectProbability = 1
         try world.run {
             #expect(await outage { try await far.put("unreachable", [1]) } != "")
             #expect(await outage { try await near.put("after", [1]) } != "")
-            world.objects.faults.failureBeforeEffect = 1
+            world.objects.faults.failureBeforeEffectProbability = 1
             #expect(await outage { try await near.put("before", [1]) } != "")
             world.objects.intercept = { $0.operation == .delete ? .refusal : nil }
             #expect(await refusal { try await near.delete("after") } != "")
@@ -33,7 +33,7 @@ import Testing
         bucket.corrupt("key")
         #expect(try world.run { try await reader.get("key", 2, at: 0) } == [4, 5])
         #expect([bucket.uploadedByteCount, bucket.downloadedByteCount, bucket.storedByteCount] == [3, 2, 3])
-        world.objects.faults.truncatedRead = 1
+        world.objects.faults.truncatedReadProbability = 1
         #expect(try world.run { try await reader.get("key", 3, at: 0) }.count < 3)
     }
 }

@@ -73,7 +73,7 @@ import Testing
         ]
         report.percentiles = [(50, 10), (99.9, 40)]
         report.environment = BenchReport.RunEnvironment(
-            startedMilliseconds: 7, target: "a:1", machine: "m", processorCount: 2, threadCount: 1)
+            startedMilliseconds: 7, target: "a:1", machine: "m", cpuCount: 2, threadCount: 1)
         #expect(report.json.contains(#""series":[[1.0,500.0,0.5,10.0,30.0,40.0,100.0,0.25,null]]"#))
         #expect(report.json.contains(#""percentiles":[[50.0000,10.0],[99.9000,40.0]]"#))
         let first: String = ReportPage.page(of: [report.json])

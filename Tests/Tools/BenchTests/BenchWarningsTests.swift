@@ -47,9 +47,9 @@ import Testing
 
     @Test func aSaturatedClientOrMachineIsNamed() {
         let used = ResourceUsage(elapsedNanoseconds: 100, serverNanoseconds: 100, clientNanoseconds: 95)
-        #expect(BenchWarnings.bottlenecks(used, threadCount: 2, processorCount: 4).isEmpty)
-        #expect(BenchWarnings.bottlenecks(used, threadCount: 1, processorCount: 4).joined().hasPrefix("The client"))
-        #expect(BenchWarnings.bottlenecks(used, threadCount: 2, processorCount: 2).joined().hasPrefix("The CPUs"))
+        #expect(BenchWarnings.bottlenecks(used, threadCount: 2, cpuCount: 4).isEmpty)
+        #expect(BenchWarnings.bottlenecks(used, threadCount: 1, cpuCount: 4).joined().hasPrefix("The client"))
+        #expect(BenchWarnings.bottlenecks(used, threadCount: 2, cpuCount: 2).joined().hasPrefix("The CPUs"))
     }
 
     @Test(arguments: [("ONE", 1), ("QUORUM", 0)])

@@ -18,11 +18,11 @@ import Testing
         ("qextreme(1..1000,1,4)", 1, 1_000, 297),
     ])
     func numbersAreInTheirRangeAndAsFrequentAsTheyShould(
-        _ text: String, _ least: Int, _ most: Int, _ mean: Double
+        _ text: String, _ minimum: Int, _ maximum: Int, _ mean: Double
     ) throws {
         let values: [Int64] = try values(text)
         let found: Double = values.reduce(0) { $0 + Double($1) } / Double(values.count)
-        #expect(values.allSatisfy { $0 >= least && $0 <= most })
+        #expect(values.allSatisfy { $0 >= minimum && $0 <= maximum })
         #expect(abs(found - mean) <= max(1, mean / 50), "the mean is \(found)")
     }
 

@@ -52,7 +52,7 @@ private struct Run: Equatable, Sendable {
 
     private func run(
         _ arguments: String..., nearby: [NodetoolProgram.LocalAdminEndpoint] = [],
-        person: NodetoolCredentials = NodetoolCredentials(),
+        credentialSource: NodetoolCredentials = NodetoolCredentials(),
         isTerminal: Bool = true,
         answer: (@Sendable (HTTPRequest) -> [UInt8])? = nil
     ) throws -> Run {
@@ -67,7 +67,7 @@ private struct Run: Equatable, Sendable {
                 }
             }
             let program = NodetoolProgram(
-                host: host, nearby: nearby, person: person, isErrorTerminal: isTerminal
+                host: host, nearby: nearby, credentialSource: credentialSource, isErrorTerminal: isTerminal
             ) { text in
                 shared.text.withLock { $0.output += text }
             } writeError: { text in
@@ -186,25 +186,25 @@ private struct Run: Equatable, Sendable {
 
     @Test func asksWhoItIsWhenTheNodeWantsToKnow() throws {
         let asked = RequestLog()
-        let person = NodetoolCredentials { question, isSecret in
+        let credentialSource = NodetoolCredentials { question, isSecret in
             asked.all.withLock { $0.append(HTTPRequest(method: question, path: "/\(isSecret)")) }
             return isSecret ? "secret" : "anna"
         }
-        #expect(try run("version", person: person, answer: NodetoolProgramTests.locked).status == 0)
+        #expect(try run("version", credentialSource: credentialSource, answer: NodetoolProgramTests.locked).status == 0)
         #expect(asked.all.withLock { $0.map { $0.method + $0.path } } == ["Username: /false", "Password: /true"])
         asked.all.withLock { $0 = [] }
-        #expect(try run("version", person: person, answer: NodetoolProgramTests.version).status == 0)
+        #expect(try run("version", credentialSource: credentialSource, answer: NodetoolProgramTests.version).status == 0)
         #expect(asked.all.withLock { $0.isEmpty })
     }
 
     @Test func takesNameAndPasswordOfTheEnvironment() throws {
-        let person = NodetoolCredentials(user: "anna", password: "secret")
+        let credentialSource = NodetoolCredentials(user: "anna", password: "secret")
         let locked: @Sendable (HTTPRequest) -> [UInt8] = NodetoolProgramTests.locked
-        #expect(try run("version", person: person, answer: locked).status == 0)
-        #expect(try run("-u", "anna", "version", person: person, answer: locked).asked == ["GET /version"])
+        #expect(try run("version", credentialSource: credentialSource, answer: locked).status == 0)
+        #expect(try run("-u", "anna", "version", credentialSource: credentialSource, answer: locked).asked == ["GET /version"])
         // It is not the password of others.
-        #expect(try run("-u", "bob", "version", person: person, answer: locked).asked == [])
-        let wrong: Run = try run("version", person: NodetoolCredentials(user: "anna", password: "x"), answer: locked)
+        #expect(try run("-u", "bob", "version", credentialSource: credentialSource, answer: locked).asked == [])
+        let wrong: Run = try run("version", credentialSource: NodetoolCredentials(user: "anna", password: "x"), answer: locked)
         #expect(wrong.status == 1 && wrong.errors == "nodetool: The username or password is incorrect.\n")
     }
 

@@ -149,7 +149,7 @@ import Testing
                 formats: formats, isWaitedFor: isWaitedFor)
         }
         var report = UpgradeReport(
-            written: 1, newest: 2, goesOnAt: nil,
+            written: 1, newest: 2, switchTime: nil,
             nodes: [
                 node(1, "1.1", 2), node(2, nil, 1, isWaitedFor: true),
                 node(3, nil, nil, isUp: false, isWaitedFor: true),

@@ -25,7 +25,7 @@ package final class ContinuousRepair: Sendable {
     }
 
     /// The dependencies of continuous repair.
-    package struct Parts: Sendable {
+    package struct Services: Sendable {
         package var host: Host
         package var local: NodeID
         package var messenger: any Messenger
@@ -86,15 +86,15 @@ package final class ContinuousRepair: Sendable {
     /// The delay before repairing a range again in which writes were missed during its repair.
     private static let markSeconds: Int64 = 10
 
-    private let parts: Parts
+    private let services: Services
     private let startedAtSeconds: Int64
     private let cuts = RepairFlushTimes()
     private let tick: Duration
     private let shared: Mutex<Shared>
 
-    package init(_ parts: Parts, _ options: Options = Options()) {
-        self.parts = parts
-        self.startedAtSeconds = parts.host.time.wallSeconds
+    package init(_ services: Services, _ options: Options = Options()) {
+        self.services = services
+        self.startedAtSeconds = services.host.time.wallSeconds
         self.tick = options.tick
         self.shared = Mutex(
             Shared(isEnabled: options.isEnabled, windowSeconds: ContinuousRepair.seconds(options.window)))
@@ -106,7 +106,7 @@ package final class ContinuousRepair: Sendable {
 
     /// Starts the background task. Called once, after the node has loaded its schema.
     package func start() {
-        let started: any BackgroundWork = parts.host.background.run("continuous repair", on: parts.host.loops[0]) {
+        let started: any BackgroundWork = services.host.background.run("continuous repair", on: services.host.loops[0]) {
             [self] in await run()
         }
         shared.withLock { $0.work = started }
@@ -137,24 +137,24 @@ package final class ContinuousRepair: Sendable {
     private func run() async {
         var lastEndNanoseconds: UInt64?
         // The jitter keeps nodes that started together from repairing at the same time.
-        let jitter: Double = Double(parts.host.entropy.next() >> 11) * 0x1p-53
+        let jitter: Double = Double(services.host.entropy.next() >> 11) * 0x1p-53
         var wait: Duration = tick * (0.5 + jitter)
         var round = Round()
         var plans = Plans()
         var wasMissed: Bool = false
         while true {
             do throws(CancellationError) {
-                try await parts.host.time.sleep(for: wait)
+                try await services.host.time.sleep(for: wait)
             } catch { return }
             wait = tick
-            for table in parts.tables() {
-                parts.watermarks.forgetFuture(of: table.id, nowSeconds: parts.host.time.wallSeconds)
+            for table in services.tables() {
+                services.watermarks.forgetFuture(of: table.id, nowSeconds: services.host.time.wallSeconds)
             }
             await save()
             // The topology is read even when disabled: that keeps the watermarks in step with the ring.
-            guard let topology = parts.topology(), isEnabled else { continue }
-            let now: UInt64 = parts.host.time.monotonicNanoseconds
-            let seconds: Int64 = parts.host.time.wallSeconds
+            guard let topology = services.topology(), isEnabled else { continue }
+            let now: UInt64 = services.host.time.monotonicNanoseconds
+            let seconds: Int64 = services.host.time.wallSeconds
             let schedule = RepairSchedule(windowSeconds: windowSeconds)
             if wasMissed {
                 // Missed ranges may never run out, so a scheduled range that is due goes between two of them.
@@ -175,7 +175,7 @@ package final class ContinuousRepair: Sendable {
             round.refresh { isPossible($0) }
             guard let index = schedule.next(round.oldest, nowSeconds: seconds, isPaced: true) else { continue }
             await verify(round.oldest.remove(at: index).target)
-            lastEndNanoseconds = parts.host.time.monotonicNanoseconds
+            lastEndNanoseconds = services.host.time.monotonicNanoseconds
             if gap < 1_000_000_000 { wait = .milliseconds(100) }
         }
     }
@@ -183,8 +183,8 @@ package final class ContinuousRepair: Sendable {
     /// Persists the watermarks and missed-write marks.
     private func save() async {
         do throws(MetadataError) {
-            try await parts.watermarks.save()
-            try await parts.missed.save()
+            try await services.watermarks.save()
+            try await services.missed.save()
         } catch {
             // Retry at the next tick. Until then, a restart only means that tombstones are kept longer.
         }
@@ -214,14 +214,14 @@ package final class ContinuousRepair: Sendable {
     }
 
     private func isPossible(_ target: RepairTarget) -> Bool {
-        target.replicas.allSatisfy { parts.liveness.isAlive($0) }
+        target.replicas.allSatisfy { services.liveness.isAlive($0) }
     }
 
     private func makeRound(_ topology: Topology, _ schedule: RepairSchedule, _ seconds: Int64, _ now: UInt64) -> Round {
-        let tables: [RepairTable] = parts.tables()
+        let tables: [RepairTable] = services.tables()
         let ids: Set<UUID> = Set(tables.map(\.id))
-        parts.watermarks.keep(only: ids)
-        parts.missed.keep(only: ids)
+        services.watermarks.keep(only: ids)
+        services.missed.keep(only: ids)
         let window: ClosedRange<Int64> = (seconds - schedule.windowSeconds)...seconds
         shared.withLock { shared in shared.failedAtSeconds = shared.failedAtSeconds.filter { window.contains($0.value) } }
         var round = Round()
@@ -229,7 +229,7 @@ package final class ContinuousRepair: Sendable {
         round.createdAtNanoseconds = now
         for table in tables {
             for target in ContinuousRepair.ranges(of: table, topology)
-            where target.replicas.first(where: { parts.liveness.isAlive($0) }) == parts.local {
+            where target.replicas.first(where: { services.liveness.isAlive($0) }) == services.local {
                 round.candidateCount += 1
                 let found: RepairSchedule.Candidate = candidate(target, isMissed: false)
                 if schedule.isDue(found.verifiedAtSeconds, seconds) { round.oldest.append(found) }
@@ -258,12 +258,12 @@ package final class ContinuousRepair: Sendable {
     private func missedCandidates(_ topology: Topology, _ plans: inout Plans) -> [RepairSchedule.Candidate] {
         let known: [RepairTable: [RepairTarget]] = plans.topology === topology ? plans.targets : [:]
         plans = Plans(topology: topology)
-        if parts.missed.isEmpty { return [] }
-        let tables: [RepairTable] = parts.tables()
-        parts.missed.spread(over: tables.map(\.id))
+        if services.missed.isEmpty { return [] }
+        let tables: [RepairTable] = services.tables()
+        services.missed.spread(over: tables.map(\.id))
         var found: [RepairSchedule.Candidate] = []
         for table in tables {
-            let missed: [ClosedRange<Token>] = parts.missed.tokens(of: table.id)
+            let missed: [ClosedRange<Token>] = services.missed.tokens(of: table.id)
             if missed.isEmpty { continue }
             let targets: [RepairTarget] = known[table] ?? ContinuousRepair.ranges(of: table, topology)
             if plans.targets.count < Plans.tableLimit { plans.targets[table] = targets }
@@ -278,8 +278,8 @@ package final class ContinuousRepair: Sendable {
     }
 
     private func candidate(_ target: RepairTarget, isMissed: Bool) -> RepairSchedule.Candidate {
-        let verified: Int64 = parts.watermarks.verifiedAt(
-            target.table, range: target.range, nowSeconds: parts.host.time.wallSeconds)
+        let verified: Int64 = services.watermarks.verifiedAt(
+            target.table, range: target.range, nowSeconds: services.host.time.wallSeconds)
         let key = RangeKey(table: target.table.id, range: target.range)
         var candidate: RepairSchedule.Candidate = RepairSchedule.Candidate(
             target: target, verifiedAtSeconds: verified, isMissed: isMissed,
@@ -307,20 +307,20 @@ package final class ContinuousRepair: Sendable {
             shared.cancellation = cancellation
         }
         let session = RepairSession(
-            target, RepairStrategy(), local: parts.local, messenger: parts.messenger, host: parts.host,
-            loop: parts.host.loops[0], cuts: cuts, cancellation: cancellation
+            target, RepairStrategy(), local: services.local, messenger: services.messenger, host: services.host,
+            loop: services.host.loops[0], cuts: cuts, cancellation: cancellation
         ) { [self] counts, _ in shared.withLock { $0.counters.counts.add(counts) } }
         var failure: RepairFailure?
         var cut: Int64?
         do throws(RepairFailure) {
             cut = try await session.run()
             if let cut, let tokens = target.range.tokens {
-                parts.missed.clear(target.table.id, tokens, cutAtSeconds: cut)
+                services.missed.clear(target.table.id, tokens, cutAtSeconds: cut)
             }
         } catch { failure = error }
-        let now: Int64 = parts.host.time.wallSeconds
+        let now: Int64 = services.host.time.wallSeconds
         // A write that was marked a moment ago may have been missed after the cut.
-        let isStillMissed: Bool = target.range.tokens.map { parts.missed.contains(target.table.id, $0) } ?? false
+        let isStillMissed: Bool = target.range.tokens.map { services.missed.contains(target.table.id, $0) } ?? false
         shared.withLock { shared in
             shared.running = nil
             shared.cancellation = nil
@@ -347,16 +347,16 @@ package final class ContinuousRepair: Sendable {
 
     /// Returns the status of the ranges that this node replicates, by keyspace, table and range.
     package func status() -> [RangeStatus] {
-        guard let topology = parts.topology() else { return [] }
-        let now: Int64 = parts.host.time.wallSeconds
+        guard let topology = services.topology() else { return [] }
+        let now: Int64 = services.host.time.wallSeconds
         let (running, window) = shared.withLock { ($0.running, $0.windowSeconds) }
         let schedule = RepairSchedule(windowSeconds: window)
         var found: [RangeStatus] = []
-        for table in parts.tables() {
-            for target in ContinuousRepair.ranges(of: table, topology) where target.replicas.contains(parts.local) {
-                let watermark: Int64 = parts.watermarks.watermark(table: table.id, range: target.range)
-                let verified: Int64 = parts.watermarks.verifiedAt(table, range: target.range, nowSeconds: now)
-                let isMissed: Bool = target.range.tokens.map { parts.missed.contains(table.id, $0) } ?? false
+        for table in services.tables() {
+            for target in ContinuousRepair.ranges(of: table, topology) where target.replicas.contains(services.local) {
+                let watermark: Int64 = services.watermarks.watermark(table: table.id, range: target.range)
+                let verified: Int64 = services.watermarks.verifiedAt(table, range: target.range, nowSeconds: now)
+                let isMissed: Bool = target.range.tokens.map { services.missed.contains(table.id, $0) } ?? false
                 var state: RangeStatus.State = schedule.isDue(verified, now) ? .due : .current
                 let createdAtSeconds: Int64 = table.createdAtSeconds ?? startedAtSeconds
                 if schedule.isOverdue(verified, createdAtSeconds: createdAtSeconds, now) { state = .overdue }
@@ -371,7 +371,7 @@ package final class ContinuousRepair: Sendable {
                         keyspace: table.keyspace, table: table.name, range: target.range,
                         verifiedAtSeconds: watermark == TokenTimeMap.never ? nil : verified,
                         watermarkSeconds: watermark == TokenTimeMap.never ? nil : watermark, isMissed: isMissed,
-                        state: state, waitsFor: target.replicas.filter { !parts.liveness.isAlive($0) }))
+                        state: state, waitsFor: target.replicas.filter { !services.liveness.isAlive($0) }))
             }
         }
         return found

@@ -32,7 +32,7 @@ package struct RepairReport: Sendable, Hashable {
     /// One line per range that was not repaired, with its table and the reason. At most `failureLimit`.
     package var failures: [String] = []
     /// The failures, grouped by reason.
-    package var obstacles: [RepairFailureGroup] = []
+    package var failureGroups: [RepairFailureGroup] = []
     /// Ranges among the done ones that were repaired before the repair was resumed.
     package var resumedRangeCount: Int = 0
     package var omissions: [RepairOmission] = []
@@ -99,7 +99,7 @@ package final class RepairJob: Sendable {
             report.doneRangeCount = finished.count
             report.resumedRangeCount = finished.count { earlier.contains($0) }
             report.unverifiedRangeCount = finished.count { [progress] in !progress.isVerified($0) }
-            (report.failedRangeCount, report.failures, report.obstacles) = (0, [], [])
+            (report.failedRangeCount, report.failures, report.failureGroups) = (0, [], [])
         }
     }
 
@@ -111,23 +111,23 @@ package final class RepairJob: Sendable {
     private let state: Mutex<State>
     private let cancellation = RepairCancellation()
     private let cuts = RepairFlushTimes()
-    private let parts: RepairCoordinator.Parts
+    private let services: RepairCoordinator.Services
     private let startedAtNanoseconds: UInt64
     /// Called for each range when it has finished.
     private let ended: @Sendable (RepairedRange) async -> Void
 
     init(
-        _ id: UUID, _ options: RepairOptions, _ plan: RepairPlan, _ parts: RepairCoordinator.Parts,
+        _ id: UUID, _ options: RepairOptions, _ plan: RepairPlan, _ services: RepairCoordinator.Services,
         continuation: RepairContinuation?,
         ended: @escaping @Sendable (RepairedRange) async -> Void
     ) {
         self.id = id
         self.strategy = options.repairStrategy
-        self.parts = parts
+        self.services = services
         self.ended = ended
-        self.startedAtNanoseconds = parts.host.time.monotonicNanoseconds
+        self.startedAtNanoseconds = services.host.time.monotonicNanoseconds
         let report = RepairReport(
-            id: id, options: options, coordinator: parts.local, startedAtMicroseconds: parts.host.time.wallMicroseconds,
+            id: id, options: options, coordinator: services.local, startedAtMicroseconds: services.host.time.wallMicroseconds,
             rangeCount: plan.targets.count)
         let earlier: RepairProgress = continuation?.earlier ?? RepairProgress()
         var state: State = State(report: report, plan: plan, progress: earlier, continuation: continuation)
@@ -141,7 +141,7 @@ package final class RepairJob: Sendable {
     package var progress: RepairProgress { state.withLock { $0.progress } }
 
     package var report: RepairReport {
-        let now: UInt64 = parts.host.time.monotonicNanoseconds
+        let now: UInt64 = services.host.time.monotonicNanoseconds
         return state.withLock { state in
             var report: RepairReport = state.report
             guard report.state == .running else { return report }
@@ -182,7 +182,7 @@ package final class RepairJob: Sendable {
         let targetCount: Int = state.withLock { $0.targets.count }
         let count: Int = min(max(1, state.withLock { $0.report.options.jobCount }), RepairOptions.jobLimit)
         let workers: [LoopWork<Void, any Error>] = (0..<min(count, max(1, targetCount))).map { _ in
-            LoopWork("repair ranges", on: parts.host.loops[0], of: parts.host) { [self] in
+            LoopWork("repair ranges", on: services.host.loops[0], of: services.host) { [self] in
                 while let index = claimNextRange() { await repair(index) }
             }
         }
@@ -206,13 +206,13 @@ package final class RepairJob: Sendable {
 
     private func repair(_ index: Int) async {
         let target: RepairTarget = state.withLock { $0.targets[index] }
-        let startedAtMicroseconds: Int64 = parts.host.time.wallMicroseconds
-        let down: [NodeID] = target.replicas.filter { !parts.liveness.isAlive($0) }.sorted()
+        let startedAtMicroseconds: Int64 = services.host.time.wallMicroseconds
+        let down: [NodeID] = target.replicas.filter { !services.liveness.isAlive($0) }.sorted()
         var failure: RepairFailure? = down.isEmpty ? nil : .down(down)
         if failure == nil {
             let session = RepairSession(
-                target, strategy, local: parts.local, messenger: parts.messenger, host: parts.host,
-                loop: parts.host.loops[0], cuts: cuts, cancellation: cancellation
+                target, strategy, local: services.local, messenger: services.messenger, host: services.host,
+                loop: services.host.loops[0], cuts: cuts, cancellation: cancellation
             ) { [self] counts, share in
                 state.withLock { state in
                     state.report.counts.add(counts)
@@ -224,7 +224,7 @@ package final class RepairJob: Sendable {
                 let cut: Int64? = try await session.run()
                 if continuation != nil { state.withLock { $0.progress.insert(target, isVerified: cut != nil) } }
                 if let cut, let tokens = target.range.tokens {
-                    parts.missed?.clear(target.table.id, tokens, cutAtSeconds: cut)
+                    services.missed?.clear(target.table.id, tokens, cutAtSeconds: cut)
                 } else if !strategy.isPreview {
                     state.withLock { $0.report.unverifiedRangeCount += 1 }
                 }
@@ -234,7 +234,7 @@ package final class RepairJob: Sendable {
         await ended(
             RepairedRange(
                 job: id, target: target, failure: failure, startedAtMicroseconds: startedAtMicroseconds,
-                endedAtMicroseconds: parts.host.time.wallMicroseconds))
+                endedAtMicroseconds: services.host.time.wallMicroseconds))
     }
 
     private func recordFindings(of session: RepairSession, _ target: RepairTarget) {
@@ -255,8 +255,8 @@ package final class RepairJob: Sendable {
             }
             if failure == .cancelled { return }
             state.report.failedRangeCount += 1
-            let message: String = failure.message(parts.name)
-            state.report.obstacles.note(failure, message)
+            let message: String = failure.message(services.name)
+            state.report.failureGroups.note(failure, message)
             if state.report.failures.count < RepairReport.failureLimit {
                 state.report.failures.append(
                     "\(target.table.keyspace).\(target.table.name) \(target.range): \(message)")
@@ -265,7 +265,7 @@ package final class RepairJob: Sendable {
     }
 
     private func finish() {
-        let now: UInt64 = parts.host.time.monotonicNanoseconds
+        let now: UInt64 = services.host.time.monotonicNanoseconds
         state.withLock { state in
             state.report.durationMilliseconds = Int64((now &- startedAtNanoseconds) / 1_000_000)
             state.report.doneShare = 1
@@ -282,7 +282,7 @@ package final class RepairJob: Sendable {
 /// Starts repairs on this node, and tracks the running and the recently finished ones.
 package final class RepairCoordinator: Sendable {
     /// The dependencies of repairs.
-    package struct Parts: Sendable {
+    package struct Services: Sendable {
         package var host: Host
         package var local: NodeID
         package var messenger: any Messenger
@@ -305,15 +305,15 @@ package final class RepairCoordinator: Sendable {
         }
     }
 
-    package let parts: Parts
+    package let services: Services
     private let jobs = Mutex<[RepairJob]>([])
 
     /// The number of finished repairs that are remembered.
     package static let keptCount = 32
     package static let runningLimit = 8
 
-    package init(_ parts: Parts) {
-        self.parts = parts
+    package init(_ services: Services) {
+        self.services = services
     }
 
     /// Starts a repair of `plan` in the background.
@@ -327,7 +327,7 @@ package final class RepairCoordinator: Sendable {
         ended: @escaping @Sendable (RepairedRange) async -> Void = { _ in },
         finished: @escaping @Sendable (RepairReport) async -> Void = { _ in }
     ) throws(RepairRefusal) -> RepairJob {
-        let job = RepairJob(makeID(), options, plan, parts, continuation: continuation, ended: ended)
+        let job = RepairJob(makeID(), options, plan, services, continuation: continuation, ended: ended)
         let isAdmitted: Bool = jobs.withLock { jobs in
             guard jobs.count(where: { $0.report.state == .running }) < RepairCoordinator.runningLimit else {
                 return false
@@ -340,7 +340,7 @@ package final class RepairCoordinator: Sendable {
             return true
         }
         guard isAdmitted else { throw .tooManyJobs(limit: RepairCoordinator.runningLimit) }
-        parts.host.background.run("repair", on: parts.host.loops[0]) {
+        services.host.background.run("repair", on: services.host.loops[0]) {
             await job.run()
             await finished(job.report)
         }
@@ -368,7 +368,7 @@ package final class RepairCoordinator: Sendable {
 
     /// Returns a time-based UUID, as the repair history uses.
     private func makeID() -> UUID {
-        let ticks = UInt64(bitPattern: parts.host.time.wallMicroseconds &* 10 &+ UUID.unixEpoch)
-        return .timeBased(timestamp: ticks, low: parts.host.entropy.next())
+        let ticks = UInt64(bitPattern: services.host.time.wallMicroseconds &* 10 &+ UUID.unixEpoch)
+        return .timeBased(timestamp: ticks, low: services.host.entropy.next())
     }
 }

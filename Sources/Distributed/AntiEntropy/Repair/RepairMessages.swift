@@ -100,23 +100,23 @@ package struct CutRequest: Equatable, Sendable {
         case table
     }
 
-    package var place: RepairScope
+    package var scope: RepairScope
     package var extent: Extent
     /// Distinguishes one coordinator's repairs of the same range; nil from older releases.
     var session: UInt64?
     /// Whether neither rows nor a mark will follow. Sent only with a session.
     var isPreview: Bool
 
-    package init(place: RepairScope, extent: Extent, session: UInt64? = nil, isPreview: Bool = false) {
+    package init(scope: RepairScope, extent: Extent, session: UInt64? = nil, isPreview: Bool = false) {
         self.isPreview = isPreview
         self.session = session
-        self.place = place
+        self.scope = scope
         self.extent = extent
     }
 
     func encoded() -> [UInt8] {
         var writer = ByteWriter(capacity: 40)
-        place.write(to: &writer)
+        scope.write(to: &writer)
         writer.write(extent.rawValue)
         if let session {
             writer.write(session)
@@ -127,7 +127,7 @@ package struct CutRequest: Equatable, Sendable {
 
     init(decoding bytes: RawSpan) throws(DecodingError) {
         var reader = ByteReader(bytes)
-        self.place = try RepairScope(from: &reader)
+        self.scope = try RepairScope(from: &reader)
         let offset: Int = reader.offset
         guard let extent = Extent(rawValue: try reader.readUInt8()) else {
             throw .invalid(offset: offset, what: "an unknown extent of a cut")
@@ -140,13 +140,13 @@ package struct CutRequest: Equatable, Sendable {
 
 /// A request for the hashes of leaves.
 package struct LeavesRequest: Equatable, Sendable {
-    package var place: RepairScope
+    package var scope: RepairScope
     package var depth: UInt8
     package var frame: HashFrame
     package var mode: HashMode
 
-    package init(place: RepairScope, depth: UInt8, frame: HashFrame, mode: HashMode) {
-        self.place = place
+    package init(scope: RepairScope, depth: UInt8, frame: HashFrame, mode: HashMode) {
+        self.scope = scope
         self.depth = depth
         self.frame = frame
         self.mode = mode
@@ -154,7 +154,7 @@ package struct LeavesRequest: Equatable, Sendable {
 
     func encoded() -> [UInt8] {
         var writer = ByteWriter(capacity: 50)
-        place.write(to: &writer)
+        scope.write(to: &writer)
         writer.write(depth)
         frame.write(to: &writer)
         writer.write(mode.rawValue)
@@ -163,7 +163,7 @@ package struct LeavesRequest: Equatable, Sendable {
 
     init(decoding bytes: RawSpan) throws(DecodingError) {
         var reader = ByteReader(bytes)
-        self.place = try RepairScope(from: &reader)
+        self.scope = try RepairScope(from: &reader)
         self.depth = try reader.readUInt8()
         self.frame = try HashFrame(from: &reader)
         guard let mode = HashMode(rawValue: try reader.readUInt8()) else {
@@ -209,20 +209,20 @@ extension HashedLeaves {
 
 /// A request for the hashes of units, which are rows and partition heads.
 package struct RowHashesRequest: Equatable, Sendable {
-    package var place: RepairScope
+    package var scope: RepairScope
     package var frame: HashFrame
     /// Where the previous page ended.
     package var mark: ReadMark?
 
-    package init(place: RepairScope, frame: HashFrame, after mark: ReadMark? = nil) {
-        self.place = place
+    package init(scope: RepairScope, frame: HashFrame, after mark: ReadMark? = nil) {
+        self.scope = scope
         self.frame = frame
         self.mark = mark
     }
 
     func encoded() -> [UInt8] {
         var writer = ByteWriter(capacity: 128)
-        place.write(to: &writer)
+        scope.write(to: &writer)
         frame.write(to: &writer)
         writer.write(UInt8(mark == nil ? 0 : 1))
         mark?.write(to: &writer)
@@ -231,21 +231,21 @@ package struct RowHashesRequest: Equatable, Sendable {
 
     init(decoding bytes: RawSpan) throws(DecodingError) {
         var reader = ByteReader(bytes)
-        self.place = try RepairScope(from: &reader)
+        self.scope = try RepairScope(from: &reader)
         self.frame = try HashFrame(from: &reader)
         self.mark = try reader.readUInt8() == 0 ? nil : try ReadMark(from: &reader)
     }
 
     /// The read that produces the page.
     var command: ReadCommand {
-        let whole = ReadCommand(partitions: PartitionRange(place.tokens))
+        let whole = ReadCommand(partitions: PartitionRange(scope.tokens))
         return mark.map { whole.after($0) } ?? whole
     }
 }
 
 /// The notification that all owners of a range receive once they were found to be in sync.
 package struct RepairMark: Hashable, Sendable {
-    package var place: RepairScope
+    package var scope: RepairScope
     /// All owners have the tombstones from before this second.
     package var watermarkSeconds: Int64
     /// When the comparison started.
@@ -258,11 +258,11 @@ package struct RepairMark: Hashable, Sendable {
     var session: UInt64?
 
     package init(
-        place: RepairScope, watermarkSeconds: Int64, cutSeconds: Int64, owners: [NodeID] = [], isFinal: Bool = true,
+        scope: RepairScope, watermarkSeconds: Int64, cutSeconds: Int64, owners: [NodeID] = [], isFinal: Bool = true,
         session: UInt64? = nil
     ) {
         self.session = session
-        self.place = place
+        self.scope = scope
         self.watermarkSeconds = watermarkSeconds
         self.cutSeconds = cutSeconds
         self.owners = owners
@@ -271,7 +271,7 @@ package struct RepairMark: Hashable, Sendable {
 
     package func encoded() -> [UInt8] {
         var writer = ByteWriter(capacity: 48)
-        place.write(to: &writer)
+        scope.write(to: &writer)
         writer.write(watermarkSeconds)
         writer.write(cutSeconds)
         writer.write(UInt8(isFinal ? 1 : 0))
@@ -286,7 +286,7 @@ package struct RepairMark: Hashable, Sendable {
 
     package init(decoding bytes: RawSpan) throws(DecodingError) {
         var reader = ByteReader(bytes)
-        self.place = try RepairScope(from: &reader)
+        self.scope = try RepairScope(from: &reader)
         self.watermarkSeconds = try reader.readInt64()
         self.cutSeconds = try reader.readInt64()
         guard watermarkSeconds <= cutSeconds else {
@@ -306,7 +306,7 @@ package struct RepairMark: Hashable, Sendable {
         let (ahead, isAbsurd) = cutSeconds.subtractingReportingOverflow(nowSeconds)
         let (watermark, isBelow) = watermarkSeconds.subtractingReportingOverflow(ahead)
         return RepairMark(
-            place: place, watermarkSeconds: isAbsurd || isBelow ? TokenTimeMap.never : watermark,
+            scope: scope, watermarkSeconds: isAbsurd || isBelow ? TokenTimeMap.never : watermark,
             cutSeconds: nowSeconds, owners: owners, isFinal: isFinal, session: session)
     }
 }

@@ -149,7 +149,7 @@ package final class RepairReplica: Sendable {
     /// Flushes the memtables, because leaf hashes are computed from SSTables.
     private func cut(_ body: [UInt8], _ coordinator: NodeID) async throws -> [UInt8] {
         let request = try CutRequest(decoding: body.span.bytes)
-        let scope: RepairScope = request.place
+        let scope: RepairScope = request.scope
         try requireIntact(scope.table, scope.tokens)
         let repair = OpenRepairs.Repair(
             holdGeneration: watermarks.holds.generation(of: scope.table, nowSeconds: host.time.wallSeconds),
@@ -189,8 +189,8 @@ package final class RepairReplica: Sendable {
 
     private func leaves(_ body: [UInt8]) async throws -> [UInt8] {
         let request = try LeavesRequest(decoding: body.span.bytes)
-        try requireIntact(request.place.table, request.place.tokens)
-        let all: [ClosedRange<Token>] = LeafGrid(tokens: request.place.tokens, depth: request.depth)
+        try requireIntact(request.scope.table, request.scope.tokens)
+        let all: [ClosedRange<Token>] = LeafGrid(tokens: request.scope.tokens, depth: request.depth)
             .leaves(limit: RepairReplica.leafLimit)
         guard let first = all.first, let last = all.last else { return HashedLeaves().encoded() }
         let limit = UInt64(RepairReplica.hashTimeSlice / .nanoseconds(1))
@@ -205,7 +205,7 @@ package final class RepairReplica: Sendable {
             guard let start = touched.first else { continue }
             let requestedLeaves: [ClosedRange<Token>] = touched.map { all[$0].clamped(to: slice) }
             let part: HashedLeaves = try await node.run(on: index) { shard in
-                try await RepairReplica.table(request.place.table, shard).hash(
+                try await RepairReplica.table(request.scope.table, shard).hash(
                     requestedLeaves, request.frame, request.mode, deadline: deadline)
             }
             for (offset, hash) in part.hashes.enumerated() { answer.hashes[start + offset].add(hash) }
@@ -222,14 +222,14 @@ package final class RepairReplica: Sendable {
 
     private func units(_ body: [UInt8], _ coordinator: NodeID) async throws -> [UInt8] {
         let request = try RowHashesRequest(decoding: body.span.bytes)
-        try requireIntact(request.place.table, request.place.tokens)
-        open.noteRows(in: request.place, of: coordinator)
+        try requireIntact(request.scope.table, request.scope.tokens)
+        open.noteRows(in: request.scope, of: coordinator)
         let command: ReadCommand = request.command
         let writer = RowHashPageWriter(request.frame, after: request.mark)
         for index in command.partitions.shards(node.slices) {
             let before: Int = writer.readByteCount
             try await node.run(on: index) { shard in
-                let table: TableStore = try RepairReplica.table(request.place.table, shard)
+                let table: TableStore = try RepairReplica.table(request.scope.table, shard)
                 try await writer.fill(from: table.cursor(command))
                 try await shard.store.hashThrottle.spend(writer.readByteCount - before)
             }
@@ -299,7 +299,7 @@ package final class RepairReplica: Sendable {
             try await node.run(on: index) { [self] shard in
                 let table: TableStore = try RepairReplica.table(table, shard)
                 var last: LogPosition = .start
-                let madeAt: Int64? = shard.dateOfStoredRows(in: table.id)
+                let createdAtMicroseconds: Int64? = shard.hintTimeForStoredRows(in: table.id)
                 for mutation in mutations {
                     if let token = Token(ofMutation: mutation.span.bytes) {
                         try requireCurrent(table.id, token, from: coordinator)
@@ -312,7 +312,7 @@ package final class RepairReplica: Sendable {
                             code: RepairReplica.failureCode,
                             reason: "The table was truncated or dropped during the repair")
                     }
-                    node.forwardToPendingOwners(mutation, on: index, madeAt: madeAt)
+                    node.forwardToPendingOwners(mutation, on: index, createdAtMicroseconds: createdAtMicroseconds)
                 }
                 try await shard.waitUntilDurable(last)
             }
@@ -328,7 +328,7 @@ package final class RepairReplica: Sendable {
     private func mark(_ body: [UInt8], _ coordinator: NodeID) async throws -> MarkResponse {
         let request: RepairMark = try RepairMark(decoding: body.span.bytes)
         let mark: RepairMark = request.bounded(nowSeconds: host.time.wallSeconds)
-        let scope: RepairScope = mark.place
+        let scope: RepairScope = mark.scope
         guard let repair = open.repair(scope, of: coordinator, session: mark.session) else { return .cannotVouch }
         // The coordinator would record this watermark, and so vouch for deletions that came after the cut.
         if request.watermarkSeconds > repair.startedAtSeconds + RepairWatermarks.skewSeconds { return .cannotVouch }

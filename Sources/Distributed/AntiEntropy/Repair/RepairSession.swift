@@ -138,7 +138,7 @@ package final class RepairSession {
         cutSeconds = recent ?? host.time.wallSeconds
         let extent: CutRequest.Extent = recent != nil ? .nothing : self.cuts == nil ? .range : .table
         let body: [UInt8] = CutRequest(
-            place: RepairScope(table: target.table.id, tokens: tokens), extent: extent, session: session,
+            scope: RepairScope(table: target.table.id, tokens: tokens), extent: extent, session: session,
             isPreview: strategy.isPreview
         ).encoded()
         let cuts: [RepairMessage.Cut] = try await requestAll(.repairCut, allReplicas, body) {
@@ -167,7 +167,7 @@ package final class RepairSession {
 
     private func hash(_ tokens: ClosedRange<Token>, _ depth: UInt8) async throws(RepairFailure) -> [HashedLeaves] {
         let scope = RepairScope(table: target.table.id, tokens: tokens)
-        let body: [UInt8] = LeavesRequest(place: scope, depth: depth, frame: frame, mode: strategy.mode).encoded()
+        let body: [UInt8] = LeavesRequest(scope: scope, depth: depth, frame: frame, mode: strategy.mode).encoded()
         var answers: [HashedLeaves?] = target.replicas.map { _ in nil }
         for group in hashGroups {
             let found = try await requestAll(.repairLeaves, group, body) { (bytes) throws(DecodingError) in
@@ -217,7 +217,7 @@ package final class RepairSession {
         let scope = RepairScope(table: target.table.id, tokens: tokens)
         var mark: ReadMark?
         repeat {
-            let body: [UInt8] = RowHashesRequest(place: scope, frame: frame, after: mark).encoded()
+            let body: [UInt8] = RowHashesRequest(scope: scope, frame: frame, after: mark).encoded()
             let comparison: RowComparison = try await comparePage(body)
             if let covered = comparison.covered, let mark, !mark.precedes(covered, isReversed: false) {
                 throw .participant(target.replicas[0], reason: "A page of hashes made no progress")
@@ -341,7 +341,7 @@ package final class RepairSession {
     ///   replica before it was repaired, so no watermark is set.
     private func mark(_ tokens: ClosedRange<Token>) async throws(RepairFailure) -> Bool {
         var mark = RepairMark(
-            place: RepairScope(table: target.table.id, tokens: tokens),
+            scope: RepairScope(table: target.table.id, tokens: tokens),
             watermarkSeconds: target.table.purge.watermark(ofCutAt: cutSeconds), cutSeconds: cutSeconds,
             owners: target.replicas, isFinal: false, session: session)
         // A stream source knows of a ring change before it streams. So once all replicas agree, everything that this

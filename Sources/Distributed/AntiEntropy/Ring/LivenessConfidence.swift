@@ -48,7 +48,7 @@ package final class LivenessConfidence: Sendable {
     }
 
     private func silent(in metadata: ClusterMetadata) -> [NodeID] {
-        let givenUp: Set<NodeID> = metadata.givenUpNodes
+        let givenUp: Set<NodeID> = metadata.abandonedNodes
         return metadata.members.filter { $0.state != .left && !givenUp.contains($0.id) && !isAlive($0.id) }.map(\.id)
     }
 }

@@ -8,7 +8,7 @@ extension NodeCoordination: PlacementControl {
     private static let maximumArrivalPollInterval: Duration = .milliseconds(160)
 
     package func settle(at epoch: UInt64, within limit: Duration) async -> Bool {
-        let time: any TimeSource = parts.host.time
+        let time: any TimeSource = services.host.time
         let end: UInt64 = time.monotonicNanoseconds &+ UInt64(max(0, limit / .nanoseconds(1)))
         while await !isSettled(at: epoch) {
             guard time.monotonicNanoseconds < end else { return false }
@@ -33,7 +33,7 @@ extension NodeCoordination: PlacementControl {
     }
 
     package func arrive(at nodes: Set<NodeID>, within limit: Duration) async -> Bool {
-        let time: any TimeSource = parts.host.time
+        let time: any TimeSource = services.host.time
         let start: UInt64 = time.monotonicNanoseconds
         let end: UInt64 = start &+ UInt64(max(0, limit / .nanoseconds(1)))
         var pause: Duration = NodeCoordination.settlePollInterval
@@ -55,10 +55,10 @@ extension NodeCoordination: PlacementControl {
                 return false
             }
         }
-        return await !parts.hints.hasHints(for: nodes)
+        return await !services.hints.hasHints(for: nodes)
     }
 
     package func seal(_ epoch: UInt64) async {
-        await parts.messages.requirePlacement(of: epoch)
+        await services.messages.requirePlacement(of: epoch)
     }
 }

@@ -11,20 +11,20 @@ package final class PeerLivenessCheck: Sendable {
     /// Peers may consider a node up for several seconds after it has died.
     private static let silenceTimeoutSeconds: Int = 45
 
-    private let parts: RingOperations.Parts
+    private let services: RingOperations.Services
     private let isAlive: @Sendable (NodeID) -> Bool
     private let sources: Mutex<[String: Set<NodeID>]> = Mutex([:])
-    private var host: Host { parts.host }
-    private var local: NodeID { parts.local }
+    private var host: Host { services.host }
+    private var local: NodeID { services.local }
 
-    init(_ parts: RingOperations.Parts, isAlive: @escaping @Sendable (NodeID) -> Bool) {
-        (self.parts, self.isAlive) = (parts, isAlive)
+    init(_ services: RingOperations.Services, isAlive: @escaping @Sendable (NodeID) -> Bool) {
+        (self.services, self.isAlive) = (services, isAlive)
     }
 
     /// - Parameter bypassed: called with each node that a peer cannot reach.
     func register(bypassed: @escaping @Sendable (NodeID) async -> Void) {
-        let liveness: Liveness = parts.liveness
-        parts.messenger.handle(.hears) { [weak self] message in
+        let liveness: Liveness = services.liveness
+        services.messenger.handle(.hears) { [weak self] message in
             guard message.body.count >= 16, let id = UUID(message.body.span.bytes) else {
                 throw Refusal(code: RingMessages.malformedCode, reason: "an invalid node ID")
             }
@@ -45,12 +45,12 @@ package final class PeerLivenessCheck: Sendable {
     /// - Parameter keyspace: if not empty, asks for its `liveSources` instead of current liveness. A member that is up
     ///   and does not respond may be the only witness, so it counts.
     private func isSeenAlive(_ node: NodeID, sinceAltering keyspace: String) async -> Bool {
-        let others: [NodeID] = (parts.log.current?.members ?? []).filter { $0.state != .left }.map(\.id)
+        let others: [NodeID] = (services.log.current?.members ?? []).filter { $0.state != .left }.map(\.id)
             .filter { $0 != node && $0 != local }
         let observers: [NodeID] = await RequestFanOut("who hears a node", to: others, of: host) {
-            [parts, isAlive] other in
+            [services, isAlive] other in
             do throws(MessageFailure) {
-                let answer: [UInt8] = try await parts.messenger.request(
+                let answer: [UInt8] = try await services.messenger.request(
                     .hears, node.uuid.bytes + Array(keyspace.utf8), to: other,
                     timeout: PeerLivenessCheck.responseTimeout)
                 return answer == [1]
@@ -71,7 +71,7 @@ package final class PeerLivenessCheck: Sendable {
             await self.isSeenAlive($0)
         }.confirmedTargets()
         if let node = seenAlive.first { throw RingFailure.isSeenAlive(node) }
-        guard parts.log.current?.formats ?? .first >= .absentNodes else { return }
+        guard services.log.current?.formats ?? .first >= .absentNodes else { return }
         let live: [NodeID] = await RequestFanOut(name, to: skipped, of: host) {
             await self.isSeenAlive($0, sinceAltering: keyspace)
         }.confirmedTargets()
@@ -93,9 +93,9 @@ package final class PeerLivenessCheck: Sendable {
     }
 
     func responding(among nodes: [NodeID]) async -> [NodeID] {
-        await RequestFanOut("who is there", to: nodes, of: host) { [parts] node in
+        await RequestFanOut("who is there", to: nodes, of: host) { [services] node in
             do {
-                _ = try await parts.messenger.request(.ping, [], to: node, timeout: .seconds(2))
+                _ = try await services.messenger.request(.ping, [], to: node, timeout: .seconds(2))
                 return true
             } catch MessageFailure.refused {
                 // Gossip rejects non-members, but the rejection proves that the node is up.
@@ -120,7 +120,7 @@ package final class PeerLivenessCheck: Sendable {
 
     /// Runs until it is canceled.
     func watchSources(every interval: Duration) async {
-        while !Task.isCancelled, let metadata = parts.log.current {
+        while !Task.isCancelled, let metadata = services.log.current {
             await noteLiveSources(in: metadata)
             do { try await host.time.sleep(for: interval) } catch { return }
         }

@@ -11,7 +11,7 @@ struct PendingWriteBarrier: Sendable {
     let host: Host
     let local: NodeID
     let messenger: any Messenger
-    let keeper: any PlacementControl
+    let placementControl: any PlacementControl
     let log: MetadataLog
 
     /// The timeout of one check. It is longer than an unanswered write takes to time out.
@@ -41,7 +41,7 @@ struct PendingWriteBarrier: Sendable {
         let gainers: [NodeID] = plan.groups.flatMap(\.moves).flatMap(plan.receivers).filter {
             !metadata.lostNodes.contains($0)
         }
-        return await keeper.arrive(at: Set(gainers), within: PendingWriteBarrier.checkTimeout)
+        return await placementControl.arrive(at: Set(gainers), within: PendingWriteBarrier.checkTimeout)
     }
 
     /// Waits until the writes that are in flight now have finished or timed out.

@@ -20,7 +20,7 @@ actor RangeCleaner {
 
     private let host: Host
     private let local: NodeID
-    private let keeper: any RangeKeeper
+    private let storage: any RangeStorage
     private let delay: Duration
     /// The metadata that the node has applied or is about to apply.
     private var metadata: ClusterMetadata?
@@ -44,10 +44,10 @@ actor RangeCleaner {
     /// Much longer than the interval between two requests to clear the same ranges.
     private static let clearedNanoseconds: UInt64 = 60_000_000_000
 
-    init(host: Host, local: NodeID, keeper: any RangeKeeper, delay: Duration) {
+    init(host: Host, local: NodeID, storage: any RangeStorage, delay: Duration) {
         self.host = host
         self.local = local
-        self.keeper = keeper
+        self.storage = storage
         self.delay = delay
     }
 
@@ -101,7 +101,7 @@ actor RangeCleaner {
     func clean(_ keyspaces: [String]?, _ extent: Extent) async throws -> Bool {
         let applied: [String: TokenRanges]? = await updateKeptRanges(extent, of: keyspaces)
         let count: Int = withdrawalCount
-        try await keeper.cleanup(keyspaces)
+        try await storage.cleanup(keyspaces)
         return count == withdrawalCount && keptRanges == applied
     }
 
@@ -186,7 +186,7 @@ actor RangeCleaner {
         }
         if toKeep != keptRanges { cleaned = nil }
         keptRanges = toKeep
-        await keeper.keepOnly(toKeep)
+        await storage.keepOnly(toKeep)
         return toKeep
     }
 
@@ -194,7 +194,7 @@ actor RangeCleaner {
         keptRanges = nil
         cleaned = nil
         withdrawalCount += 1
-        await keeper.keepOnly(nil)
+        await storage.keepOnly(nil)
     }
 
     private func kept(in metadata: ClusterMetadata, _ extent: Extent) -> [String: TokenRanges] {

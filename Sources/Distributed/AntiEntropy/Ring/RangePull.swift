@@ -58,7 +58,7 @@ package protocol RangeReceiver: Sendable {
 }
 
 /// Removes the data that a node does not own.
-package protocol RangeKeeper: Sendable {
+package protocol RangeStorage: Sendable {
     /// Sets the ranges of each keyspace to keep. All others may be removed. Nil means that nothing may be removed.
     func keepOnly(_ owned: [String: TokenRanges]?) async
     /// Immediately removes the data outside those ranges, from the given keyspaces or, with nil, from all.

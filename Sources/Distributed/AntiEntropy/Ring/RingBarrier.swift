@@ -13,7 +13,7 @@ package final class RingBarrier: Sendable {
     private let local: NodeID
     private let messenger: any Messenger
     private let isAlive: @Sendable (NodeID) -> Bool
-    private let keeper: any PlacementControl
+    private let placementControl: any PlacementControl
     /// Called when a peer has an epoch that this node lacks.
     private let behind: @Sendable (UInt64, NodeID) -> Void
 
@@ -23,13 +23,13 @@ package final class RingBarrier: Sendable {
     private static let retryDelay: Duration = .milliseconds(200)
 
     package init(
-        host: Host, local: NodeID, messenger: any Messenger, keeper: any PlacementControl,
+        host: Host, local: NodeID, messenger: any Messenger, placementControl: any PlacementControl,
         isAlive: @escaping @Sendable (NodeID) -> Bool, behind: @escaping @Sendable (UInt64, NodeID) -> Void
     ) {
         self.host = host
         self.local = local
         self.messenger = messenger
-        self.keeper = keeper
+        self.placementControl = placementControl
         self.isAlive = isAlive
         self.behind = behind
     }
@@ -44,12 +44,12 @@ package final class RingBarrier: Sendable {
             behind(request.epoch, message.sender)
             // Settle before a seal too. A restarted node may be behind, and sealing an unknown epoch would reject all
             // requests.
-            guard await keeper.settle(at: request.epoch, within: RingBarrier.settleTimeout) else {
+            guard await placementControl.settle(at: request.epoch, within: RingBarrier.settleTimeout) else {
                 throw Refusal(
                     code: RingMessages.unsettledCode,
                     reason: "This node has not applied the placement of epoch \(request.epoch) yet")
             }
-            if request.phase == .seal { await keeper.seal(request.epoch) }
+            if request.phase == .seal { await placementControl.seal(request.epoch) }
             return []
         }
     }
@@ -106,9 +106,9 @@ package final class RingBarrier: Sendable {
 
     private func runPhaseLocally(_ phase: RingMessages.Phase, _ epoch: UInt64) async -> Bool {
         switch phase {
-        case .settle: return await keeper.settle(at: epoch, within: RingBarrier.settleTimeout)
+        case .settle: return await placementControl.settle(at: epoch, within: RingBarrier.settleTimeout)
         case .seal:
-            await keeper.seal(epoch)
+            await placementControl.seal(epoch)
             return true
         }
     }

@@ -59,9 +59,9 @@ extension RingOperations {
         var pauseCount = 0
         var hasAsked = false
         var idleSince: UInt64 = time.monotonicNanoseconds
-        await parts.log.refresh()
+        await services.log.refresh()
         while true {
-            guard let present = parts.log.current, !isStopped else { throw MetadataFailure.notStarted }
+            guard let present = services.log.current, !isStopped else { throw MetadataFailure.notStarted }
             if let request { try checkStillWanted(request) }
             if present.member(local) == nil { await findReachable(present.members) }
             if !present.changes.isEmpty { idleSince = time.monotonicNanoseconds }
@@ -84,7 +84,7 @@ extension RingOperations {
                 guard mayWait || !hasAsked, time.monotonicNanoseconds < deadline else { throw refusal }
                 if !mayWait {
                     // The conflicting change may have just ended.
-                    _ = try await parts.log.change(timeout: settings.changeTimeout, provesNoChange: true) { _ in nil }
+                    _ = try await services.log.change(timeout: settings.changeTimeout, provesNoChange: true) { _ in nil }
                     hasAsked = true
                     continue
                 }
@@ -93,7 +93,7 @@ extension RingOperations {
             let milliseconds = Int64(50 * pauseCount) + Int64(host.entropy.next() % 100)
             try await time.sleep(for: .milliseconds(milliseconds))
             // Metadata changes are not sent to a node that is not a member yet.
-            await parts.log.refresh()
+            await services.log.refresh()
         }
     }
 
@@ -101,7 +101,7 @@ extension RingOperations {
     private func checkStillWanted(_ id: UUID) throws(RingFailure) {
         guard let request = requested[id] else { return }
         if withdrawn.contains(id) { throw .withdrawn }
-        if request.kind == .remove, parts.liveness.isAlive(request.node) { throw .isAlive(request.node) }
+        if request.kind == .remove, services.liveness.isAlive(request.node) { throw .isAlive(request.node) }
     }
 
     /// Withdraws a requested change and its repetitions. Returns false if there is none, or one has begun anyway.
@@ -117,7 +117,7 @@ extension RingOperations {
     package var requestedChanges: [RingChange] {
         var found: [RingChange] = []
         for request in requested.values.sorted(by: { ($0.id.high, $0.id.low) < ($1.id.high, $1.id.low) }) {
-            let known: [RingChange] = found + (parts.log.current?.changes ?? [])
+            let known: [RingChange] = found + (services.log.current?.changes ?? [])
             if !known.contains(where: { $0.kind == request.kind && $0.node == request.node }) { found.append(request) }
         }
         return found
@@ -132,7 +132,7 @@ extension RingOperations {
         drivenThroughout.insert(change.id)
         defer {
             waitingToBegin[change.id] = nil
-            if parts.log.current?.change(change.id) == nil {
+            if services.log.current?.change(change.id) == nil {
                 progress[change.id] = nil
                 drivenThroughout.remove(change.id)
             }
@@ -153,7 +153,7 @@ extension RingOperations {
         let uncleared: [NodeID] = try await clearGainers(of: change, in: begun, since: present)
         try checkStillWanted(change.id)
         let live: Set<NodeID> = change.isForced ? [] : change.target.map { witness.liveSources(of: $0.keyspace) } ?? []
-        _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
+        _ = try await services.log.change(timeout: settings.changeTimeout) { before in
             guard before.placementEpoch == present.placementEpoch, before.formats == present.formats else {
                 throw RingChangeRefused.superseded
             }
@@ -181,14 +181,14 @@ extension RingOperations {
     private func lookAround(for change: RingChange, since known: ClusterMetadata) async throws {
         try checkStillWanted(change.id)
         if known.member(local) == nil {
-            await parts.log.refresh()
+            await services.log.refresh()
             await findReachable(known.members)
         }
-        guard !isStopped, parts.log.current?.placementEpoch == known.placementEpoch else {
+        guard !isStopped, services.log.current?.placementEpoch == known.placementEpoch else {
             throw RingChangeRefused.superseded
         }
         // Altering or dropping the keyspace of a queued change leaves the placement as it is.
-        if let target = change.target, parts.log.current?.queuedReplications.contains(target) != true {
+        if let target = change.target, services.log.current?.queuedReplications.contains(target) != true {
             throw RingChangeRefused.superseded
         }
     }
@@ -226,7 +226,7 @@ extension RingOperations {
         let obstacle: String
         do {
             guard node == local else {
-                _ = try await parts.messenger.request(
+                _ = try await services.messenger.request(
                     .ringClear, RingMessages.encode(ranges), to: node, timeout: RingOperations.clearTimeout)
                 return true
             }

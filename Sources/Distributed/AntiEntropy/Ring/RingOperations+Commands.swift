@@ -82,7 +82,7 @@ extension RingOperations {
         _ entry: Member, replacing replaced: NodeID? = nil, isWithoutData: Bool = false, within timeout: Duration,
         tokens: @escaping @Sendable (ClusterMetadata) throws -> [Token]
     ) async throws -> UUID {
-        guard let known = parts.log.current else { throw MetadataFailure.notStarted }
+        guard let known = services.log.current else { throw MetadataFailure.notStarted }
         await findReachable(known.members)
         let local: NodeID = self.local
         let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
@@ -108,7 +108,7 @@ extension RingOperations {
     /// Starts the decommission of this node.
     package func decommission(isForced: Bool, id: UUID? = nil) async throws -> UUID {
         let local: NodeID = self.local
-        if let running = parts.log.current?.change(of: local), running.kind == .leave { return running.id }
+        if let running = services.log.current?.change(of: local), running.kind == .leave { return running.id }
         let id: UUID = id ?? .version4(high: host.entropy.next(), low: host.entropy.next())
         let request: RingChange = RingChange(id: id, kind: .leave, node: local, tokens: [], driver: local)
         try await begin(request, within: settings.beginTimeout) { before in
@@ -131,13 +131,13 @@ extension RingOperations {
     /// - Parameter isForced: whether to proceed with the available data if too few replicas are up.
     package func remove(_ node: NodeID, isForced: Bool = false, id: UUID? = nil) async throws -> UUID {
         guard node != local else { throw RingFailure.isSelf }
-        guard parts.log.current?.member(local)?.state.isOwner == true else { throw RingFailure.notMember }
-        guard !parts.liveness.isAlive(node) || parts.log.current?.member(node) == nil else {
+        guard services.log.current?.member(local)?.state.isOwner == true else { throw RingFailure.notMember }
+        guard !services.liveness.isAlive(node) || services.log.current?.member(node) == nil else {
             throw RingFailure.isAlive(node)
         }
         let local: NodeID = self.local
         if isForced { try await recoverVotersIfNeeded(without: node) }
-        if let running = parts.log.current?.change(of: node), running.kind == .remove {
+        if let running = services.log.current?.change(of: node), running.kind == .remove {
             if isForced { try await takeOver(running.id, isForced: true) }
             return running.id
         }
@@ -184,7 +184,7 @@ extension RingOperations {
         of id: UUID, _ tell: @Sendable (Progress) -> Void = { _ in }
     ) async throws -> RingChangeOutcome {
         var last: RingChange?
-        while !isStopped, let metadata = parts.log.current {
+        while !isStopped, let metadata = services.log.current {
             guard let change = metadata.change(id) else {
                 // A node that was paused or cut off may not have seen the abort.
                 return aborted.contains(id) || last.map(metadata.lacksEffect) == true ? .aborted : .done
@@ -202,14 +202,14 @@ extension RingOperations {
 
     /// Resumes a change by taking over as its driver if the current driver is down.
     package func resume(_ id: UUID) async throws {
-        guard let change = parts.log.current?.change(id) else { throw RingChangeRefused.noSuchChange }
-        guard change.driver != local, !parts.liveness.isAlive(change.driver) else { return }
+        guard let change = services.log.current?.change(id) else { throw RingChangeRefused.noSuchChange }
+        guard change.driver != local, !services.liveness.isAlive(change.driver) else { return }
         try await takeOver(id)
     }
 
     /// Completes a change without streaming the data that is still missing.
     package func force(_ id: UUID) async throws {
-        try refuseToForceDecommission(parts.log.current?.change(id))
+        try refuseToForceDecommission(services.log.current?.change(id))
         try await takeOver(id, isWithoutData: true)
     }
 
@@ -220,8 +220,8 @@ extension RingOperations {
 
     func takeOver(_ id: UUID, isForced: Bool = false, isWithoutData: Bool = false) async throws {
         let local: NodeID = self.local
-        let isDriven: Bool = parts.log.current?.change(id).map { parts.liveness.isAlive($0.driver) } ?? false
-        _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
+        let isDriven: Bool = services.log.current?.change(id).map { services.liveness.isAlive($0.driver) } ?? false
+        _ = try await services.log.change(timeout: settings.changeTimeout) { before in
             guard let change = before.change(id) else { throw RingChangeRefused.noSuchChange }
             return try before.driving(
                 id, by: isDriven ? change.driver : local, isForced: isForced, isWithoutData: isWithoutData,
@@ -233,8 +233,8 @@ extension RingOperations {
     package func abort(_ id: UUID) async throws {
         if try await withdraw(id) { return }
         let local: NodeID = self.local
-        let isDriven: Bool = parts.log.current?.change(id).map { parts.liveness.isAlive($0.driver) } ?? false
-        _ = try await parts.log.change(timeout: settings.changeTimeout) { [isAlive, confidence] before in
+        let isDriven: Bool = services.log.current?.change(id).map { services.liveness.isAlive($0.driver) } ?? false
+        _ = try await services.log.change(timeout: settings.changeTimeout) { [isAlive, confidence] before in
             if let change = before.change(id), !change.isAborting {
                 let isSure: Bool = confidence.update(before)
                 let held: [String] = before.keyspacesWithData(
@@ -252,7 +252,7 @@ extension RingOperations {
         if await witness.isSeenAlive(node) { try await witness.waitUntilSeenDown(node) }
         try await recoverVotersIfNeeded(without: node)
         try await clearWay(forLossOf: node)
-        if let present = parts.log.current, let member = present.member(node), member.state == .normal {
+        if let present = services.log.current, let member = present.member(node), member.state == .normal {
             var removal: RingChange = RingChange(
                 id: UUID(high: .max, low: .max), kind: .remove, node: node, tokens: [], driver: local)
             removal.isWithoutData = true
@@ -264,7 +264,7 @@ extension RingOperations {
             }
         }
         let now: Int64 = host.time.wallMicroseconds
-        _ = try await parts.log.change(timeout: settings.changeTimeout) { [isAlive] before in
+        _ = try await services.log.change(timeout: settings.changeTimeout) { [isAlive] before in
             var after: ClusterMetadata = try before.assassinating(node) { removal, removing, ranges, result in
                 ChangePlan(of: removal, in: removing, isAlive: isAlive)
                     .noteFeedLosses(handingOver: ranges, streamed: [], at: now, in: &result)

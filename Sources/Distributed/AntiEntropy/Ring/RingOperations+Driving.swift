@@ -13,7 +13,7 @@ extension RingOperations {
     /// Drives a change to completion, retrying after failures, for as long as this node is its driver.
     func driveToTheEnd(_ id: UUID) async {
         while !isStopped {
-            guard let metadata = parts.log.current, let change = metadata.change(id), change.driver == local else {
+            guard let metadata = services.log.current, let change = metadata.change(id), change.driver == local else {
                 return
             }
             do {
@@ -59,7 +59,7 @@ extension RingOperations {
 
     private func wait(for missing: [NodeID], _ change: RingChange, in metadata: ClusterMetadata) throws {
         note(change, change.advice(waitingFor: missing))
-        guard !isStopped, let present = parts.log.current, present.change(change.id) == change,
+        guard !isStopped, let present = services.log.current, present.change(change.id) == change,
             present.lostNodes == metadata.lostNodes, present.members == metadata.members
         else { throw Waiting.isOver }
     }
@@ -110,9 +110,9 @@ extension RingOperations {
             await receptions.reportBypassed(in: id) { await self.noteBypassed($0) }
             return reception
         }
-        guard parts.liveness.isAlive(node) else { return nil }
+        guard services.liveness.isAlive(node) else { return nil }
         do {
-            let answer: [UInt8] = try await parts.messenger.request(
+            let answer: [UInt8] = try await services.messenger.request(
                 .ringPull, Array(id.bytes), to: node, timeout: .seconds(5))
             return try RingMessages.decodeReception(answer)
         } catch {
@@ -127,7 +127,7 @@ extension RingOperations {
     private func haveArrived(_ change: RingChange, in metadata: ClusterMetadata) async throws -> Bool {
         if change.isWithoutData { return true }
         let members: [NodeID] = metadata.members.filter { $0.state != .left && $0.id != change.dead }.map(\.id)
-        let alive: [NodeID] = members.filter { $0 == local || parts.liveness.isAlive($0) }
+        let alive: [NodeID] = members.filter { $0 == local || services.liveness.isAlive($0) }
         let missing: [NodeID] = await arrivals.missing(of: change, in: metadata, among: alive)
         if missing.isEmpty { return true }
         note(change, "Waiting for pending writes from: " + missing.map(\.description).joined(separator: ", "))
@@ -143,7 +143,7 @@ extension RingOperations {
     ///   nothing.
     private func handOver(_ change: RingChange, _ ranges: TokenRanges, streamed: Set<NodeID>?) async throws {
         let now: Int64 = host.time.wallMicroseconds
-        _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
+        _ = try await services.log.change(timeout: settings.changeTimeout) { before in
             guard before.change(change.id)?.driver == change.driver else { throw RingChangeRefused.superseded }
             guard var after = try before.handingOver(change.id, ranges) else { return nil }
             if let streamed {
@@ -162,15 +162,15 @@ extension RingOperations {
             regainsRepaired[change.id] = try await repairRegained(by: change, in: metadata)
         }
         let repaired: Set<RegainedRanges> = regainsRepaired[change.id] ?? []
-        if change.kind == .leave, change.node == local, let reason = await parts.drainBeforeLeaving() {
+        if change.kind == .leave, change.node == local, let reason = await services.drainBeforeLeaving() {
             note(change, reason)
             return try await host.time.sleep(for: settings.interval)
         }
-        let members: [NodeID] = parts.log.current?.members.map(\.id) ?? []
+        let members: [NodeID] = services.log.current?.members.map(\.id) ?? []
         // Any node may have been down before this process took the change over.
         let down: [NodeID] = drivenThroughout.contains(change.id) ? members.filter { !isAlive($0) } : members
         let bypassed: Set<NodeID> = bypassed[change.id, default: []].union(down)
-        _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
+        _ = try await services.log.change(timeout: settings.changeTimeout) { before in
             var after: ClusterMetadata = try before.ending(change.id, after: change.stepEpoch, bypassed: bypassed)
             after.retainRegained(since: before, except: repaired)
             after.expireFeeds(recoveredSince: before)
@@ -181,7 +181,7 @@ extension RingOperations {
 
     private func stepBack(_ change: RingChange, in metadata: ClusterMetadata) async throws {
         if passed[change.id] ?? 0 < change.stepEpoch { return try await pass(change, in: metadata) }
-        _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
+        _ = try await services.log.change(timeout: settings.changeTimeout) { before in
             guard let present = before.change(change.id) else { return nil }
             let plan: ChangePlan = ChangePlan(of: present, in: before, isAlive: self.isAlive)
             if present.handedOver.isEmpty {
@@ -190,7 +190,7 @@ extension RingOperations {
                 after.keepLiveVoters(of: before, isAlive: self.isAlive)
                 return present.dead.flatMap { after.revokingLoss(of: $0, isAlive: self.isAlive) } ?? after
             }
-            var after: ClusterMetadata = try before.givingBack(change.id, after: change.stepEpoch)
+            var after: ClusterMetadata = try before.revertingHandover(change.id, after: change.stepEpoch)
             plan.retainGivenBack(in: &after)
             return after
         }
@@ -204,6 +204,6 @@ extension RingOperations {
     private func report(_ change: RingChange, _ present: Progress) {
         let former: String = progress[change.id]?.waitReason ?? ""
         progress[change.id] = present
-        if !present.waitReason.isEmpty, present.waitReason != former { parts.waits(change, present.waitReason) }
+        if !present.waitReason.isEmpty, present.waitReason != former { services.waits(change, present.waitReason) }
     }
 }

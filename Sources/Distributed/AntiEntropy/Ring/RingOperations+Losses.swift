@@ -8,17 +8,17 @@ extension RingOperations {
     package func recoverVoters(without lost: Set<NodeID>) async throws {
         guard !lost.contains(local) else { throw RingFailure.isSelf }
         for node in lost.sorted() {
-            guard parts.log.current?.member(node) != nil else { throw RingChangeRefused.unknownNode(node) }
-            if parts.liveness.isAlive(node) { throw RingFailure.isSeenAlive(node) }
+            guard services.log.current?.member(node) != nil else { throw RingChangeRefused.unknownNode(node) }
+            if services.liveness.isAlive(node) { throw RingFailure.isSeenAlive(node) }
             if await witness.isSeenAlive(node) { throw RingFailure.isSeenAlive(node) }
         }
-        let survivors: [NodeID] = parts.log.current?.survivors(lost) ?? []
-        try await parts.log.recoverVoters(without: lost, formats: await parts.commonFormats(survivors))
+        let survivors: [NodeID] = services.log.current?.survivors(lost) ?? []
+        try await services.log.recoverVoters(without: lost, formats: await services.commonFormats(survivors))
     }
 
     /// Recovers the voters if the loss of one node, which an operator has just confirmed, takes the majority away.
     func recoverVotersIfNeeded(without node: NodeID) async throws {
-        guard parts.log.current?.hasLostMajority(without: [node]) == true else { return }
+        guard services.log.current?.hasLostMajority(without: [node]) == true else { return }
         do { try await recoverVoters(without: [node]) } catch VoterRecoveryRefused.hasMajority {
             // The voters have changed meanwhile.
         }
@@ -33,7 +33,7 @@ extension RingOperations {
     /// - Returns: whether the metadata has changed.
     @discardableResult
     func clearWay(forLossOf node: NodeID) async throws -> Bool {
-        guard let metadata = parts.log.current, metadata.formats >= .replicationChanges else { return false }
+        guard let metadata = services.log.current, metadata.formats >= .replicationChanges else { return false }
         let blocked: [RingChange] = metadata.changes.filter {
             $0.node != node && !plan($0, in: metadata).blockingNodes.isEmpty
         }
@@ -50,9 +50,9 @@ extension RingOperations {
     /// - Returns: false if the node is up or already declared lost.
     @discardableResult
     func declareLost(_ node: NodeID) async throws -> Bool {
-        guard parts.log.current?.lostNodes.contains(node) == false, !isAlive(node) else { return false }
+        guard services.log.current?.lostNodes.contains(node) == false, !isAlive(node) else { return false }
         try await witness.waitUntilSeenDown(node)
-        _ = try await parts.log.change(timeout: settings.changeTimeout) { [isAlive] before in
+        _ = try await services.log.change(timeout: settings.changeTimeout) { [isAlive] before in
             guard let member = before.member(node), member.state != .left else { return nil }
             var after: ClusterMetadata = before
             after.lostNodes.insert(node)
@@ -68,10 +68,10 @@ extension RingOperations {
     /// - Returns: false if the node must stay declared lost.
     @discardableResult
     package func revokeLoss(of node: NodeID) async throws -> Bool {
-        _ = try await parts.log.change(timeout: settings.changeTimeout) { [isAlive] before in
+        _ = try await services.log.change(timeout: settings.changeTimeout) { [isAlive] before in
             before.revokingLoss(of: node, isAlive: isAlive)
         }
-        return parts.log.current?.lostNodes.contains(node) == false
+        return services.log.current?.lostNodes.contains(node) == false
     }
 }
 

@@ -20,12 +20,12 @@ extension RingOperations {
         if recovered.isEmpty { return }
         try tell("Repairing the recovered ranges")
         do { try await repair(recovered) } catch {
-            if parts.log.current?.placementEpoch == epoch { throw error }
+            if services.log.current?.placementEpoch == epoch { throw error }
             // The ring has changed, so the former owners keep the ranges in any case.
             return
         }
         // All replicas have them now, so `cleanup` may delete them.
-        _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
+        _ = try await services.log.change(timeout: settings.changeTimeout) { before in
             guard before.placementEpoch == epoch else { return nil }
             var after: ClusterMetadata = before
             for (keyspace, node, ranges) in recovered {
@@ -39,10 +39,10 @@ extension RingOperations {
 
     /// Sends recovered rows to the other replicas, which may be new too and count as complete without them.
     func repair(_ recovered: [RebuildPlan.Recovery]) async throws {
-        guard let metadata = parts.log.current else { throw MetadataFailure.notStarted }
+        guard let metadata = services.log.current else { throw MetadataFailure.notStarted }
         let topology: Topology = Topology(metadata, local: local)
         let cuts: RepairFlushTimes = RepairFlushTimes()
-        for table in parts.repairTables() {
+        for table in services.repairTables() {
             var options: RepairOptions = RepairOptions(keyspace: table.keyspace)
             for range in TokenRanges(recovered.filter { $0.keyspace == table.keyspace }.flatMap(\.ranges.ranges)).ranges
             {
@@ -57,15 +57,15 @@ extension RingOperations {
     func repair(_ target: RepairTarget, _ cuts: RepairFlushTimes, in metadata: ClusterMetadata) async throws {
         try Task.checkCancellation()
         do {
-            try await LoopWork<Void, any Error>("repair recovered ranges", on: host.loops[0], of: host) { [parts] in
+            try await LoopWork<Void, any Error>("repair recovered ranges", on: host.loops[0], of: host) { [services] in
                 try await RepairSession(
-                    target, RepairStrategy(), local: parts.local, messenger: parts.messenger, host: parts.host,
-                    loop: parts.host.loops[0], cuts: cuts
+                    target, RepairStrategy(), local: services.local, messenger: services.messenger, host: services.host,
+                    loop: services.host.loops[0], cuts: cuts
                 ).run()
             }.value()
         } catch let failure as RepairFailure {
             // A dropped table needs no repair.
-            guard parts.repairTables().contains(where: { $0.id == target.table.id }) else { return }
+            guard services.repairTables().contains(where: { $0.id == target.table.id }) else { return }
             throw RingFailure.unrepaired(
                 table: "\(target.table.keyspace).\(target.table.name)",
                 reason: failure.message { metadata.member($0)?.internode.hostText ?? $0.description })
@@ -82,11 +82,11 @@ extension RingOperations {
     ) async throws -> (recovered: [RebuildPlan.Recovery], placementEpoch: UInt64) {
         var fetched: (plan: RebuildPlan, epoch: UInt64)?
         while true {
-            if let fetched, parts.log.current?.placementEpoch == fetched.epoch {
+            if let fetched, services.log.current?.placementEpoch == fetched.epoch {
                 return (fetched.plan.recovered, fetched.epoch)
             }
             try await waitForReplication(of: keyspaces, tell)
-            guard let metadata = parts.log.current else { throw MetadataFailure.notStarted }
+            guard let metadata = services.log.current else { throw MetadataFailure.notStarted }
             let plan = try RebuildPlan(
                 of: local, from: datacenter, keyspaces: keyspaces, in: metadata, isAlive: isAlive)
             if let fetched, Set(fetched.plan.parts).isSuperset(of: plan.parts) { return ([], fetched.epoch) }
@@ -97,10 +97,10 @@ extension RingOperations {
             intactRebuilds[id] = plan
             defer { intactRebuilds[id] = nil }
             do {
-                try await parts.receiver.pull(pull) { _, _ in }
+                try await services.receiver.pull(pull) { _, _ in }
                 // A source may have lost a range and regained it, which leaves the next plan the same.
                 fetched = intactRebuilds[id] == nil ? nil : (plan, metadata.placementEpoch)
-            } catch StreamFailure.cancelled where parts.log.current?.placementEpoch != metadata.placementEpoch {
+            } catch StreamFailure.cancelled where services.log.current?.placementEpoch != metadata.placementEpoch {
                 // A cleanup has canceled the pull, because this node has lost some of the ranges.
                 fetched = nil
             }
@@ -119,11 +119,11 @@ extension RingOperations {
     ) async throws {
         try await waitForReplication(of: keyspaces, tell)
         if isForced { try await giveUpUnstreamedRanges(of: keyspaces) }
-        guard let metadata = parts.log.current else { throw MetadataFailure.notStarted }
+        guard let metadata = services.log.current else { throw MetadataFailure.notStarted }
         if let change = metadata.changes.first(where: { $0.target == nil }) {
             throw RingChangeRefused.busy(with: change)
         }
-        let isSettled: Bool = await parts.keeper.settle(at: metadata.placementEpoch, within: settings.changeTimeout)
+        let isSettled: Bool = await services.placementControl.settle(at: metadata.placementEpoch, within: settings.changeTimeout)
         guard isSettled, try await cleaner.clean(keyspaces, .unconfirmed(.wholeRing)) else {
             throw RingFailure.interrupted
         }
@@ -132,7 +132,7 @@ extension RingOperations {
         let unstreamed: [String] = names.filter { !metadata.retained[$0, local].unstreamed.isEmpty }
         guard unstreamed.isEmpty else { throw failure(retaining: unstreamed, in: metadata) }
         guard names.contains(where: { !metadata.retained[$0, local].isEmpty }) else { return }
-        _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
+        _ = try await services.log.change(timeout: settings.changeTimeout) { before in
             var after: ClusterMetadata = before
             for name in names where before.retained[name, local] == metadata.retained[name, local] {
                 after.retained[name, local] = .none
@@ -144,7 +144,7 @@ extension RingOperations {
     /// Must come before the deletion: a range that is partly deleted may have rows without their tombstones, so no rebuild
     /// may fetch it. If the cleanup is interrupted, the automatic one finishes it.
     private func giveUpUnstreamedRanges(of keyspaces: [String]?) async throws {
-        _ = try await parts.log.change(timeout: settings.changeTimeout) { [local] before in
+        _ = try await services.log.change(timeout: settings.changeTimeout) { [local] before in
             if let change = before.changes.first(where: { $0.target == nil }) {
                 throw RingChangeRefused.busy(with: change)
             }

@@ -58,10 +58,10 @@ extension RingOperations {
         var repaired: Set<RegainedRanges> = []
         for regained in after.regainedRanges(since: metadata) {
             guard regained.replicas.allSatisfy({ isReady($0, in: metadata) }) else { continue }
-            guard parts.log.current?.change(change.id) == change else { break }
+            guard services.log.current?.change(change.id) == change else { break }
             note(change, "Repairing the ranges that former owners have regained")
             do {
-                for table in parts.repairTables() where table.keyspace == regained.keyspace {
+                for table in services.repairTables() where table.keyspace == regained.keyspace {
                     for range in regained.ranges.ranges {
                         let target: RepairTarget = RepairTarget(
                             table: table, range: range, replicas: regained.replicas,
@@ -80,7 +80,7 @@ extension RingOperations {
 
     /// Repairs the ranges that this node both owns and retains as unstreamed, and then stops retaining them.
     func releaseRegainedLater() {
-        guard releasing == nil, !isStopped, let metadata = parts.log.current, !ownedUnstreamed(in: metadata).isEmpty
+        guard releasing == nil, !isStopped, let metadata = services.log.current, !ownedUnstreamed(in: metadata).isEmpty
         else { return }
         releasing = host.background.run("release regained ranges", on: host.loops[0]) { [self] in
             await releaseRegained()
@@ -102,13 +102,13 @@ extension RingOperations {
         var pause: Duration = settings.retryDelay
         while !isStopped {
             do { try await host.time.sleep(for: pause) } catch { return }
-            guard let metadata = parts.log.current, !ownedUnstreamed(in: metadata).isEmpty else { return }
+            guard let metadata = services.log.current, !ownedUnstreamed(in: metadata).isEmpty else { return }
             for recovery in ownedUnstreamed(in: metadata, where: { isReady($0, in: metadata) }) {
                 do { try await release(recovery, in: metadata) } catch {
                     if isStopped { return }
                     var reason: String = "\(error)"
                     if case RingFailure.unrepaired(_, let cause) = error { reason = cause }
-                    parts.keepsRegained(recovery.keyspace, reason)
+                    services.keepsRegained(recovery.keyspace, reason)
                     pause = min(pause * 2, RingOperations.longestReleasePause)
                 }
             }
@@ -142,9 +142,9 @@ extension RingOperations {
     }
 
     private func release(_ recovery: RebuildPlan.Recovery, in metadata: ClusterMetadata) async throws {
-        guard await parts.keeper.settle(at: metadata.placementEpoch, within: settings.changeTimeout) else { return }
+        guard await services.placementControl.settle(at: metadata.placementEpoch, within: settings.changeTimeout) else { return }
         try await repair([recovery])
-        _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
+        _ = try await services.log.change(timeout: settings.changeTimeout) { before in
             guard before.placementEpoch == metadata.placementEpoch,
                 !before.isChangingReplication(of: recovery.keyspace)
             else { return nil }

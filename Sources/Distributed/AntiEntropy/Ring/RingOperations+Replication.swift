@@ -28,7 +28,7 @@ extension RingOperations {
     private static let stewardTimeout: Duration = .seconds(5)
 
     func stewardReplications() {
-        guard steward == nil, !isStopped, parts.log.current?.formerReplications.isEmpty == false else { return }
+        guard steward == nil, !isStopped, services.log.current?.formerReplications.isEmpty == false else { return }
         steward = host.background.run("change replications", on: host.loops[0]) { [self] in await runSteward() }
     }
 
@@ -43,7 +43,7 @@ extension RingOperations {
             stewardFailures = [:]
             witness.forgetLiveSources()
         }
-        while !isStopped, let metadata = parts.log.current, !metadata.formerReplications.isEmpty {
+        while !isStopped, let metadata = services.log.current, !metadata.formerReplications.isEmpty {
             if stewardMember(in: metadata)?.id == local, confidence.update(metadata) {
                 await witness.noteLiveSources(in: metadata)
                 for keyspace in metadata.formerReplications.keys.sorted() {
@@ -66,7 +66,7 @@ extension RingOperations {
         change.isForced = isForced
         if !isForced {
             let live: Set<NodeID> = witness.liveSources(of: target.keyspace)
-            change.absent = parts.log.current?.absentNodes { live.contains($0) }
+            change.absent = services.log.current?.absentNodes { live.contains($0) }
         }
         return change
     }
@@ -76,7 +76,7 @@ extension RingOperations {
     }
 
     private func steer(_ keyspace: String) async throws {
-        guard let metadata = parts.log.current else { return }
+        guard let metadata = services.log.current else { return }
         guard let running = metadata.replicationChange(of: keyspace) else {
             guard let target = metadata.queuedReplications.first(where: { $0.keyspace == keyspace }),
                 blockingNodes(to: target, in: metadata) == []
@@ -147,14 +147,14 @@ extension RingOperations {
         }) {
             guard !isStopped else { throw MetadataFailure.stopped }
             try tell(
-                "Waiting for \(report.change.words)" + (report.explanation.isEmpty ? "" : ". \(report.explanation)"))
+                "Waiting for \(report.change.nounPhrase)" + (report.explanation.isEmpty ? "" : ". \(report.explanation)"))
             try await host.time.sleep(for: settings.interval)
         }
     }
 
     /// The changes in progress, followed by the queued ones.
     package var reports: [Report] {
-        guard let metadata = parts.log.current else { return [] }
+        guard let metadata = services.log.current else { return [] }
         var reports: [Report] = metadata.changes.map { change in
             Report(
                 change: change, isQueued: false, progress: progress[change.id],
@@ -171,7 +171,7 @@ extension RingOperations {
             let otherWait: String =
                 lacksNodes(change, in: metadata)
                 ? RingFailure.noNodes.description
-                : "Waiting for the end of " + metadata.changes.map(\.words).joined(separator: ", ")
+                : "Waiting for the end of " + metadata.changes.map(\.nounPhrase).joined(separator: ", ")
             let message: String =
                 blockingNodes(to: target, in: metadata).map {
                     $0.isEmpty ? beginning ?? earlier ?? "" : change.advice(waitingFor: $0)

@@ -12,15 +12,15 @@ import Synchronization
 ///
 /// A change is recorded in the cluster metadata, so a restarted driver resumes it, and another node can take over.
 package actor RingOperations {
-    package struct Parts: Sendable {
+    package struct Services: Sendable {
         package var host: Host
         package var local: NodeID
         package var log: MetadataLog
         package var messenger: any Messenger
         package var liveness: Liveness
-        package var keeper: any PlacementControl
+        package var placementControl: any PlacementControl
         package var receiver: any RangeReceiver
-        package var ranges: any RangeKeeper
+        package var ranges: any RangeStorage
         /// Transfers the hints and batchlog entries of this leaving node to peers. Returns what it is still waiting
         /// for, or nil if it is done.
         package var drainBeforeLeaving: @Sendable () async -> String?
@@ -39,7 +39,7 @@ package actor RingOperations {
 
         package init(
             host: Host, local: NodeID, log: MetadataLog, messenger: any Messenger, liveness: Liveness,
-            keeper: any PlacementControl, receiver: any RangeReceiver, ranges: any RangeKeeper,
+            placementControl: any PlacementControl, receiver: any RangeReceiver, ranges: any RangeStorage,
             takeLeave: @escaping @Sendable () async -> String?, stay: @escaping @Sendable () async -> Void,
             forget: @escaping @Sendable (NodeID) async -> Void
         ) {
@@ -48,7 +48,7 @@ package actor RingOperations {
             self.log = log
             self.messenger = messenger
             self.liveness = liveness
-            self.keeper = keeper
+            self.placementControl = placementControl
             self.receiver = receiver
             self.ranges = ranges
             self.drainBeforeLeaving = takeLeave
@@ -86,7 +86,7 @@ package actor RingOperations {
         package var fetching: [NodeID]
     }
 
-    let parts: Parts
+    let services: Services
     let settings: Settings
     let barrier: RingBarrier
     let receptions: IncomingRangeStreams
@@ -97,8 +97,8 @@ package actor RingOperations {
     nonisolated let isAlive: @Sendable (NodeID) -> Bool
     package nonisolated let confidence: LivenessConfidence
     package nonisolated let witness: PeerLivenessCheck
-    var host: Host { parts.host }
-    var local: NodeID { parts.local }
+    var host: Host { services.host }
+    var local: NodeID { services.local }
     private(set) var isStopped = false
     private var drives: [UUID: any BackgroundWork] = [:]
     var progress: [UUID: Progress] = [:]
@@ -133,29 +133,29 @@ package actor RingOperations {
     private var goneNodes: Set<NodeID> = []
     private nonisolated let whenGoneBody = Hook<@Sendable () async -> Void>()
 
-    package init(_ parts: Parts, settings: Settings = Settings()) {
-        let log: MetadataLog = parts.log
-        let liveness: Liveness = parts.liveness
-        let reachable = ReachableNodes(parts.host.time)
-        let local: NodeID = parts.local
+    package init(_ services: Services, settings: Settings = Settings()) {
+        let log: MetadataLog = services.log
+        let liveness: Liveness = services.liveness
+        let reachable = ReachableNodes(services.host.time)
+        let local: NodeID = services.local
         let isAlive: @Sendable (NodeID) -> Bool = { $0 == local || liveness.isAlive($0) || reachable.contains($0) }
         self.isAlive = isAlive
-        self.witness = PeerLivenessCheck(parts, isAlive: isAlive)
-        self.confidence = LivenessConfidence(time: parts.host.time, isAlive: isAlive)
+        self.witness = PeerLivenessCheck(services, isAlive: isAlive)
+        self.confidence = LivenessConfidence(time: services.host.time, isAlive: isAlive)
         let cleaner = RangeCleaner(
-            host: parts.host, local: local, keeper: parts.ranges, delay: settings.cleanupDelay)
+            host: services.host, local: local, storage: services.ranges, delay: settings.cleanupDelay)
         self.cleaner = cleaner
-        self.parts = parts
+        self.services = services
         self.settings = settings
         self.reachable = reachable
         self.barrier = RingBarrier(
-            host: parts.host, local: parts.local, messenger: parts.messenger, keeper: parts.keeper, isAlive: isAlive,
+            host: services.host, local: services.local, messenger: services.messenger, placementControl: services.placementControl, isAlive: isAlive,
             behind: { epoch, node in log.observed(epoch: epoch, at: node) })
         let arrivals: PendingWriteBarrier = PendingWriteBarrier(
-            host: parts.host, local: parts.local, messenger: parts.messenger, keeper: parts.keeper, log: log)
+            host: services.host, local: services.local, messenger: services.messenger, placementControl: services.placementControl, log: log)
         self.arrivals = arrivals
         self.receptions = IncomingRangeStreams(
-            host: parts.host, local: parts.local, receiver: parts.receiver, isAlive: isAlive,
+            host: services.host, local: services.local, receiver: services.receiver, isAlive: isAlive,
             discard: { ranges, id in
                 try await cleaner.discard(ranges)
                 // A write that was just discarded here may still be on its way to the sources.
@@ -170,12 +170,12 @@ package actor RingOperations {
     package nonisolated func register() {
         barrier.register()
         arrivals.register()
-        cleaner.register(on: parts.messenger)
+        cleaner.register(on: services.messenger)
         witness.register { [weak self] in await self?.noteBypassed($0) }
-        let log: MetadataLog = parts.log
+        let log: MetadataLog = services.log
         let receptions: IncomingRangeStreams = self.receptions
-        parts.liveness.listen { [weak confidence, weak log] _, _ in confidence?.update(log?.current) }
-        parts.messenger.handle(.ringPull) { [confidence, messenger = parts.messenger] message in
+        services.liveness.listen { [weak confidence, weak log] _, _ in confidence?.update(log?.current) }
+        services.messenger.handle(.ringPull) { [confidence, messenger = services.messenger] message in
             guard message.body.count == 16, let id = UUID(message.body.span.bytes) else {
                 throw Refusal(code: RingMessages.malformedCode, reason: "an invalid change ID")
             }
@@ -240,10 +240,10 @@ package actor RingOperations {
         for id in arrivalsSince.keys where metadata.change(id) == nil { arrivalsSince[id] = nil }
         for id in regainsRepaired.keys where metadata.change(id) == nil { regainsRepaired[id] = nil }
         let own: RingChange? = metadata.change(of: local)
-        if own == nil || own?.isAborting == true { await parts.cancelLeave() }
+        if own == nil || own?.isAborting == true { await services.cancelLeave() }
         for change in metadata.changes where change.driver == local { drive(change.id) }
         let gone: [NodeID] = metadata.members.filter { $0.state == .left && $0.id != local }.map(\.id)
-        for node in gone where goneNodes.insert(node).inserted { await parts.forget(node) }
+        for node in gone where goneNodes.insert(node).inserted { await services.forget(node) }
         if metadata.member(local)?.state == .left, let body = whenGoneBody.take() { return await body() }
         stewardReplications()
         releaseRegainedLater()
@@ -255,9 +255,9 @@ package actor RingOperations {
     private func sealLater(_ epoch: UInt64) {
         // The barrier of each change seals the end of the one before.
         sealing?.cancel()
-        sealing = host.background.run("seal the placement", on: host.loops[0]) { [parts, settings] in
-            do { try await parts.host.time.sleep(for: settings.cleanupDelay) } catch { return }
-            await parts.keeper.seal(epoch)
+        sealing = host.background.run("seal the placement", on: host.loops[0]) { [services, settings] in
+            do { try await services.host.time.sleep(for: settings.cleanupDelay) } catch { return }
+            await services.placementControl.seal(epoch)
         }
     }
 
@@ -277,12 +277,12 @@ package actor RingOperations {
         drives[id] = nil
         drivenThroughout.remove(id)
         // This node may have just become the driver again.
-        if let change = parts.log.current?.change(id), change.driver == local { drive(id) }
+        if let change = services.log.current?.change(id), change.driver == local { drive(id) }
     }
 
     /// Returns the ranges that this node owns, by keyspace.
     package nonisolated func owned(in metadata: ClusterMetadata) -> [String: TokenRanges] {
-        metadata.ranges(ownedBy: parts.local)
+        metadata.ranges(ownedBy: services.local)
     }
 
     /// Pings the members to find the live ones, because a non-member receives no gossip.

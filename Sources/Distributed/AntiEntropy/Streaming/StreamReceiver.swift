@@ -127,11 +127,11 @@ package final class StreamReceiver: Sendable {
     /// Fetches whatever one node has of a table, even if that node has lost data in the ranges itself. The watermarks
     /// of the source are returned, not inherited.
     ///
-    /// - Parameter willTakeIncomplete: nil to accept no rows from an incomplete source, and only learn what it lacks.
+    /// - Parameter willAcceptIncomplete: nil to accept no rows from an incomplete source, and only learn what it lacks.
     /// - Throws: as `pull` does. An incomplete source of an older release rejects the request.
     package func salvage(
         _ table: UUID, _ ranges: TokenRanges, from source: NodeID, title: String,
-        willTakeIncomplete: IncompleteSourceHook? = {}
+        willAcceptIncomplete: IncompleteSourceHook? = {}
     ) async throws -> SalvagedRanges {
         let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
         var sourceState = StreamSourceState()
@@ -142,7 +142,7 @@ package final class StreamReceiver: Sendable {
             let unit = FetchedUnit(table: table, source: source, ranges: ranges)
             sourceState = try await LoopWork("salvage ranges", on: host.loops[0], of: host) { [self] in
                 try await fetch(
-                    unit, control, host.loops[0], ifIncomplete: willTakeIncomplete.map { .accept($0) } ?? .skip)
+                    unit, control, host.loops[0], ifIncomplete: willAcceptIncomplete.map { .accept($0) } ?? .skip)
             }.value()
             try await adopt(sourceState.truncation, of: table)
             // Otherwise the caller would go on to its next source after a cleanup.
@@ -294,7 +294,7 @@ package final class StreamReceiver: Sendable {
     /// If the truncation is still in progress, this node responds to its coordinator with the stamp, and the
     /// coordinator repeats it with a newer one.
     private func adopt(_ stamp: Int64, of table: UUID) async throws {
-        guard let truncations, stamp > truncations.begun(table) else { return }
+        guard let truncations, stamp > truncations.started(table) else { return }
         try await LoopWork("note a truncation", on: host.loops[0], of: host) {
             try await truncations.adopt(stamp, of: table)
         }.value()

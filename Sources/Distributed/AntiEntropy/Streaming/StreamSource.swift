@@ -204,7 +204,7 @@ package final class StreamSource: @unchecked Sendable {
         host.background.run("verify a streamed SSTable", on: host.loops[0]) { [self] in
             // Storage sets a corrupt SSTable aside. If the check itself fails, the peer's next attempt repeats it.
             do throws(StorageError) {
-                for failure in try await engine.verify(table: table, only: path).damages { verifyFailed(path, failure) }
+                for failure in try await engine.verify(table: table, only: path).corruptions { verifyFailed(path, failure) }
             } catch { verifyFailed(path, error) }
             await host.loops[0].value { [self] in _ = verifying.remove(path) }
         }

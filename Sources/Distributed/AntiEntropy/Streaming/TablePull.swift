@@ -91,7 +91,7 @@ struct TablePull: Sendable {
             return StreamFailure.refused(peer: peer.name, table: peer.table, reason: reason)
         case StorageError.decoding(let reason):
             return StreamFailure.corrupt(peer: peer.name, table: peer.table, reason: "\(reason)")
-        case StorageError.damaged(_, let offset, let reason):
+        case StorageError.corrupt(_, let offset, let reason):
             return StreamFailure.corrupt(peer: peer.name, table: peer.table, reason: "at byte \(offset), \(reason)")
         case StorageError.tooLarge(let byteCount, _):
             return StreamFailure.corrupt(peer: peer.name, table: peer.table, reason: "it has \(byteCount) bytes")
@@ -169,10 +169,10 @@ struct TablePull: Sendable {
         let start: UInt64 = peer.host.time.monotonicNanoseconds
         truncations?.noteStream(of: table)
         while let opened = try await open(session) {
-            let begun: Int64 = truncations?.begun(table) ?? 0
-            let age: Duration = .microseconds(peer.host.time.wallMicroseconds &- begun)
+            let started: Int64 = truncations?.started(table) ?? 0
+            let age: Duration = .microseconds(peer.host.time.wallMicroseconds &- started)
             let waited: Duration = .nanoseconds(Int64(clamping: peer.host.time.monotonicNanoseconds &- start))
-            guard opened.truncation < begun, max(age, waited) < peer.settings.retryTimeout else {
+            guard opened.truncation < started, max(age, waited) < peer.settings.retryTimeout else {
                 peer.control.note(peer.node) { progress in
                     progress.table = peer.table
                     guard isFirst else { return }

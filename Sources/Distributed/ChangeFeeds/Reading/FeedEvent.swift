@@ -52,7 +52,7 @@ package struct FeedEvent: Sendable {
     /// The position from which to resume reading after this event.
     package let position: FeedPosition
 
-    package var isOfSnapshot: Bool { position.snapshot != nil }
+    package var isFromSnapshot: Bool { position.snapshot != nil }
 
     /// The events of a change: its deletions from the widest down, then its rows in clustering order.
     static func contents(of record: ChangeRecord) throws(DecodingError) -> [Content] {

@@ -41,7 +41,7 @@ struct FeedQuorum {
     /// Returns the local datacenter if the consistency level excludes replicas in other datacenters.
     func soleDatacenter(of tokens: ClosedRange<Token>) throws -> String? {
         guard level == .localQuorum else { return nil }
-        return try parts(of: tokens).first { $0.plan.writeRule(level).members != $0.plan.everybody }?.plan.set.local
+        return try parts(of: tokens).first { $0.plan.writeRule(level).members != $0.plan.allPositions }?.plan.set.local
             .datacenter
     }
 
@@ -67,7 +67,7 @@ struct FeedQuorum {
                 guard case .readFailed(_, _, _, _, let reasons) = failure, attempt < FeedQuorum.attemptLimit,
                     reasons.values.contains(where: { $0 == .placementMismatch || $0 == .incompatibleSchema })
                 else { throw failure }
-                try await node.parts.host.time.sleep(for: .milliseconds(10 << attempt))
+                try await node.services.host.time.sleep(for: .milliseconds(10 << attempt))
                 attempt += 1
             }
         }
@@ -136,7 +136,7 @@ struct FeedQuorum {
         let complete: UInt64 = plan.positions { answers[$0]?.incomplete.intersects(part.tokens) == false }
         let expired: UInt64 = plan.positions { answers[$0].map { $0.horizon >= from } ?? false }
         guard let missing = shortage(plan, complete & ~expired) else { return }
-        if expired != 0, shortage(plan, plan.everybody & ~expired) != nil { throw FeedFailure.expired }
+        if expired != 0, shortage(plan, plan.allPositions & ~expired) != nil { throw FeedFailure.expired }
         var reasons: [NodeID: ReplicaFailure] = failures.filter { plan.set.contains($0.key) }
         for target in plan.nodes(at: ~complete | expired) where answers[target] != nil { reasons[target] = .unknown }
         throw reasons.isEmpty

@@ -63,7 +63,7 @@ extension FeedReader {
         -> Bool
     {
         let cursor: ReadCursor = rows.cursor(isReversed: false)
-        let entropy: any Entropy = quorum.node.parts.host.entropy
+        let entropy: any Entropy = quorum.node.services.host.entropy
         var (partition, items): (SnapshotPartition?, [SnapshotPartition.Item]) = (nil, [])
         while true {
             let step: ReadCursor.Step = try cursor.step()

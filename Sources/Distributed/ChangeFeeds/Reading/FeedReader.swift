@@ -59,7 +59,7 @@ package struct FeedReader {
             node: node, shard: shard, replication: replication, level: request.level, timeout: request.timeout)
     }
 
-    var time: any TimeSource { quorum.node.parts.host.time }
+    var time: any TimeSource { quorum.node.services.host.time }
     private var now: Duration { .nanoseconds(time.monotonicNanoseconds) }
 
     /// - Parameter stopsWaiting: whether to return as if `request.wait` had elapsed.

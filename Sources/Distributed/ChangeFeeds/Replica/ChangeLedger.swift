@@ -21,7 +21,7 @@ final class ChangeLedger: @unchecked Sendable {
     init(_ node: NodeCoordination, directory: String) {
         self.node = node
         record = DurableRecord(
-            disk: node.parts.host.disk, directory: directory, name: "change-feeds", magic: ChangeLedger.magic)
+            disk: node.services.host.disk, directory: directory, name: "change-feeds", magic: ChangeLedger.magic)
     }
 
     /// - Parameter logs: the change logs that still exist.

@@ -42,7 +42,7 @@ struct ChangePublisher {
                 let time: Int64 = closed + Int64(attempt) * ChangePublisher.leadMicroseconds
                 record.stamp.time = clock.next(atLeast: time, isHeld: false)
             } else {
-                do { try await node.parts.host.time.sleep(for: ChangePublisher.retryDelay) } catch { return nil }
+                do { try await node.services.host.time.sleep(for: ChangePublisher.retryDelay) } catch { return nil }
             }
         }
         return nil

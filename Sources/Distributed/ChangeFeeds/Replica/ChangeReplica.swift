@@ -19,7 +19,7 @@ struct ChangeReplica: Sendable {
     func status(_ request: StatusRequest) async -> FeedStatus {
         let isDrained: Bool = await moveGates(request)
         // In this order, every change from before the truncation is at most `newest`.
-        let truncation: Int64 = node.parts.truncations.begun(request.base)
+        let truncation: Int64 = node.services.truncations.started(request.base)
         // Deleted changes count too, or a new position could begin before the horizon.
         var newest: Int64 = ledger.clock.horizons[request.log] ?? 0
         for shard in node.replica.shards {
@@ -44,7 +44,7 @@ struct ChangeReplica: Sendable {
             }
         }
         guard isClosed else { return true }
-        let time: any TimeSource = node.parts.host.time
+        let time: any TimeSource = node.services.host.time
         let deadline: UInt64 = time.monotonicNanoseconds + ChangeReplica.drainNanoseconds
         var lastStamp: Int64?
         while time.monotonicNanoseconds < deadline {
@@ -85,7 +85,7 @@ struct ChangeReplica: Sendable {
         let limit: Int = min(request.limit, max(ChangeReplica.smallestShare, request.limit / max(1, shards.count)))
         let tasks: [LoopWork<ChangeReadResponse, any Error>] = shards.map { index in
             let shard: ShardCoordination = node.shards[index]
-            return LoopWork("read changes", on: shard.replica.store.loop, of: node.parts.host) {
+            return LoopWork("read changes", on: shard.replica.store.loop, of: node.services.host) {
                 try await ChangeReplica.read(request, limit: limit, on: shard)
             }
         }
@@ -128,7 +128,7 @@ struct ChangeReplica: Sendable {
         var scratch: ByteWriter = ByteWriter()
         var byteCount: Int = 0
         for (index, entry) in page.entries.enumerated() where entry.time <= answer.through {
-            guard let bytes = try await record(at: entry.place, in: log, &scratch) else { continue }
+            guard let bytes = try await record(at: entry.rowKey, in: log, &scratch) else { continue }
             answer.records.append((entry.time, bytes))
             byteCount += bytes.count
             if byteCount >= byteLimit { answer.through = entry.time }

@@ -113,7 +113,7 @@ package final class BatchCoordinator: @unchecked Sendable {
         guard let local = members.first(where: { $0.id == view.local }),
             members.contains(where: { $0.id != view.local && $0.state == .normal })
         else { return [view.local] }
-        let others = members.filter { $0.id != view.local && $0.state == .normal && view.liveness.takesWrites($0.id) }
+        let others = members.filter { $0.id != view.local && $0.state == .normal && view.liveness.acceptsWrites($0.id) }
         // An unresponsive node would only delay the batch.
         let answering: [Member] = others.filter { !view.isLastResort($0.id) }
         var random = EntropyGenerator(host.entropy)

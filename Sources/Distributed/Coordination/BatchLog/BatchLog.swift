@@ -128,7 +128,7 @@ package final class BatchLog: Sendable {
         if let epoch = batch.schemaEpoch, epoch > node.shards[0].admission.schemaEpoch {
             try await node.run(on: 0) { try await $0.waitForSchema(epoch) }
         }
-        let now: Int64 = clock.nextDate()
+        let now: Int64 = clock.nextCorrected()
         // If a table is recreated after `now`, replay detects that by its creation time.
         for mutation in batch.mutations {
             guard let epoch = batch.schemaEpoch, let id = UUID(mutation.span.bytes), let known = tables(id) else {
@@ -268,7 +268,7 @@ package final class BatchLog: Sendable {
         let admission: WriteAdmission = node.shards[0].admission
         let ticket = WriteTicket(
             .batchLog, schemaEpoch: admission.schemaEpoch,
-            truncation: truncation(before: kept.storedAtMicroseconds, of: kept.mutations), madeAt: kept.storedAtMicroseconds)
+            truncation: truncation(before: kept.storedAtMicroseconds, of: kept.mutations), createdAtMicroseconds: kept.storedAtMicroseconds)
         guard let prepared = await preparedForFeeds(replayableWrites(kept.mutations, storedAtMicroseconds: kept.storedAtMicroseconds)) else {
             return false
         }
@@ -303,7 +303,7 @@ package final class BatchLog: Sendable {
         var known: Int64 = min(truncations?.newest ?? 0, storedAtMicroseconds)
         for mutation in mutations {
             // A stamp from a clock that was ahead can be greater than the time of a later batch.
-            guard let id = UUID(mutation.span.bytes), let stamp = truncations?.begun(id) else { continue }
+            guard let id = UUID(mutation.span.bytes), let stamp = truncations?.started(id) else { continue }
             if storedAtMicroseconds > truncatedAt(id) ?? .min { known = max(known, stamp) }
         }
         return known

@@ -18,7 +18,7 @@ extension IndexResponse {
             case .tooMany, .notReady:
                 self = answer
                 return
-            case .places(let found, let isComplete, let reach):
+            case .rowKeys(let found, let isComplete, let reach):
                 rowKeys.formUnion(found)
                 (isAll, horizon) = (isAll && isComplete, min(horizon, reach))
             case .ranked(let found): ranked = (ranked ?? []) + found
@@ -29,6 +29,6 @@ extension IndexResponse {
             .sorted { ByteOrder.precedes($0.bytes, $1.bytes) }
         self =
             statistics.map(IndexResponse.statistics) ?? ranked.map(IndexResponse.ranked)
-            ?? .places(ordered.map(\.rowKey), isComplete: isAll, horizon: horizon)
+            ?? .rowKeys(ordered.map(\.rowKey), isComplete: isAll, horizon: horizon)
     }
 }

@@ -104,7 +104,7 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
         var horizon: Float = .infinity
         if case .ranked? = answers.first { return IndexResponse(joining: answers) }
         for answer in answers {
-            guard case .places(let rowKeys, let isComplete, let reach) = answer else { return .tooMany }
+            guard case .rowKeys(let rowKeys, let isComplete, let reach) = answer else { return .tooMany }
             found += rowKeys.map { ($0.bytes, $0) }
             isAll = isAll && isComplete
             horizon = min(horizon, reach)
@@ -119,6 +119,6 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
             if let end, ByteOrder.precedes(end, bytes) { break }
             rowKeys.append(rowKey)
         }
-        return .places(rowKeys, isComplete: isInOrder ? end == nil : isAll, horizon: horizon)
+        return .rowKeys(rowKeys, isComplete: isInOrder ? end == nil : isAll, horizon: horizon)
     }
 }

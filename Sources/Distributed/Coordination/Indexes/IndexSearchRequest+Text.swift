@@ -79,7 +79,7 @@ extension IndexSearchRequest {
         for _ in 0..<(try reader.readUInt32()) {
             let score: Float = Float(bitPattern: try reader.readUInt32())
             guard score >= 0 else { throw .invalid(offset: reader.offset, what: "an invalid score") }
-            rowKeys.append(RankedRowKey(score: score, place: try readBytes(&reader)))
+            rowKeys.append(RankedRowKey(score: score, rowKey: try readBytes(&reader)))
         }
         return rowKeys
     }

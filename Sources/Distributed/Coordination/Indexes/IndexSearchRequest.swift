@@ -24,7 +24,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         writer.write(table.high)
         writer.write(table.low)
         writer.write(command.index)
-        writer.write(UInt32(clamping: command.placeLimit))
+        writer.write(UInt32(clamping: command.rowKeyLimit))
         writer.write(UInt32(clamping: command.entryLimit))
         var flags: UInt8 = command.after == nil ? 0 : 2
         if case .one = command.partitions { flags |= 1 }
@@ -44,7 +44,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         let high = try reader.readUInt64()
         self.table = UUID(high: high, low: try reader.readUInt64())
         let index = try reader.readUInt64()
-        let placeLimit = Int(try reader.readUInt32())
+        let rowKeyLimit = Int(try reader.readUInt32())
         let entryLimit = Int(try reader.readUInt32())
         let flags = try reader.readUInt8()
         guard flags & ~15 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a search") }
@@ -60,7 +60,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         let text: TextSearch? = flags & 8 == 0 ? nil : try IndexSearchRequest.readText(&reader)
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after a search") }
         self.command = IndexCommand(
-            index: index, terms: terms, partitions: partitions, after: after, placeLimit: placeLimit,
+            index: index, terms: terms, partitions: partitions, after: after, rowKeyLimit: rowKeyLimit,
             entryLimit: entryLimit)
         self.command.nearestTo = vector
         self.command.text = text
@@ -105,7 +105,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
     static func write(_ answer: IndexResponse, to writer: inout ByteWriter) {
         if case .ranked(let rowKeys) = answer { return write(ranked: rowKeys, to: &writer) }
         if case .statistics(let statistics) = answer { return write(statistics, to: &writer) }
-        guard case .places(let rowKeys, let isComplete, let horizon) = answer else {
+        guard case .rowKeys(let rowKeys, let isComplete, let horizon) = answer else {
             writer.write(UInt8(0))
             if answer == .notReady { writer.write(UInt8(1)) }
             return
@@ -130,6 +130,6 @@ package struct IndexSearchRequest: Sendable, Hashable {
         }
         let horizon: Float = reader.isAtEnd ? .infinity : Float(bitPattern: try reader.readUInt32())
         guard !horizon.isNaN else { throw .invalid(offset: reader.offset, what: "a horizon that is not a number") }
-        return .places(rowKeys, isComplete: kind == 2, horizon: horizon)
+        return .rowKeys(rowKeys, isComplete: kind == 2, horizon: horizon)
     }
 }

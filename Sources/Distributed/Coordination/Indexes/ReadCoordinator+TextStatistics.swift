@@ -24,7 +24,7 @@ extension ReadCoordinator {
             let timeout: UInt32 = max(1, min(attemptMilliseconds, timeoutMilliseconds / 3))
             let shares: [(node: NodeID, ranges: [ReplicatedTokens])] = divide(&open, level, avoiding: failed)
             let searches: [AwaitedSearch] = shares.map { (share: (node: NodeID, ranges: [ReplicatedTokens])) in
-                var command: IndexCommand = IndexCommand(index: index, terms: [], partitions: .all, placeLimit: 0)
+                var command: IndexCommand = IndexCommand(index: index, terms: [], partitions: .all, rowKeyLimit: 0)
                 command.text = TextSearch(.statistics(terms: terms, TokenRanges(share.ranges.map(\.tokens))))
                 command.deadlineNanoseconds = host.time.monotonicNanoseconds + UInt64(timeout) * 1_000_000
                 return search(share.node, IndexSearchRequest(table: table, command: command), timeout, trace)

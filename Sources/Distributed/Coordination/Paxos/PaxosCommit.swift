@@ -44,7 +44,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         self.hints = hints
         self.local = local
         self.trace = trace
-        self.quorum = WriteQuorum(rule, sentTo: plan.everybody, countsHints: level == .any)
+        self.quorum = WriteQuorum(rule, sentTo: plan.allPositions, countsHints: level == .any)
     }
 
     func start(
@@ -138,10 +138,10 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         // A participant that a transaction only reads has no rows to deliver.
         if bytes.isEmpty { return }
         guard node != local else { return hints.missedHere(bytes.span.bytes) }
-        let madeAt: Int64 = message.decision.origin.microseconds
+        let createdAtMicroseconds: Int64 = message.decision.origin.microseconds
         if let trace, let messages { trace.add("Writing hint for \(messages.traceText(of: node))") }
-        guard level == .any else { return hints.keep(bytes.span.bytes, for: node, madeAt: madeAt) }
-        hints.keepDurably(bytes.span.bytes, for: node, madeAt: madeAt) { [self] in settle(quorum.hintStored()) }
+        guard level == .any else { return hints.keep(bytes.span.bytes, for: node, createdAtMicroseconds: createdAtMicroseconds) }
+        hints.keepDurably(bytes.span.bytes, for: node, createdAtMicroseconds: createdAtMicroseconds) { [self] in settle(quorum.hintStored()) }
     }
 
     private func settle(_ change: WriteQuorum.Outcome) {

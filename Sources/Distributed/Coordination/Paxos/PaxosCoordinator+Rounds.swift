@@ -34,7 +34,7 @@ extension PaxosCoordinator {
     private func nextBallot(_ run: PaxosRun) -> Ballot {
         view.clock.observe(run.highest.microseconds)
         return Ballot(
-            microseconds: max(view.clock.nextDate(), run.highest.microseconds &+ 1), tie: host.entropy.next())
+            microseconds: max(view.clock.nextCorrected(), run.highest.microseconds &+ 1), tie: host.entropy.next())
     }
 
     /// Backs off after contention.
@@ -249,7 +249,7 @@ extension PaxosCoordinator {
             table: run.request.table, key: run.request.key,
             decision: PaxosProposal(ballot: max(ballot, origin), origin: origin, mutation: []))
         message.isSettlement = true
-        announce(message, to: run.plan.everybody, of: run.plan)
+        announce(message, to: run.plan.allPositions, of: run.plan)
     }
 
     /// Sends a message whose loss costs only time.

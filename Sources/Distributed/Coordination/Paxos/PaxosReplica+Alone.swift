@@ -98,7 +98,7 @@ extension PaxosReplica {
 
     /// Returns a ballot higher than any in `state`.
     private func ballot(after state: PaxosState, _ clock: HybridClock) -> Ballot {
-        Ballot(microseconds: max(clock.nextDate(), state.floor.microseconds &+ 1), tie: shard.host.entropy.next())
+        Ballot(microseconds: max(clock.nextCorrected(), state.floor.microseconds &+ 1), tie: shard.host.entropy.next())
     }
 }
 

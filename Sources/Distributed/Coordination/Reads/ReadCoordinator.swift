@@ -379,9 +379,9 @@ package final class ReadCoordinator: @unchecked Sendable {
         let digestPositions: [Int] = answers.filter(\.page.isDigest).map(\.position)
         // A replica queried by speculative retry has already sent data.
         if digestPositions.isEmpty { return answers }
-        let everybody: UInt64 = digestPositions.reduce(0) { $0 | 1 << UInt64($1) }
+        let allPositions: UInt64 = digestPositions.reduce(0) { $0 | 1 << UInt64($1) }
         let all = ConsistencyRequirement([
-            ConsistencyRequirement.Group(members: everybody, needed: digestPositions.count)
+            ConsistencyRequirement.Group(members: allPositions, needed: digestPositions.count)
         ])
         let collector = PageResponseCollector(all, round.plan, needsData: false, host.time)
         for position in digestPositions { sendRead(position, isDigest: false, round, collector) }

@@ -69,7 +69,7 @@ public final class RowReads: @unchecked Sendable {
     }
 
     /// The parameters of a read.
-    public struct Question {
+    public struct Parameters {
         public let table: UUID
         public let token: Token
         public let group: ConsistencyRequirement.Group
@@ -98,7 +98,7 @@ public final class RowReads: @unchecked Sendable {
     ///   - position: the commit log position of the row's last write. The log must not have failed before it.
     ///   - alive: the replicas that are up.
     public func begin(
-        _ read: RowRead, _ parameters: Question, _ plan: ReplicaPlan, row: UnsafeRawBufferPointer?, shadow: Deletion,
+        _ read: RowRead, _ parameters: Parameters, _ plan: ReplicaPlan, row: UnsafeRawBufferPointer?, shadow: Deletion,
         position: LogPosition,
         key: RawSpan, clustering: RawSpan,
         _ frame: RowDigest.Frame, alive: UInt64, observer: any RowReadObserver, tag: UInt64
@@ -120,7 +120,7 @@ public final class RowReads: @unchecked Sendable {
     ///
     /// - Parameter page: this node's response to `request`, which is a digest request.
     package func begin(
-        _ read: RowRead, _ parameters: Question, _ plan: ReplicaPlan, _ request: PageRequest, _ page: ReadPage,
+        _ read: RowRead, _ parameters: Parameters, _ plan: ReplicaPlan, _ request: PageRequest, _ page: ReadPage,
         position: LogPosition,
         alive: UInt64, observer: any RowReadObserver, tag: UInt64
     ) {
@@ -132,7 +132,7 @@ public final class RowReads: @unchecked Sendable {
 
     /// Requests a row from the best replica and digests from others. The observer later encodes the reply.
     package func fetch(
-        _ read: RowRead, _ parameters: Question, _ plan: ReplicaPlan, key: RawSpan, clustering: RawSpan,
+        _ read: RowRead, _ parameters: Parameters, _ plan: ReplicaPlan, key: RawSpan, clustering: RawSpan,
         _ frame: RowDigest.Frame,
         alive: UInt64, observer: any RowReadObserver, tag: UInt64
     ) {
@@ -147,7 +147,7 @@ public final class RowReads: @unchecked Sendable {
 
     /// Requests a page of one partition from the best replica, and digests from others.
     package func fetch(
-        _ read: RowRead, _ parameters: Question, _ plan: ReplicaPlan, _ request: PageRequest, alive: UInt64,
+        _ read: RowRead, _ parameters: Parameters, _ plan: ReplicaPlan, _ request: PageRequest, alive: UInt64,
         observer: any RowReadObserver,
         tag: UInt64
     ) {
@@ -159,7 +159,7 @@ public final class RowReads: @unchecked Sendable {
 
     @inline(__always)
     private func compare(
-        _ read: RowRead, _ parameters: Question, _ plan: ReplicaPlan, _ position: LogPosition, _ alive: UInt64,
+        _ read: RowRead, _ parameters: Parameters, _ plan: ReplicaPlan, _ position: LogPosition, _ alive: UInt64,
         _ observer: any RowReadObserver, _ tag: UInt64
     ) {
         start(read, plan, parameters.group, observer, tag)
@@ -169,7 +169,7 @@ public final class RowReads: @unchecked Sendable {
 
     /// Queries the best `count` peers.
     @inline(__always)
-    private func query(_ read: RowRead, _ parameters: Question, _ plan: ReplicaPlan, count: Int, _ alive: UInt64) {
+    private func query(_ read: RowRead, _ parameters: Parameters, _ plan: ReplicaPlan, count: Int, _ alive: UInt64) {
         loop.mustBeCurrent()
         read.table = parameters.table
         read.kind = 2 &* parameters.slot &+ (read.isPageWhole == nil ? 0 : 1)

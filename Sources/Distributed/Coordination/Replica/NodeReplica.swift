@@ -85,12 +85,12 @@ package final class NodeReplica: Sendable {
     package func hintTicket(for table: UUID) -> WriteTicket? {
         let admission: WriteAdmission = shards[0].admission
         guard admission.view.messages.checksWrites else { return nil }
-        return WriteTicket(.hint, schemaEpoch: admission.schemaEpoch, truncation: truncations?.begun(table) ?? 0)
+        return WriteTicket(.hint, schemaEpoch: admission.schemaEpoch, truncation: truncations?.started(table) ?? 0)
     }
 
     /// Forwards rows that a repair applied here to the partition's pending owners. On the shard's loop.
-    package func forwardToPendingOwners(_ mutation: [UInt8], on shard: Int, madeAt: Int64? = nil) {
-        if !handover.isEmpty { handover[shard].forwardToPendingOwners(mutation, madeAt: madeAt) }
+    package func forwardToPendingOwners(_ mutation: [UInt8], on shard: Int, createdAtMicroseconds: Int64? = nil) {
+        if !handover.isEmpty { handover[shard].forwardToPendingOwners(mutation, createdAtMicroseconds: createdAtMicroseconds) }
     }
 
     /// Searches an index on all relevant shards.
@@ -107,15 +107,15 @@ package final class NodeReplica: Sendable {
                     return try await replica.store.table(id)?.searchIndex(shardCommand) ?? .tooMany
                 } catch { throw ReplicaError.storage(error) }
             }
-            guard case .places(let rowKeys, let isComplete, _) = answer else { return answer }
+            guard case .rowKeys(let rowKeys, let isComplete, _) = answer else { return answer }
             found += rowKeys
-            guard isComplete else { return .places(found, isComplete: false) }
-            command.placeLimit -= rowKeys.count
-            if command.placeLimit <= 0, shard < command.partitions.shards(slices).upperBound {
-                return .places(found, isComplete: false)
+            guard isComplete else { return .rowKeys(found, isComplete: false) }
+            command.rowKeyLimit -= rowKeys.count
+            if command.rowKeyLimit <= 0, shard < command.partitions.shards(slices).upperBound {
+                return .rowKeys(found, isComplete: false)
             }
         }
-        return .places(found, isComplete: true)
+        return .rowKeys(found, isComplete: true)
     }
 
     /// Searches all shards concurrently, for queries whose best matches may be on any shard.
@@ -133,7 +133,7 @@ package final class NodeReplica: Sendable {
         for work in tasks { answers.append(try await work.value()) }
         let answer: IndexResponse = IndexResponse(joining: answers)
         guard case .ranked(let rowKeys) = answer else { return answer }
-        return .ranked(RankedRowKey.best(rowKeys, limit: command.placeLimit))
+        return .ranked(RankedRowKey.best(rowKeys, limit: command.rowKeyLimit))
     }
 
     /// Reads a page from all relevant shards.

@@ -427,9 +427,9 @@ public final class ReplicaShard: @unchecked Sendable {
 
     /// Returns the hint creation time for a mutation built from a table's stored rows. Call it before applying the
     /// mutation.
-    package func dateOfStoredRows(in table: UUID) -> Int64 {
+    package func hintTimeForStoredRows(in table: UUID) -> Int64 {
         let now: Int64 = admission.view.clock.date
-        return admission.truncations?.dateOfStoredRows(in: table, now: now) ?? now
+        return admission.truncations?.hintTimeForStoredRows(in: table, now: now) ?? now
     }
 
     // MARK: Reads

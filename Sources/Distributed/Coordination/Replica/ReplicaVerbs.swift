@@ -67,7 +67,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         guard verb == .mutation || verb == .checkedMutation else { return }
         let mutation: RawSpan = body.extracting(droppingFirst: verb == .mutation ? 0 : WriteTicket.byteCount)
         guard let id = UUID(mutation), let token = Token(ofMutation: mutation) else { return }
-        if node.slices.shard(of: token) == index { replica.store.expect(token, in: id) }
+        if node.slices.shard(of: token) == index { replica.store.prefetch(token, in: id) }
     }
 
     // MARK: Writes
@@ -169,7 +169,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         let node: NodeReplica = self.node
         let trace: RequestTrace? = messages.trace(of: reply)
         // The message header carries only the placement epoch, so record the sender's schema epoch here.
-        if let epoch = ticket.schemaEpoch { messages.saw(epoch, of: sender) }
+        if let epoch = ticket.schemaEpoch { messages.observeEpoch(epoch, of: sender) }
         host.background.run("write as a replica", on: replica.store.loop) { [self] in
             do {
                 try await node.apply(bytes, ticket, trace)

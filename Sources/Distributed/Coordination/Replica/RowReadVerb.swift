@@ -100,7 +100,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
 
     public func expect(_ verb: Verb, body: RawSpan) {
         guard let id = UUID(body), let token = Token(ofMutation: body), slices.shard(of: token) == index else { return }
-        replica.store.expect(token, in: id)
+        replica.store.prefetch(token, in: id)
     }
 
     private func wait(_ entry: Waiting) {

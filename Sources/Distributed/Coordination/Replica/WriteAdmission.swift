@@ -85,7 +85,7 @@ final class WriteAdmission {
         if epoch == schemaEpoch { return }
         let definition: TableDefinition = table.definition
         // A stored mutation has already been acknowledged or has timed out, so its other columns must still be applied.
-        guard ticket.madeAt == nil, !definition.droppedColumns.isEmpty else { return }
+        guard ticket.createdAtMicroseconds == nil, !definition.droppedColumns.isEmpty else { return }
         var columns: Set<UInt16> = Set((definition.statics + definition.regulars).map(\.id))
         columns.insert(HiddenColumn.writtenValues)
         let isCurrent: Bool
@@ -126,7 +126,7 @@ final class WriteAdmission {
         let version: Int = fence.truncationVersion.load(ordering: .relaxed)
         if version != stampsVersion { (stamps, stampsVersion) = ([:], version) }
         if let stamp = stamps[table] { return stamp }
-        let stamp: Int64 = truncations?.begun(table) ?? 0
+        let stamp: Int64 = truncations?.started(table) ?? 0
         stamps[table] = stamp
         return stamp
     }
@@ -157,21 +157,21 @@ final class WriteAdmission {
     /// Checks a mutation that was stored for a while.
     @inline(never)
     private func checkAge(_ table: TableStore, _ ticket: WriteTicket) throws(ReplicaError) {
-        guard let madeAt = ticket.madeAt else { return }
+        guard let createdAtMicroseconds = ticket.createdAtMicroseconds else { return }
         if ticket.origin == .paxos {
-            if let cutoff = truncations?.paxosCutoff(of: table.definition), madeAt <= cutoff { throw .obsolete }
+            if let cutoff = truncations?.paxosCutoff(of: table.definition), createdAtMicroseconds <= cutoff { throw .obsolete }
             if isPaxosValueOvertaken(ticket.truncation, in: table) { throw .obsolete }
             return
         }
-        guard madeAt >= graceStart(of: table) else { throw .obsolete }
+        guard createdAtMicroseconds >= graceStart(of: table) else { throw .obsolete }
         #if PLANTS
         if InjectedBug.isEnabled(.hintOutlivesTruncation) { return }
         #endif
         // A sender that has started the truncation has already dropped older hints, by its own clock.
-        guard let truncations, case let stamp = truncations.begun(table.id), stamp > ticket.truncation ?? 0 else {
+        guard let truncations, case let stamp = truncations.started(table.id), stamp > ticket.truncation ?? 0 else {
             return
         }
-        guard madeAt > stamp else { throw .obsolete }
+        guard createdAtMicroseconds > stamp else { throw .obsolete }
         // The sender's clock may be ahead. It gets the time to do its part of the truncation, and then decides itself.
         if ticket.truncation != nil, let began = truncations.time(of: table.id),
             view.clock.current &- began < WriteAdmission.truncationMicroseconds

@@ -38,7 +38,7 @@ public final class ClusterView: @unchecked Sendable {
     ///
     /// Hot: once for each replica that a read may query.
     func isLastResort(_ node: NodeID) -> Bool {
-        node != local && (messages.isSilent(node) || liveness.isAlive(node) && !liveness.takesWrites(node))
+        node != local && (messages.isSilent(node) || liveness.isAlive(node) && !liveness.acceptsWrites(node))
     }
 
     /// Switches to a new topology and clears the cached plans.

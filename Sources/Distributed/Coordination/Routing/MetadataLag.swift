@@ -45,7 +45,7 @@ package final class MetadataLag: Sendable {
     private static let pauseNanoseconds: UInt64 = 500_000_000
     /// How long a node that was paused reads what other nodes have sent meanwhile before it serves clients.
     private static let resumingNanoseconds: UInt64 = 100_000_000
-    /// The interval at which to call `beat`.
+    /// The interval at which to call `recordHeartbeat`.
     package static let heartbeat: Duration = .milliseconds(200)
     private static let pollInterval: Duration = .milliseconds(50)
 
@@ -78,12 +78,12 @@ package final class MetadataLag: Sendable {
 
     /// Records that the process is running. An overdue heartbeat indicates a pause.
     ///
-    /// - Parameter goesOn: false if no further heartbeat follows, or the node has no peers.
-    package func beat(goesOn: Bool) {
+    /// - Parameter expectsAnother: false if no further heartbeat follows, or the node has no peers.
+    package func recordHeartbeat(expectsAnother: Bool) {
         state.withLock { state in
             let now: UInt64 = time.monotonicNanoseconds
             MetadataLag.notePause(&state, now)
-            state.awakeUntilNanoseconds = goesOn ? now &+ MetadataLag.pauseNanoseconds : .max
+            state.awakeUntilNanoseconds = expectsAnother ? now &+ MetadataLag.pauseNanoseconds : .max
         }
         _ = evaluateStatus()
     }

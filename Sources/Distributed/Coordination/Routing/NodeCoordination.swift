@@ -42,7 +42,7 @@ public final class ShardCoordination: @unchecked Sendable {
 ///                                      └─▶ messages ─▶ ReplicaVerbs of other nodes
 package final class NodeCoordination: Sendable {
     /// The services that coordination depends on.
-    package struct Parts: Sendable {
+    package struct Services: Sendable {
         package var host: Host
         package var local: NodeID
         package var liveness: Liveness
@@ -98,7 +98,7 @@ package final class NodeCoordination: Sendable {
         }
     }
 
-    package let parts: Parts
+    package let services: Services
     package let replica: NodeReplica
     package let shards: [ShardCoordination]
     /// Resolves table IDs for messages from other nodes and for batchlog replay.
@@ -115,61 +115,61 @@ package final class NodeCoordination: Sendable {
     ///   - writeTimeout: how long a write waits for the local commit log; counters use `counterWriteTimeout`.
     ///   - batchLog: the batchlog replay options, except for the age at which batches become stale.
     package init(
-        _ parts: Parts, engine: StorageEngine, topology: Topology, paxos: PaxosTable,
+        _ services: Services, engine: StorageEngine, topology: Topology, paxos: PaxosTable,
         writeTimeout: Duration = .seconds(2),
         counterWriteTimeout: Duration = .seconds(5), batchLog: BatchLog.Options = BatchLog.Options()
     ) {
-        let host: Host = parts.host
-        let views: [ClusterView] = parts.messages.shards.map { messages in
+        let host: Host = services.host
+        let views: [ClusterView] = services.messages.shards.map { messages in
             ClusterView(
-                local: parts.local, topology: topology, liveness: parts.liveness, messages: messages,
-                clock: parts.clock)
+                local: services.local, topology: topology, liveness: services.liveness, messages: messages,
+                clock: services.clock)
         }
         let replicas: [ReplicaShard] = zip(engine.shards, views).map { store, view in
-            parts.replica(store, view, writeTimeout: writeTimeout, counterWriteTimeout: counterWriteTimeout)
+            services.replica(store, view, writeTimeout: writeTimeout, counterWriteTimeout: counterWriteTimeout)
         }
         let writers: [WriteCoordinator] = zip(views, replicas).map { view, shard in
-            WriteCoordinator(view: view, replica: shard, hints: parts.makeHintWriter(shard))
+            WriteCoordinator(view: view, replica: shard, hints: services.makeHintWriter(shard))
         }
         let tables = TableDirectory()
         let replica = NodeReplica(
             shards: replicas, host: host,
             handover: zip(views, replicas).map { view, shard in
-                HandoverWrites(view: view, tables: { tables.find($0) }, hints: parts.makeHintWriter(shard))
+                HandoverWrites(view: view, tables: { tables.find($0) }, hints: services.makeHintWriter(shard))
             })
         let writes = PartitionWrites(node: replica, writers: writers, host: host)
         var batchOptions: BatchLog.Options = batchLog
         batchOptions.writeTimeout = writeTimeout
-        let truncations: TruncationTimes = parts.truncations
+        let truncations: TruncationTimes = services.truncations
         let log = BatchLog(
-            table: parts.batches, node: replica, writes: writes, clock: parts.clock, host: host, options: batchOptions,
+            table: services.batches, node: replica, writes: writes, clock: services.clock, host: host, options: batchOptions,
             tables: { tables.find($0) }, truncatedAt: { truncations.time(of: $0) })
-        (self.parts, self.replica, self.tables, self.batchLog) = (parts, replica, tables, log)
+        (self.services, self.replica, self.tables, self.batchLog) = (services, replica, tables, log)
         let lag: MetadataLag = MetadataLag(
-            learned: parts.messages.epochReader, applied: parts.applied, time: host.time,
+            learned: services.messages.epochReader, applied: services.applied, time: host.time,
             fences: replicas.map(\.admission.fence))
         self.lag = lag
         self.truncation = TruncationCoordinator(
-            local: parts.local, engine: engine, times: truncations, clock: parts.clock, messenger: parts.messages,
-            liveness: parts.liveness, host: host)
+            local: services.local, engine: engine, times: truncations, clock: services.clock, messenger: services.messages,
+            liveness: services.liveness, host: host)
         let deciders: [PaxosReplica] = zip(replica.shards, views).map { shard, view in
             let placement = PaxosPlacement(
-                view: view, tables: { tables.find($0) }, applied: parts.applied, loop: shard.store.loop)
+                view: view, tables: { tables.find($0) }, applied: services.applied, loop: shard.store.loop)
             return PaxosReplica(shard: shard, table: paxos, placement: placement, lag: lag)
         }
         self.shards = zip(writers, deciders).map { writer, decider in
             let loop: any Loop = writer.replica.store.loop
             let paxos = PaxosCoordinator(
-                view: writer.view, replica: decider, hints: parts.makeHintWriter(writer.replica),
+                view: writer.view, replica: decider, hints: services.makeHintWriter(writer.replica),
                 host: host, loop: loop)
             let batches = BatchCoordinator(view: writer.view, loop: loop, log: log, writes: writes, host: host)
             return ShardCoordination(
-                writer, paxos, batches, node: replica, host: host, generation: parts.generation)
+                writer, paxos, batches, node: replica, host: host, generation: services.generation)
         }
         self.transactions = TransactionCoordinator(TransactionResolver(shards.map(\.paxos), replica.slices, host))
-        self.verbs = ReplicaVerbs.register(on: parts.messages.shards, replica, host)
-        self.rowVerbs = RowReadVerb.register(on: parts.messages.shards, replica)
-        PaxosVerbs.register(on: parts.messages.shards, replica, deciders, host)
+        self.verbs = ReplicaVerbs.register(on: services.messages.shards, replica, host)
+        self.rowVerbs = RowReadVerb.register(on: services.messages.shards, replica)
+        PaxosVerbs.register(on: services.messages.shards, replica, deciders, host)
         register()
     }
 
@@ -178,18 +178,18 @@ package final class NodeCoordination: Sendable {
         let replica: NodeReplica = self.replica
         let tables: TableDirectory = self.tables
         CounterVerbs.register(
-            on: parts.messages.shards, replica, shards.map(\.counters), views: shards.map(\.view),
-            tables: { tables.find($0) }, parts.host)
-        BatchVerbs.register(on: parts.messages.shards, batchLog, parts.host)
+            on: services.messages.shards, replica, shards.map(\.counters), views: shards.map(\.view),
+            tables: { tables.find($0) }, services.host)
+        BatchVerbs.register(on: services.messages.shards, batchLog, services.host)
         truncation.register()
         let view: ClusterView = shards[0].view
-        let transfer = HintTransfer(store: parts.hints, missed: parts.missed, node: replica) { node in
+        let transfer = HintTransfer(store: services.hints, missed: services.missed, node: replica) { node in
             view.topology.member(node) != nil
         }
-        HintReceiver.register(on: parts.messages, local: parts.local, transfer: transfer) { _, hint in
+        HintReceiver.register(on: services.messages, local: services.local, transfer: transfer) { _, hint in
             try await replica.apply(hint)
         }
-        parts.messages.whenBehind { [lag] in lag.observe($0) }
+        services.messages.onEpochBehind { [lag] in lag.observe($0) }
     }
 
     /// Stops finishing the batches and transactions that other coordinators have abandoned.
@@ -201,9 +201,9 @@ package final class NodeCoordination: Sendable {
     /// Records what a schema means for hints, batches and Paxos state. Called before statements see it.
     package func prepare(for schema: Schema) async throws {
         let shared: [TableDefinition] = schema.sortedKeyspaces.filter { !$0.isLocal }.flatMap(\.sortedTables)
-        let parts: Parts = self.parts
-        try await LoopWork("note a schema", on: parts.host.loops[0], of: parts.host) {
-            try await parts.truncations.noteRecreations(shared, clock: parts.clock)
+        let services: Services = self.services
+        try await LoopWork("note a schema", on: services.host.loops[0], of: services.host) {
+            try await services.truncations.noteRecreations(shared, clock: services.clock)
         }.value()
     }
 
@@ -216,9 +216,9 @@ package final class NodeCoordination: Sendable {
 
     /// Discards the truncation records of dropped tables.
     package func forget(_ tables: [UUID]) async {
-        let truncations: TruncationTimes = parts.truncations
+        let truncations: TruncationTimes = services.truncations
         let gone: [UUID] = tables.filter { self.tables.find($0) == nil }
-        let work = LoopWork("forget tables", on: parts.host.loops[0], of: parts.host) {
+        let work = LoopWork("forget tables", on: services.host.loops[0], of: services.host) {
             try await truncations.forget(gone)
         }
         do {

@@ -10,7 +10,7 @@ public final class ReplicaPlan {
     /// This node's index among the replicas; −1 if it is not a replica.
     public let localPosition: Int
     /// Bit masks of all replicas, and of the natural replicas, which serve reads.
-    public let everybody: UInt64
+    public let allPositions: UInt64
     public let readers: UInt64
     /// The positions in each remote datacenter with several replicas. One of them relays mutations to the others.
     let remoteGroups: [UInt64]
@@ -41,7 +41,7 @@ public final class ReplicaPlan {
         // The schema's counts are ahead of the placement while a change of replication streams.
         self.counts = set.keyspace == nil ? counts : ReplicaCounts(set.strategy, localDatacenter: set.local.datacenter)
         self.localPosition = set.position(of: local) ?? -1
-        self.everybody = ReplicaPlan.mask(set.count)
+        self.allPositions = ReplicaPlan.mask(set.count)
         self.readers = ReplicaPlan.mask(set.natural.count)
         self.remoteGroups = ReplicaPlan.remoteGroups(set)
         self.links = Array(repeating: nil, count: set.count)
@@ -175,7 +175,7 @@ public final class ReplicaPlan {
         for position in 0..<min(set.count, ConsistencyRequirement.maximumReplicaCount) {
             let (bit, node): (UInt64, NodeID) = (1 << UInt64(position), set.node(at: position))
             if position == localPosition || liveness.isAlive(node) { up.alive |= bit }
-            if position == localPosition || liveness.takesWrites(node) { up.writable |= bit }
+            if position == localPosition || liveness.acceptsWrites(node) { up.writable |= bit }
         }
     }
 }

@@ -79,7 +79,7 @@ package final class TruncationCoordinator: Sendable {
     package func register() {
         messenger.handle(.truncate) { [self] incoming in
             let (table, stamp): (UUID, Int64) = try TruncationCoordinator.request(incoming.body)
-            if let fault = clock.futureFault {
+            if let fault = clock.futureSkewReason {
                 throw Refusal(code: TruncationCoordinator.failureCode, reason: fault)
             }
             do throws(LocalFailure) {
@@ -143,7 +143,7 @@ package final class TruncationCoordinator: Sendable {
         let aliveCount: Int = members.count { liveness.isAlive($0.id) }
         guard aliveCount == members.count else { throw .unavailable(required: members.count, alive: aliveCount) }
         // Hints and Paxos values up to the stamp are discarded, so a stamp in the future would discard later ones too.
-        if members.count > 1, let fault = clock.futureFault, let own = members.first(where: { $0.id == local }) {
+        if members.count > 1, let fault = clock.futureSkewReason, let own = members.first(where: { $0.id == local }) {
             throw .failed(at: own.internode, reason: fault)
         }
         let start: UInt64 = host.time.monotonicNanoseconds
@@ -189,7 +189,7 @@ package final class TruncationCoordinator: Sendable {
     package func recreationStamp(members: [Member]) -> Int64? {
         let others: [Member] = members.filter { $0.state != .left && $0.id != local && liveness.isAlive($0.id) }
         if !others.isEmpty, others.allSatisfy({ clock.cannotFollow($0.id) }) { return nil }
-        let now: Int64 = clock.futureFault == nil ? clock.current : host.time.wallMicroseconds
+        let now: Int64 = clock.futureSkewReason == nil ? clock.current : host.time.wallMicroseconds
         return min(max(now, times.newest), .max - 1) + 1
     }
 

@@ -18,7 +18,7 @@ package final class TruncationTimes: Sendable {
     private struct Entry {
         /// `.min` if this node has not truncated the table itself.
         var microseconds: Int64 = .min
-        var begun: Int64 = 0
+        var started: Int64 = 0
         var finished: Int64 = 0
         /// The last stamp that `adoptUnlessStarted` took over; not stored.
         var adopted: Int64 = 0
@@ -54,7 +54,7 @@ package final class TruncationTimes: Sendable {
 
     private init(_ record: DurableRecord, _ entries: [UUID: Entry]) {
         self.record = record
-        self.state = Mutex(State(entries: entries, newest: entries.values.map(\.begun).max() ?? 0))
+        self.state = Mutex(State(entries: entries, newest: entries.values.map(\.started).max() ?? 0))
     }
 
     /// Loads the stored record. On loop 0.
@@ -74,9 +74,9 @@ package final class TruncationTimes: Sendable {
         while !reader.isAtEnd {
             let table: UUID = try reader.readIdentifier()
             var entry = Entry(microseconds: try reader.readInt64())
-            if hasStamps { entry.begun = try reader.readInt64() }
+            if hasStamps { entry.started = try reader.readInt64() }
             // A node that crashed midway never acknowledged the truncation, so it is safe to treat as finished.
-            entry.finished = entry.begun
+            entry.finished = entry.started
             entries[table] = entry
         }
         return entries
@@ -101,13 +101,13 @@ package final class TruncationTimes: Sendable {
     /// that was down learns of it late, after values have been decided for the new table.
     func paxosCutoff(of table: TableDefinition) -> Int64? {
         guard let entry = state.withLock({ $0.entries[table.id] }) else { return nil }
-        return entry.begun == table.recreatedAtMicroseconds ? entry.begun : max(entry.microseconds, entry.begun)
+        return entry.started == table.recreatedAtMicroseconds ? entry.started : max(entry.microseconds, entry.started)
     }
 
     /// Treats each `CREATE TABLE … WITH ID` that is new to this node as a truncation, stamped with its time. Called once
     /// storage has removed the rows of the former table, and before statements see the new one. On loop 0.
     func noteRecreations(_ tables: [TableDefinition], clock: HybridClock) async throws(MetadataError) {
-        for table in tables where table.incarnation > 0 && begun(table.id) < table.recreatedAtMicroseconds {
+        for table in tables where table.incarnation > 0 && started(table.id) < table.recreatedAtMicroseconds {
             _ = try await begin(table.id, stamp: table.recreatedAtMicroseconds, at: clock.nextCutoff())
             finish(table.id, stamp: table.recreatedAtMicroseconds)
             noteEmptied(table.id, stamp: table.recreatedAtMicroseconds)
@@ -131,7 +131,7 @@ package final class TruncationTimes: Sendable {
     func stampOfTotals(in table: UUID, at nanoseconds: UInt64) -> Int64 {
         state.withLock { state in
             let entry: Entry = state.entries[table] ?? Entry()
-            let pending: Int64 = max(entry.begun, state.finishedByPeers[table]?.stamp ?? 0)
+            let pending: Int64 = max(entry.started, state.finishedByPeers[table]?.stamp ?? 0)
             guard pending > entry.finished else { return entry.finished }
             guard let known = state.finishedByPeers[table], known.stamp == pending else {
                 state.finishedByPeers[table] = (pending, nanoseconds)
@@ -159,12 +159,12 @@ package final class TruncationTimes: Sendable {
     package func finished(_ table: UUID) -> Int64 { state.withLock { $0.entries[table]?.finished ?? 0 } }
 
     /// The last truncation of a table that this node knows of; 0 for none.
-    package func begun(_ table: UUID) -> Int64 { state.withLock { $0.entries[table]?.begun ?? 0 } }
+    package func started(_ table: UUID) -> Int64 { state.withLock { $0.entries[table]?.started ?? 0 } }
 
-    /// As `begun`, but including a truncation whose time has been taken and that is still being recorded.
+    /// As `started`, but including a truncation whose time has been taken and that is still being recorded.
     func announced(_ table: UUID) -> Int64 {
         state.withLock { state in
-            state.announced.reduce(state.entries[table]?.begun ?? 0) { $1.table == table ? max($0, $1.stamp) : $0 }
+            state.announced.reduce(state.entries[table]?.started ?? 0) { $1.table == table ? max($0, $1.stamp) : $0 }
         }
     }
 
@@ -172,7 +172,7 @@ package final class TruncationTimes: Sendable {
     /// recorded, those rows predate it.
     ///
     /// - Parameter now: must be read before the call.
-    func dateOfStoredRows(in table: UUID, now: Int64) -> Int64 {
+    func hintTimeForStoredRows(in table: UUID, now: Int64) -> Int64 {
         state.withLock { state in state.announced.reduce(now) { $1.table == table ? min($0, $1.microseconds) : $0 } }
     }
 
@@ -181,7 +181,7 @@ package final class TruncationTimes: Sendable {
     func isOvertaken(_ known: Int64, in table: UUID, now: Int64) -> Bool {
         state.withLock { state in
             if state.announced.contains(where: { $0.table == table && $0.stamp > known }) { return true }
-            guard let entry = state.entries[table], entry.begun > known else { return false }
+            guard let entry = state.entries[table], entry.started > known else { return false }
             return entry.microseconds > now &- 60_000_000
         }
     }
@@ -206,8 +206,8 @@ package final class TruncationTimes: Sendable {
     ) async throws(MetadataError) -> Int64? {
         try await change { entries in
             var entry: Entry = entries[table] ?? Entry()
-            guard entry.begun < stamp else { return entry.begun }
-            entry.begun = stamp
+            guard entry.started < stamp else { return entry.started }
+            entry.started = stamp
             entry.microseconds = max(microseconds, entry.microseconds)
             entries[table] = entry
             return nil
@@ -217,7 +217,7 @@ package final class TruncationTimes: Sendable {
     /// Call once all data from before a truncation is gone.
     package func finish(_ table: UUID, stamp: Int64) {
         state.withLock { state in
-            guard var entry = state.entries[table], entry.begun >= stamp else { return }
+            guard var entry = state.entries[table], entry.started >= stamp else { return }
             entry.finished = max(entry.finished, stamp)
             state.entries[table] = entry
         }
@@ -242,7 +242,7 @@ package final class TruncationTimes: Sendable {
 
     /// Notes that this node is about to receive a stream of a table. Called after the ingest has begun.
     package func noteStream(of table: UUID) {
-        state.withLock { state in state.streamed[table] = state.entries[table]?.begun }
+        state.withLock { state in state.streamed[table] = state.entries[table]?.started }
     }
 
     /// False only if this process has truncated the table after the last stream of it was opened.
@@ -276,8 +276,8 @@ package final class TruncationTimes: Sendable {
         _ = try await change { entries in
             var entry: Entry = entries[table] ?? Entry()
             // A new node records a recreated table when it joins, which is later than the stamped event.
-            if stamp > entry.begun { entry.microseconds = min(entry.microseconds, stamp) }
-            entry.begun = max(entry.begun, stamp)
+            if stamp > entry.started { entry.microseconds = min(entry.microseconds, stamp) }
+            entry.started = max(entry.started, stamp)
             entries[table] = entry
             return nil
         }
@@ -294,14 +294,14 @@ package final class TruncationTimes: Sendable {
     func adoptUnlessStarted(_ stamp: Int64, of table: UUID) async throws(MetadataError) -> Bool {
         let known: Int64? = try await change { entries in
             var entry: Entry = entries[table] ?? Entry()
-            guard entry.begun < stamp, entry.finished == entry.begun else { return entry.begun }
+            guard entry.started < stamp, entry.finished == entry.started else { return entry.started }
             entry.microseconds = min(entry.microseconds, stamp)
-            (entry.begun, entry.finished, entry.adopted) = (stamp, stamp, stamp)
+            (entry.started, entry.finished, entry.adopted) = (stamp, stamp, stamp)
             entries[table] = entry
             return nil
         }
         return known == nil
-            || state.withLock { $0.entries[table].map { $0.adopted == stamp && $0.begun == stamp } } == true
+            || state.withLock { $0.entries[table].map { $0.adopted == stamp && $0.started == stamp } } == true
     }
 
     /// Sets the callback for a counter write that cannot adopt a truncation. It runs once per truncation.
@@ -342,7 +342,7 @@ package final class TruncationTimes: Sendable {
             writer.write(table.high)
             writer.write(table.low)
             writer.write(entry.microseconds)
-            writer.write(entry.begun)
+            writer.write(entry.started)
         }
         try await record.store(writer.array())
         let kept: [UUID: Entry] = changed
@@ -354,7 +354,7 @@ package final class TruncationTimes: Sendable {
             }
             state.entries = next
             for fence in state.fences { fence.truncationVersion.add(1, ordering: .relaxed) }
-            TruncationTimes.raise(&state, to: next.values.map(\.begun).max() ?? 0)
+            TruncationTimes.raise(&state, to: next.values.map(\.started).max() ?? 0)
         }
         return nil
     }

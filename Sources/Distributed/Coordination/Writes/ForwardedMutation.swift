@@ -80,7 +80,7 @@ final class MutationRelay: ReplyReceiver {
     ) {
         // The relayed response needs its own trace, because this node's may already have been returned.
         let trace: RequestTrace? = trace.map { RequestTrace(branchOf: $0) }
-        let reply: ReplyAddress = trace.map { messages.place(reply, with: $0) } ?? reply
+        let reply: ReplyAddress = trace.map { messages.tracedAddress(reply, with: $0) } ?? reply
         guard messages.knows(node) else {
             return messages.fail(
                 reply, code: ReplicaFailure.nodeDown.rawValue, reason: "The node is not a known member")

@@ -8,29 +8,29 @@ public import Storage
 public protocol HintSink: AnyObject {
     /// Stores a hint for a node. Never waits; the sink counts the hints that it cannot store.
     ///
-    /// - Parameter madeAt: when the write started, in microseconds of this node's clock. It keeps the hint from undoing
+    /// - Parameter createdAtMicroseconds: when the write started, in microseconds of this node's clock. It keeps the hint from undoing
     ///   a later truncation.
-    func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64)
+    func keep(_ mutation: RawSpan, for node: NodeID, createdAtMicroseconds: Int64)
     /// Like `keep`, but calls `stored` on the loop once the hint is as durable as an acknowledged write.
     func keepDurably(
-        _ mutation: RawSpan, for node: NodeID, madeAt: Int64, _ stored: @escaping @Sendable () -> Void)
+        _ mutation: RawSpan, for node: NodeID, createdAtMicroseconds: Int64, _ stored: @escaping @Sendable () -> Void)
     /// Records that this node, as a replica, failed to apply a mutation. It must get the data from its peers.
     func missedHere(_ mutation: RawSpan)
     /// Like `keep`, for a hint received from another node, whose sender must be notified of a failure.
-    func forward(_ mutation: RawSpan, to node: NodeID, madeAt: Int64, graceSeconds: UInt32, sent: WriteTicket?)
+    func forward(_ mutation: RawSpan, to node: NodeID, createdAtMicroseconds: Int64, graceSeconds: UInt32, sent: WriteTicket?)
     /// Like `keep`, for a hint that must expire before its table's grace period.
-    func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64, graceSeconds: UInt32)
+    func keep(_ mutation: RawSpan, for node: NodeID, createdAtMicroseconds: Int64, graceSeconds: UInt32)
 }
 
 extension HintSink {
     /// By default, stores an ordinary hint.
-    public func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64, graceSeconds: UInt32) {
-        keep(mutation, for: node, madeAt: madeAt)
+    public func keep(_ mutation: RawSpan, for node: NodeID, createdAtMicroseconds: Int64, graceSeconds: UInt32) {
+        keep(mutation, for: node, createdAtMicroseconds: createdAtMicroseconds)
     }
 
     /// By default, stores an ordinary hint.
-    public func forward(_ mutation: RawSpan, to node: NodeID, madeAt: Int64, graceSeconds: UInt32, sent: WriteTicket?) {
-        keep(mutation, for: node, madeAt: madeAt)
+    public func forward(_ mutation: RawSpan, to node: NodeID, createdAtMicroseconds: Int64, graceSeconds: UInt32, sent: WriteTicket?) {
+        keep(mutation, for: node, createdAtMicroseconds: createdAtMicroseconds)
     }
 }
 
@@ -201,7 +201,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         operation.ticket = WriteTicket(
             ticket.origin, schemaEpoch: ticket.schemaEpoch ?? replica.admission.schemaEpoch,
             placementEpoch: plan.placement == 0 ? nil : plan.placement,
-            truncation: ticket.truncation ?? replica.admission.newestTruncation, madeAt: ticket.madeAt)
+            truncation: ticket.truncation ?? replica.admission.newestTruncation, createdAtMicroseconds: ticket.createdAtMicroseconds)
         observer.holds(byteCount: mutation.byteCount)
         return operation
     }
@@ -384,20 +384,20 @@ public final class WriteCoordinator: @unchecked Sendable {
         if InjectedBug.isEnabled(.forgetHint) { return }
         #endif
         let age: UInt64 = (replica.host.time.monotonicNanoseconds &- operation.startNanoseconds) / 1_000
-        let madeAt: Int64 = operation.ticket.madeAt ?? view.clock.date &- Int64(clamping: age)
+        let createdAtMicroseconds: Int64 = operation.ticket.createdAtMicroseconds ?? view.clock.date &- Int64(clamping: age)
         if operation.ticket.origin == .import {
-            return hintTombstones(of: operation.mutation.array(), for: node, madeAt: madeAt)
+            return hintTombstones(of: operation.mutation.array(), for: node, createdAtMicroseconds: createdAtMicroseconds)
         }
         guard operation.level == .any else {
             operation.mutation.withUnsafeBytes {
-                hints.keep(unsafe RawSpan(_unsafeBytes: $0), for: node, madeAt: madeAt)
+                hints.keep(unsafe RawSpan(_unsafeBytes: $0), for: node, createdAtMicroseconds: createdAtMicroseconds)
             }
             return
         }
         let generation: UInt64 = operation.generation
         let box = OperationBox(operation)
         operation.mutation.withUnsafeBytes { bytes in
-            hints.keepDurably(unsafe RawSpan(_unsafeBytes: bytes), for: node, madeAt: madeAt) {
+            hints.keepDurably(unsafe RawSpan(_unsafeBytes: bytes), for: node, createdAtMicroseconds: createdAtMicroseconds) {
                 guard box.operation.generation == generation else { return }
                 box.operation.hintIsStored()
             }
@@ -405,11 +405,11 @@ public final class WriteCoordinator: @unchecked Sendable {
     }
 
     /// Leaves imported rows to repair. They are older than their hint would be, so it could outlive the tombstones that cover them.
-    private func hintTombstones(of mutation: [UInt8], for node: NodeID, madeAt: Int64) {
+    private func hintTombstones(of mutation: [UInt8], for node: NodeID, createdAtMicroseconds: Int64) {
         replica.missed?.note(mutation.span.bytes)
         // No replica accepts a mutation that cannot be decoded.
         guard let deletions = (try? DecisionOutline(mutation))?.deletions else { return }
-        hints.keep(deletions.span.bytes, for: node, madeAt: madeAt)
+        hints.keep(deletions.span.bytes, for: node, createdAtMicroseconds: createdAtMicroseconds)
     }
 
     // MARK: Operation pool

@@ -69,7 +69,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         self.plan = plan
         self.level = level
         self.kind = kind
-        self.quorum = WriteQuorum(rule, sentTo: plan.everybody, countsHints: level == .any)
+        self.quorum = WriteQuorum(rule, sentTo: plan.allPositions, countsHints: level == .any)
         self.startNanoseconds = start
         self.deadlineNanoseconds = deadline
         self.observer = observer
@@ -119,7 +119,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
             _ = truncations.hasMissed(stamp, of: table, at: coordinator.replica.host.time.monotonicNanoseconds)
             return coordinator.adopt(stamp, of: table, in: truncations, for: self, position)
         }
-        guard observer != nil, ticket.madeAt == nil else { return recordFailure(position, node, .timedOut) }
+        guard observer != nil, ticket.createdAtMicroseconds == nil else { return recordFailure(position, node, .timedOut) }
         sendAgain(after: stamp, position, node)
     }
 

@@ -66,7 +66,7 @@ final class ViewBuilder: @unchecked Sendable {
     /// Continues until the build is complete or the ring changes.
     private func scan(_ entry: ViewRegistry.Entry) async throws {
         let (node, scope): (NodeCoordination, ViewScope) = (registry.node, try registry.scope(of: entry.id))
-        let ranges: TokenRanges = scope.tokens(of: node.parts.local)
+        let ranges: TokenRanges = scope.tokens(of: node.services.local)
         // Ranges and paired replicas have changed, at a different point of each node's scan.
         if let epoch = entry.build.placementEpoch, epoch != scope.epoch { entry.build.needsCheck = true }
         entry.build.placementEpoch = scope.epoch

@@ -52,7 +52,7 @@ struct CheckStep: Sendable {
     }
 
     private func scan(comparing leaves: Set<UInt16>?) async throws -> ViewScanResponse {
-        let ranges: TokenRanges = scope.tokens(of: node.parts.local)
+        let ranges: TokenRanges = scope.tokens(of: node.services.local)
         let deadline: Duration = registry.now + CheckStep.duration
         var answer: ViewScanResponse = ViewScanResponse(position: request.position)
         while let step = answer.position?.step(in: ranges, node.replica.slices) {
@@ -73,7 +73,7 @@ struct CheckStep: Sendable {
     private func read(
         _ command: ReadCommand, on replica: ReplicaShard, comparing leaves: Set<UInt16>?
     ) async throws -> (LocalPage, LeafSums, [Suspect]) {
-        let (side, local): (ViewSide, NodeID) = (request.side, node.parts.local)
+        let (side, local): (ViewSide, NodeID) = (request.side, node.services.local)
         let page: LocalPage = try await LocalPage(command, of: scope.table(side), on: replica)
         var (sums, suspects): (LeafSums, [Suspect]) = (LeafSums(), [])
         try await page.decode { key, row in
@@ -129,7 +129,7 @@ struct CheckStep: Sendable {
 
     private func peer(for suspect: Suspect, _ side: ViewSide) -> NodeID? {
         guard let token = suspect.key(side)?.token, let own = suspect.key(request.side)?.token else { return nil }
-        let (replicas, local): ([NodeID], NodeID) = (scope.replicas(of: token), node.parts.local)
+        let (replicas, local): ([NodeID], NodeID) = (scope.replicas(of: token), node.services.local)
         if side == request.side {
             guard replicas.count > 1, let position = replicas.firstIndex(of: local) else { return nil }
             return replicas[(position + 1) % replicas.count]

@@ -55,13 +55,13 @@ struct RowFixer: Sendable {
 
     /// Returns one page if all replicas agree, and otherwise one for each.
     private func read(_ key: RowKey, _ side: ViewSide, on shard: ShardCoordination) async throws -> [ReadPage] {
-        let (table, time): (UUID, any TimeSource) = (scope.table(side), node.parts.host.time)
+        let (table, time): (UUID, any TimeSource) = (scope.table(side), node.services.host.time)
         let merged: MergedPage = try await shard.reads.page(
             LocalPage.request(key.command, of: table, now: time.wallSeconds), plan(key.token, on: shard), .all,
             ReadPolicy(speculation: .never, repairs: side == .base), timeoutMilliseconds: RowFixer.timeoutMilliseconds)
         guard shard.view.placementEpoch == scope.epoch else { throw ViewFailure.ringChange }
         // The ticket admits rows from a replica that has not yet performed a truncation that has begun here.
-        let stamp: Int64 = node.parts.truncations.begun(table)
+        let stamp: Int64 = node.services.truncations.started(table)
         if merged.pages.contains(where: { $0.truncation < stamp }),
             stamp > time.wallMicroseconds - RowFixer.truncationMicroseconds
         {
@@ -86,7 +86,7 @@ struct RowFixer: Sendable {
             }
             let (plan, end): (ReplicaPlan, WriteOutcome) = (try plan(update.key.token, on: shard), WriteOutcome())
             shard.writes.write(
-                mutation.span.bytes, to: store.table(update.table), plan, positions: plan.everybody, ticket: ticket,
+                mutation.span.bytes, to: store.table(update.table), plan, positions: plan.allPositions, ticket: ticket,
                 timeoutMilliseconds: RowFixer.timeoutMilliseconds, observer: end, tag: 0)
             try await end.wait().get()
         }

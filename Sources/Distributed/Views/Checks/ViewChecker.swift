@@ -34,7 +34,7 @@ final class ViewChecker: @unchecked Sendable {
     }
 
     func register() {
-        let messages: MessageService = registry.node.parts.messages
+        let messages: MessageService = registry.node.services.messages
         messages.handle(.viewStatus) { [weak self] message in
             guard let self else { throw ViewFailure.stopping }
             return try handleStatusRequest(StatusRequest(message.body))
@@ -57,10 +57,10 @@ final class ViewChecker: @unchecked Sendable {
         let hasUpgraded: Bool = formats.map { $0 < written } ?? false
         formats = written
         let (hasReturned, hasLeft): (Bool, Bool) = pollMemberChanges()
-        let times: TruncationTimes = registry.node.parts.truncations
+        let times: TruncationTimes = registry.node.services.truncations
         for entry in registry.entries {
             let tables: [UUID] = [entry.projection.base.id, entry.id]
-            let stamps: [Int64] = tables.flatMap { [times.begun($0), times.finished($0)] }
+            let stamps: [Int64] = tables.flatMap { [times.started($0), times.finished($0)] }
             if let known = entry.truncations, known != stamps { entry.checks.request("a table was truncated", at: now) }
             // Its old view rows can spread by repair, while its base replica removes them from one partner only.
             // Members are not watched while there are no views, so the change may be older than a new entry.
@@ -80,18 +80,18 @@ final class ViewChecker: @unchecked Sendable {
 
     private func pollMemberChanges() -> (hasReturned: Bool, hasLeft: Bool) {
         let before: [NodeID: Bool] = writable
-        writable = registry.members.reduce(into: [:]) { $0[$1] = registry.node.parts.liveness.takesWrites($1) }
+        writable = registry.members.reduce(into: [:]) { $0[$1] = registry.node.services.liveness.acceptsWrites($1) }
         return (writable.contains { $0.value && before[$0.key] == false }, before.keys.contains { writable[$0] == nil })
     }
 
     func sendCheckRequests() {
-        let parts: NodeCoordination.Parts = registry.node.parts
-        let candidates: [NodeID] = registry.topology.owners.map(\.id).filter { parts.liveness.isAlive($0) }
-        guard !candidates.isEmpty, registry.members.contains(parts.local) else { return }
+        let services: NodeCoordination.Services = registry.node.services
+        let candidates: [NodeID] = registry.topology.owners.map(\.id).filter { services.liveness.isAlive($0) }
+        guard !candidates.isEmpty, registry.members.contains(services.local) else { return }
         for entry in registry.entries where entry.checks.pending != nil && entry.build.position == nil {
             if entry.checks.isRunning(at: registry.now) { continue }
             let leader: NodeID = candidates[Int((entry.id.high ^ entry.id.low) % UInt64(candidates.count))]
-            parts.messages.send(.viewStatus, StatusRequest(view: entry.id, kind: .wantCheck).bytes, to: leader)
+            services.messages.send(.viewStatus, StatusRequest(view: entry.id, kind: .wantCheck).bytes, to: leader)
         }
     }
 

@@ -24,7 +24,7 @@ struct ViewSender: Sendable {
         }
         let tasks: [LoopWork<Bool, any Error>] = zip(node.shards, byShard).compactMap { [node] shard, updates in
             if updates.isEmpty { return nil }
-            return LoopWork("send view updates", on: shard.replica.store.loop, of: node.parts.host) {
+            return LoopWork("send view updates", on: shard.replica.store.loop, of: node.services.host) {
                 await ViewSender(node: node).send(updates, from: shard)
             }
         }
@@ -43,7 +43,7 @@ struct ViewSender: Sendable {
         let base: ReplicaPlan = try shard.view.plan(for: replication, baseToken)
         let plan: ReplicaPlan = try shard.view.plan(for: replication, token)
         let partner: Int? = ViewPairing.partner(of: shard.view.local, base: base.set, view: plan.set)
-        return (plan, partner.map { 1 << UInt64($0) } ?? plan.everybody)
+        return (plan, partner.map { 1 << UInt64($0) } ?? plan.allPositions)
     }
 
     private func send(_ updates: [Update], from shard: ShardCoordination) async -> Bool {

@@ -40,7 +40,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         (self.index, self.requestCheck) = (index, requestCheck)
         shard = node.shards[index]
         replica = shard.replica
-        let outbox: ViewOutbox = ViewOutbox(outbox, replica: replica, generation: node.parts.generation) { token in
+        let outbox: ViewOutbox = ViewOutbox(outbox, replica: replica, generation: node.services.generation) { token in
             node.replica.slices.shard(of: token) == index
         }
         delivery = ViewDelivery(
@@ -80,8 +80,8 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
     /// The ticket for updates from rows of a base table that are read after this call.
     func ticket(for base: UUID) -> WriteTicket {
         WriteTicket(
-            .client, schemaEpoch: schemaEpoch, truncation: delivery.sender.node.parts.truncations.newest,
-            madeAt: replica.dateOfStoredRows(in: base))
+            .client, schemaEpoch: schemaEpoch, truncation: delivery.sender.node.services.truncations.newest,
+            createdAtMicroseconds: replica.hintTimeForStoredRows(in: base))
     }
 
     func apply(_ mutation: [UInt8], to table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError)
@@ -220,7 +220,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         while hasMore, !delivery.isStopped, projections[batch.base] != nil {
             var rows: [BaseChange.Transition] = []
             hasMore = try await change.readDeleted(scan, into: &rows)
-            if delivery.sender.node.parts.truncations.begun(batch.base) > first.ticket.truncation ?? 0 { return false }
+            if delivery.sender.node.services.truncations.started(batch.base) > first.ticket.truncation ?? 0 { return false }
             batch.ticket.schemaEpoch = schemaEpoch
             batch.mutations = try updates(of: rows, in: batch.base).flatMap {
                 $0.mutations(byteLimit: replica.store.log.mutationLimit)

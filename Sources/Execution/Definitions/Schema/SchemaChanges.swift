@@ -96,7 +96,7 @@ package final class SchemaChanges: SchemaStatements {
         } catch let error as CQLError { throw error } catch {
             throw CQLError.serverError(message: "The schema could not be changed: \(StorageFailure.message(error))")
         }
-        if let blocker = applied?.obstacle(to: decided.epoch) {
+        if let blocker = applied?.pendingReason(to: decided.epoch) {
             throw CQLError.serverError(
                 message: "The schema change was committed and will be applied, but this node could not apply it yet "
                     + "and keeps trying: \(blocker)")
@@ -171,7 +171,7 @@ package final class SchemaChanges: SchemaStatements {
     private func waitForPlacement(_ keyspace: String) async throws -> Bool {
         for _ in 0..<Int(min(timeout / 2, SchemaChanges.placementTimeout) / SchemaChanges.placementPollInterval) {
             guard let present = log.current else { break }
-            if !present.isChangingReplication(of: keyspace), applied?.obstacle(to: present.epoch) == nil { return true }
+            if !present.isChangingReplication(of: keyspace), applied?.pendingReason(to: present.epoch) == nil { return true }
             try await time.sleep(for: SchemaChanges.placementPollInterval)
         }
         return log.current?.isChangingReplication(of: keyspace) != true

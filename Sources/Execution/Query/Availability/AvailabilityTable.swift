@@ -34,7 +34,7 @@ enum AvailabilityTable {
         try context.login?.check(statement, keyspace: context.keyspace, executor.catalog.schema)
         let demand: ReplicaDemand = try ReplicaDemand(statement, on: executor)
         var availability: ReplicaAvailability = ReplicaAvailability(demand, executor.coordination.view)
-        availability.silent = await executor.group.coordination.parts.messages.silentNodes(
+        availability.silent = await executor.group.coordination.services.messages.silentNodes(
             among: availability.livePeers, within: pingTimeout, executor.host)
         return availability.rows(statement: text)
     }

@@ -41,7 +41,7 @@ struct ReplicaAvailability {
             "replica_sets": .int(Set(demand.parts.map(\.plan.set.fingerprint)).count),
             "down": names(peers.filter { !view.liveness.isAlive($0) }),
             "silent": names(livePeers.filter { silent.contains($0) }),
-            "read_only": names(livePeers.filter { !silent.contains($0) && !view.liveness.takesWrites($0) }),
+            "read_only": names(livePeers.filter { !silent.contains($0) && !view.liveness.acceptsWrites($0) }),
         ]
         return demand.levels.compactMap { level in
             let all: [Quorum] = demand.parts.flatMap { quorums(of: $0, at: level) }
@@ -81,7 +81,7 @@ struct ReplicaAvailability {
         guard hasReplicas else {
             return level == .any ? (nil, "ANY succeeds only if the coordinator can store a hint.") : (false, nil)
         }
-        let candidates: [NodeID] = batchLogNodes.filter { view.liveness.takesWrites($0) }
+        let candidates: [NodeID] = batchLogNodes.filter { view.liveness.acceptsWrites($0) }
         if candidates.isEmpty, !batchLogNodes.isEmpty, level != .any {
             return (false, "The batch log needs another live node in the coordinator's datacenter.")
         }

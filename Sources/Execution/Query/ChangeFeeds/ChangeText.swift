@@ -150,7 +150,7 @@ struct ChangeText {
         _ operation: String, _ partition: FeedEvent.Partition, _ clustering: [UInt8]?, _ deletion: Deletion,
         in event: FeedEvent, _ bounds: [(String, String)] = []
     ) throws -> Fields {
-        let leading: [(String, String)] = event.isOfSnapshot ? [ChangeText.snapshotFlag] : []
+        let leading: [(String, String)] = event.isFromSnapshot ? [ChangeText.snapshotFlag] : []
         return Fields(
             operation: operation, key: try values.key(partition.key, clustering),
             details: ChangeValues.object(leading + [("timestamp", "\(deletion.timestamp)")] + bounds))

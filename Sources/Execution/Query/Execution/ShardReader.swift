@@ -79,7 +79,7 @@ final class ShardReader: @unchecked Sendable {
             return try await select(requestedPlan, values, context, text: text, mayScanLocally: false)
         } catch {
             if TombstoneReport.isCause(of: error) {
-                node.noteTombstones(TombstoneReport(read, plan, context, isFailure: true))
+                node.reportTombstones(TombstoneReport(read, plan, context, isFailure: true))
             }
             throw error
         }
@@ -88,7 +88,7 @@ final class ShardReader: @unchecked Sendable {
             return try await select(requestedPlan, values, context, text: text, mayScanLocally: mayScanLocally)
         }
         let warnings: [String] = read.run.tombstoneWarnings(text, limit: node.limits.tombstoneWarnCount)
-        if !warnings.isEmpty { node.noteTombstones(TombstoneReport(read, plan, context, isFailure: false)) }
+        if !warnings.isEmpty { node.reportTombstones(TombstoneReport(read, plan, context, isFailure: false)) }
         let scoringWarnings: [String] = read.run.bindings.texts?.warnings ?? []
         return QueryResult(.rows(read.result(complete: read.isComplete)), warnings: plan.warnings + warnings + scoringWarnings)
     }

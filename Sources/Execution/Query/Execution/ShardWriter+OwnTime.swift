@@ -11,7 +11,7 @@ extension ShardWriter {
     /// Refuses to assign a timestamp if most other nodes disagree with this node's clock. Counter updates are exempt.
     func checkClock(_ table: CompiledTable) throws(CQLError) {
         let clock: DataClock = coordination.view.clock.data
-        guard clock.needsCare, !table.isCounter, let fault = clock.skew.fault else { return }
+        guard clock.needsSlowPath, !table.isCounter, let fault = clock.skew.fault else { return }
         throw .overloaded(
             message: "This node cannot assign timestamps, because its \(fault) of most other nodes. Use another node, "
                 + "or send a timestamp with the write, until the clock is corrected")
@@ -20,7 +20,7 @@ extension ShardWriter {
     /// Makes writes supersede those that this node wrote before its clock was set back. It reads the data to be
     /// overwritten and raises the timestamp if that data is from the future. Other rows get the correct time.
     func supersedingFutureWrites(_ workItems: [PartitionWork], _ context: RequestContext) async throws -> [PartitionWork] {
-        guard coordination.view.clock.data.givenAhead != nil else { return workItems }
+        guard coordination.view.clock.data.latestFutureTimestamp != nil else { return workItems }
         var written: [PartitionWork] = []
         for work in workItems {
             // Counter deltas add up regardless of their timestamps, but a deletion must be later than they are.
@@ -46,7 +46,7 @@ extension ShardWriter {
         guard work.deletesRanges else { return .min }
         // The clock notices that it was set back only when it is read.
         _ = dataClock.current
-        guard dataClock.givenAhead != nil || !dataClock.skew.skewedPeers.isEmpty else { return .min }
+        guard dataClock.latestFutureTimestamp != nil || !dataClock.skew.skewedPeers.isEmpty else { return .min }
         return try await timestampAfter(work, levels.serial == .localSerial ? .localQuorum : .quorum, levels.timeout, trace)
     }
 

@@ -78,10 +78,10 @@ final class VectorSearchRead: @unchecked Sendable {
             var horizon: Float = .infinity
             for command in whole {
                 var indexCommand: IndexCommand = IndexCommand(
-                    index: target.id, terms: [], partitions: command.partitions, placeLimit: count)
+                    index: target.id, terms: [], partitions: command.partitions, rowKeyLimit: count)
                 indexCommand.nearestTo = vector
                 for answer in try await search.responses(to: indexCommand, command) {
-                    guard case .places(let rowKeys, let isExhaustive, let reach) = answer else { return false }
+                    guard case .rowKeys(let rowKeys, let isExhaustive, let reach) = answer else { return false }
                     isComplete = isComplete && isExhaustive
                     horizon = min(horizon, reach)
                     let new: [IndexedRowKey] = rowKeys.filter { seen.insert($0).inserted }

@@ -140,7 +140,7 @@ extension ShardExecutor {
     }
 
     /// Replaces the advice to use ALLOW FILTERING if a guardrail forbids it for the client.
-    package func advising(_ failure: CQLError, for login: Login?) -> CQLError {
+    package func adjustingAdvice(_ failure: CQLError, for login: Login?) -> CQLError {
         guard isGuarded, case .invalid(let message) = failure, message.hasSuffix(SelectPlanner.filteringAdvice),
             guardrails(for: login).disabledFeatures.contains(.allowFiltering)
         else { return failure }

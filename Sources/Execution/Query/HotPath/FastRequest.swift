@@ -42,9 +42,9 @@ public enum FastOutcome {
     /// The request waits for replicas, or for the data read to become durable. The observer is or has been notified.
     case pending
     /// Another shard owns the partition.
-    case elsewhere(Int)
+    case otherShard(Int)
     /// The store is applying backpressure, so the write must wait. Nothing was done.
-    case noRoom
+    case backpressured
     /// The request needs the general path. Nothing was done.
     case notFast
 }

@@ -107,11 +107,11 @@ extension ShardExecutor {
     /// Returns nil if too few replicas are up, or too many reads are in flight.
     private func startFetch(
         _ statement: FastStatement, _ request: FastRequest, _ plan: ReplicaPlan, _ token: Token
-    ) -> (RowRead, RowReads.Question, alive: UInt64)? {
+    ) -> (RowRead, RowReads.Parameters, alive: UInt64)? {
         let (group, alive) = (plan.readGroup(request.parameters.consistency), coordination.view.alive(of: plan))
         guard group.isMet(by: alive), let pending = coordination.rowReads.take() else { return nil }
         pending.request.write(request.body)
-        let question = RowReads.Question(
+        let question = RowReads.Parameters(
             table: statement.table.definition.id, token: token, group: group,
             speculation: statement.speculation, slot: statement.slot, timeoutMilliseconds: readTimeoutMilliseconds)
         return (pending, question, alive)

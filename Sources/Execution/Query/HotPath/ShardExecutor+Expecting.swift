@@ -13,7 +13,7 @@ extension ShardExecutor {
         var tokens = InlineArray<16, Token>(repeating: .minimum)
         guard var execution = ahead.next() else { return }
         guard var id = StatementID(execution.statementID.bytes), let first = fastStatement(id),
-            first.store.isWorthExpecting
+            first.store.isWorthPrefetching
         else {
             ahead.passOverAll()
             return
@@ -35,6 +35,6 @@ extension ShardExecutor {
             }
             (id, source) = (other, statement.singleKey?.source)
         }
-        first.store.expect(tokens.span.extracting(first: count))
+        first.store.prefetch(tokens.span.extracting(first: count))
     }
 }

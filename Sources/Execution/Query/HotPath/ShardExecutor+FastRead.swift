@@ -24,7 +24,7 @@ extension ShardExecutor {
         guard try buffers.encodeKeys(of: statement) else { return .notFast }
         let token = buffers.token
         let shard: Int = slices.shard(of: token)
-        if shard != index { return .elsewhere(shard) }
+        if shard != index { return .otherShard(shard) }
         let plan: ReplicaPlan = statement.ring.plan(of: token)
         guard plan.isReadHere(at: level) else { return try readWithPeers(statement, request, plan, token, observer) }
         let answer: SingleRowResult = try readRow(statement, token)
@@ -79,13 +79,13 @@ extension ShardExecutor {
         }
         let answer: SingleRowResult = try readRow(statement, token)
         if case .needsCursor = answer { return .notFast }
-        guard !store.isLastReadDoubtful, let pending = coordination.rowReads.take() else { return .notFast }
+        guard !store.isLastReadNeverDurable, let pending = coordination.rowReads.take() else { return .notFast }
         let buffers: FastBuffers = self.buffers
         let now: Int64 = time.wallMicroseconds / 1_000_000
         let frame = RowDigest.Frame(
             columns: statement.comparedColumns, nowSeconds: now,
             graceStart: statement.table.definition.options.graceStart(at: now))
-        let question = RowReads.Question(
+        let question = RowReads.Parameters(
             table: statement.table.definition.id, token: token, group: group,
             speculation: statement.speculation, slot: statement.slot, timeoutMilliseconds: readTimeoutMilliseconds)
         do {

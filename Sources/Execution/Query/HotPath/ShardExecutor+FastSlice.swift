@@ -38,7 +38,7 @@ extension ShardExecutor {
         let plan: ReplicaPlan = statement.ring.plan(of: token)
         let isLocalRead: Bool = plan.isReadHere(at: level)
         guard isLocalRead || plan.isComparedHere(at: level) || plan.isFetched(at: level) else { return .notFast }
-        if slices.shard(of: token) != index { return .elsewhere(slices.shard(of: token)) }
+        if slices.shard(of: token) != index { return .otherShard(slices.shard(of: token)) }
         guard statement.pages.isWorthTrying() else { return .notFast }
         turnStepCount &+= 16
         guard let slice = slice(of: read, statement.table), let limit = limit(of: read) else { return .notFast }
@@ -165,7 +165,7 @@ extension ShardExecutor {
         guard let pending = coordination.rowReads.take() else { return .notFast }
         reply(&pending.reply)
         pending.request.write(request.body)
-        let question = RowReads.Question(
+        let question = RowReads.Parameters(
             table: pageRequest.table, token: command.partitions.start.token, group: group,
             speculation: statement.speculation, slot: statement.slot, timeoutMilliseconds: readTimeoutMilliseconds)
         coordination.rowReads.begin(

@@ -73,7 +73,7 @@ extension ShardExecutor {
         var part = FastRequest(request.parameters, body: body, version: version)
         guard part.isSupported, request.type != .counter else { return nil }
         let timestamp: Int64 = context.timestamp ?? nextTimestamp()
-        if context.timestamp == nil, dataClock.needsCare { return nil }
+        if context.timestamp == nil, dataClock.needsSlowPath { return nil }
         var batch = SimpleBatch(statementCount: request.statementCount)
         var cursor: BatchCursor = request.statements(version: version)
         let bytes = unsafe RawSpan(_unsafeBytes: body)

@@ -107,6 +107,6 @@ extension ShardExecutor {
         guard !statement.isRead, request.parameters.timestamp == QueryParameters.noTimestamp else { return statement }
         // Assign the timestamp here, so that a script's statements keep their order across shards.
         request.parameters.timestamp = nextTimestamp()
-        return dataClock.needsCare ? nil : statement
+        return dataClock.needsSlowPath ? nil : statement
     }
 }

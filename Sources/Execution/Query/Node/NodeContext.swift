@@ -44,7 +44,7 @@ public final class NodeContext: @unchecked Sendable {
     /// Commits role changes. Nil for a node without roles.
     package let roleChanges: (any RoleStatements)?
     /// Called for reads that scan too many tombstones.
-    package let noteTombstones: @Sendable (TombstoneReport) -> Void
+    package let reportTombstones: @Sendable (TombstoneReport) -> Void
     /// Sends traces to a collector, if one is configured.
     package let exportTrace: (@Sendable (CompletedTrace) -> Void)?
     /// Executes a backup statement whose permissions have been checked. Backup jobs start after the shards.
@@ -53,7 +53,7 @@ public final class NodeContext: @unchecked Sendable {
     package init(
         local: LocalNodeDescription, host: Host, sources: Sources, schemaChanges: any SchemaStatements,
         roleChanges: (any RoleStatements)?, limits: QueryLimits,
-        noteTombstones: @escaping @Sendable (TombstoneReport) -> Void,
+        reportTombstones: @escaping @Sendable (TombstoneReport) -> Void,
         exportTrace: (@Sendable (CompletedTrace) -> Void)?
     ) {
         self.local = local
@@ -63,7 +63,7 @@ public final class NodeContext: @unchecked Sendable {
         self.sources = sources
         self.schemaChanges = schemaChanges
         self.roleChanges = roleChanges
-        self.noteTombstones = noteTombstones
+        self.reportTombstones = reportTombstones
         self.exportTrace = exportTrace
     }
 

@@ -33,12 +33,12 @@ struct CandidateSearch: @unchecked Sendable {
             left = left.dropFirst(some.count)
             let searches: [LoopWork<IndexResponse, any Error>] = some.map { (part: Part) in
                 let search: IndexCommand = choice.command(
-                    part.command.partitions, placeLimit: CandidateSearch.exactCount,
+                    part.command.partitions, rowKeyLimit: CandidateSearch.exactCount,
                     entryLimit: 4 * CandidateSearch.exactCount)
                 return reader.proxy.startSearch(search, part.replicas, plan.table, read, context)
             }
             for (part, search) in zip(some, searches) {
-                guard case .places(let rowKeys, isComplete: true, _) = try await search.value() else { return false }
+                guard case .rowKeys(let rowKeys, isComplete: true, _) = try await search.value() else { return false }
                 count += rowKeys.count
                 if count > CandidateSearch.exactCount { return false }
                 commands += part.command.rows(at: rowKeys, namesPartitions: choice.use.index.target.namesPartitions)

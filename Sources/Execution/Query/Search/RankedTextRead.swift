@@ -81,7 +81,7 @@ struct RankedTextRead {
 
     private func entries(of whole: ReadCommand, _ clauses: [TextClause], _ count: Int) async throws -> [RankedRowKey]? {
         var command: IndexCommand = IndexCommand(
-            index: target.id, terms: [], partitions: whole.partitions, placeLimit: count)
+            index: target.id, terms: [], partitions: whole.partitions, rowKeyLimit: count)
         command.text = TextSearch(.best(scorer.scoring), clauses: clauses)
         var entries: [RankedRowKey] = []
         for answer in try await search.responses(to: command, whole) {

@@ -109,18 +109,18 @@ public struct RequestStatistics: Sendable {
     public func table(at slot: Int) -> UUID? { tableIDs.indices.contains(slot - 1) ? tableIDs[slot - 1] : nil }
 
     /// Records a successful request. Hot: runs once per request.
-    public mutating func note(_ kind: RequestKind, level: Int, slot: Int, nanoseconds: UInt64) {
+    public mutating func record(_ kind: RequestKind, level: Int, slot: Int, nanoseconds: UInt64) {
         if level < 12 { kinds[kind.rawValue].levels[level] &+= 1 }
         guard slot < tables.count else { return kinds[kind.rawValue].nanoseconds.record(nanoseconds) }
         tables[slot].record(nanoseconds, kind, alsoIn: &kinds[kind.rawValue].nanoseconds)
     }
 
     /// The way in which a request failed.
-    public enum Mishap: Sendable {
+    public enum FailureKind: Sendable {
         case timeout, unavailable, failure
     }
 
-    public mutating func note(_ failureKind: Mishap, _ kind: RequestKind) {
+    public mutating func record(_ failureKind: FailureKind, _ kind: RequestKind) {
         switch failureKind {
         case .timeout: kinds[kind.rawValue].timeouts &+= 1
         case .unavailable: kinds[kind.rawValue].unavailables &+= 1
@@ -130,7 +130,7 @@ public struct RequestStatistics: Sendable {
 
     /// Counts a statement as prepared or unprepared.
     @inline(__always)
-    public mutating func noteStatement(isPrepared: Bool) {
+    public mutating func recordStatement(isPrepared: Bool) {
         if isPrepared { preparedStatementCount &+= 1 } else { textStatementCount &+= 1 }
     }
 

@@ -3,7 +3,7 @@ import DataModel
 import Environment
 import Primitives
 
-extension RequestStatistics.Mishap {
+extension RequestStatistics.FailureKind {
     /// Classifies an error. Returns nil for client errors.
     package init?(_ error: CQLError) {
         switch error {
@@ -35,12 +35,12 @@ extension ShardExecutor {
         do {
             let value: Value = try await work()
             let table: UUID? = statement?.table?.definition.id
-            requests.note(
+            requests.record(
                 kind, level: Int(context.consistency.rawValue), slot: table.map { requests.slot(of: $0) } ?? 0,
                 nanoseconds: host.time.monotonicNanoseconds &- start)
             return value
         } catch {
-            if let failureKind = RequestStatistics.Mishap(StorageFailure.cqlError(error)) { requests.note(failureKind, kind) }
+            if let failureKind = RequestStatistics.FailureKind(StorageFailure.cqlError(error)) { requests.record(failureKind, kind) }
             throw error
         }
     }

@@ -290,7 +290,7 @@ final class TransactionRun: @unchecked Sendable {
             if warnings.isEmpty {
                 warnings = read.run.tombstoneWarnings(text, limit: executor.node.limits.tombstoneWarnCount)
                 if !warnings.isEmpty {
-                    executor.node.noteTombstones(TombstoneReport(read, select.plan, context, isFailure: false))
+                    executor.node.reportTombstones(TombstoneReport(read, select.plan, context, isFailure: false))
                 }
             }
             let rows: QueryRows = read.result(complete: true)

@@ -2,18 +2,18 @@ import Primitives
 
 /// The object storage of a world, which all its machines share through `Host.objects`. Every bucket exists.
 ///
-///     world.objects.faults.failureAfterEffect = 0.1
+///     world.objects.faults.failureAfterEffectProbability = 0.1
 ///     world.objects["bucket"].corrupt("prefix/manifest.json")
 ///
 /// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
 package final class SimulatedObjects: @unchecked Sendable {
     package struct Faults: Sendable {
         /// The probability that a request fails without an effect.
-        package var failureBeforeEffect: Double = 0
+        package var failureBeforeEffectProbability: Double = 0
         /// The probability that a request takes effect and then fails.
-        package var failureAfterEffect: Double = 0
+        package var failureAfterEffectProbability: Double = 0
         /// The probability that a read returns too few bytes, without an error.
-        package var truncatedRead: Double = 0
+        package var truncatedReadProbability: Double = 0
         /// The latency of a request. It takes effect halfway through.
         package var delay: ClosedRange<Duration> = Duration.milliseconds(1)...Duration.milliseconds(1)
         package var isUnreachable: Bool = false
@@ -68,11 +68,11 @@ package final class SimulatedObjects: @unchecked Sendable {
     func failure(of request: Request) -> Failure? {
         if faults.isUnreachable || faults.unreachableFrom.contains(request.machine) { return .beforeEffect }
         if let failure = intercept?(request) { return failure }
-        if generator.chance(faults.failureBeforeEffect) { return .beforeEffect }
-        return generator.chance(faults.failureAfterEffect) ? .afterEffect : nil
+        if generator.chance(faults.failureBeforeEffectProbability) { return .beforeEffect }
+        return generator.chance(faults.failureAfterEffectProbability) ? .afterEffect : nil
     }
 
     func deliveredByteCount(of byteCount: Int) -> Int {
-        byteCount > 0 && generator.chance(faults.truncatedRead) ? generator.below(byteCount) : byteCount
+        byteCount > 0 && generator.chance(faults.truncatedReadProbability) ? generator.below(byteCount) : byteCount
     }
 }

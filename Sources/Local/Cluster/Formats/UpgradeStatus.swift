@@ -19,10 +19,10 @@ package struct UpgradeStatus: Sendable {
     /// All nodes that have not left, sorted by ID.
     package let nodes: [Node]
 
-    package init(_ metadata: ClusterMetadata, told: [EndpointState], isUp: (NodeID) -> Bool) {
+    package init(_ metadata: ClusterMetadata, endpoints: [EndpointState], isUp: (NodeID) -> Bool) {
         self.written = metadata.formats
         self.nodes = metadata.members.filter { $0.state != .left }.map { member in
-            let state: EndpointState? = told.first { $0.id == member.id }
+            let state: EndpointState? = endpoints.first { $0.id == member.id }
             // A node announces all its states together, so a release without a format version means the first version.
             let formats: FormatVersion? = state?[.formats].flatMap { FormatVersion($0) }
             return Node(

@@ -45,7 +45,7 @@ public final class Liveness: @unchecked Sendable {
     /// Whether a node is believed to be up and to accept writes.
     ///
     /// Hot: once per replica of a write.
-    public func takesWrites(_ id: NodeID) -> Bool {
+    public func acceptsWrites(_ id: NodeID) -> Bool {
         LivenessTable.state(of: id, in: table.load(ordering: .acquiring)) == LivenessTable.up
     }
 
@@ -53,12 +53,12 @@ public final class Liveness: @unchecked Sendable {
     package var version: UInt64 { changes.load(ordering: .acquiring) }
 
     /// Records whether a node reports that it accepts writes.
-    package func set(_ id: NodeID, takesWrites: Bool) {
+    package func set(_ id: NodeID, acceptsWrites: Bool) {
         shared.withLock { shared in
-            if takesWrites { shared.impaired.remove(id) } else { shared.impaired.insert(id) }
+            if acceptsWrites { shared.impaired.remove(id) } else { shared.impaired.insert(id) }
             guard let current = shared.tables.last, LivenessTable.isAlive(id, in: current.address) else { return }
             // The node has a slot already, so the table need not grow.
-            _ = current.set(id, to: takesWrites ? LivenessTable.up : LivenessTable.impaired)
+            _ = current.set(id, to: acceptsWrites ? LivenessTable.up : LivenessTable.impaired)
             changes.wrappingAdd(1, ordering: .releasing)
         }
     }

@@ -97,7 +97,7 @@ package final class MessageService: Messenger, Sendable {
 
     /// Sets the callback that is called when a message shows that a member has a later epoch than this node. It runs on
     /// any loop, before the message is handled.
-    package func whenBehind(_ body: @escaping @Sendable (UInt64) -> Void) {
+    package func onEpochBehind(_ body: @escaping @Sendable (UInt64) -> Void) {
         context.memberIsAhead.set(body)
     }
 

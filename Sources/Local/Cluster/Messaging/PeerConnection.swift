@@ -201,7 +201,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
                 refusal = reason
             } else {
                 open(link.limits)
-                shard.saw(welcome.epoch, of: welcome.node)
+                shard.observeEpoch(welcome.epoch, of: welcome.node)
                 return link.opened(self, welcome)
             }
         case .refusal(let reason): refusal = reason
@@ -221,7 +221,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
             let link: PeerLink = shard.makeAccepted(hello, self)
             self.link = link
             open(link.limits)
-            shard.saw(hello.epoch, of: hello.sender)
+            shard.observeEpoch(hello.epoch, of: hello.sender)
             shard.context.callbacks.event(.opened(hello.sender, hello.lane))
         case .refusal(let refusal):
             if let address = connection?.remoteAddress { shard.context.callbacks.event(.refused(address, refusal)) }
@@ -256,7 +256,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
             if isOutbound, !header.isResponse { return .unexpectedRequest }
             let end: Int = offset &+ header.messageByteCount
             let body = UnsafeRawBufferPointer(rebasing: payload[(offset &+ MessageHeader.byteCount)..<end])
-            if header.epoch > shard.turn.epoch { shard.saw(header.epoch, of: link.peer) }
+            if header.epoch > shard.turn.epoch { shard.observeEpoch(header.epoch, of: link.peer) }
             latestClock = max(latestClock, header.clock)
             shard.dispatch(header, body, link)
             guard phase == .open else { return nil }

@@ -296,7 +296,7 @@ public final class ShardMessages: @unchecked Sendable {
     var traffic: [PeerTraffic] { links.traffic(with: requests) }
 
     /// Reports that a peer has a later epoch.
-    package func saw(_ epoch: UInt64, of node: NodeID) {
+    package func observeEpoch(_ epoch: UInt64, of node: NodeID) {
         guard epoch > turn.epoch else { return }
         // The epochs of another cluster say nothing about this one.
         if knows(node) { context.memberIsAhead.function?(epoch) }

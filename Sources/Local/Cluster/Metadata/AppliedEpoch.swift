@@ -30,7 +30,7 @@ package final class AppliedEpoch: Sendable {
     package var failure: String? { state.withLock(\.failure) }
 
     /// Returns why the node has not yet applied an epoch that it has learned, or nil if it has.
-    package func obstacle(to epoch: UInt64) -> String? {
+    package func pendingReason(to epoch: UInt64) -> String? {
         state.withLock { state in
             state.epoch >= epoch ? nil : state.failure ?? "the node is still starting"
         }

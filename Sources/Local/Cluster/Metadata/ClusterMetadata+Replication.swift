@@ -68,5 +68,5 @@ extension RingChange {
     }
 
     /// A noun phrase that names the change in messages.
-    package var words: String { "\(kind.words) \(target?.keyspace ?? node.description)" }
+    package var nounPhrase: String { "\(kind.nounPhrase) \(target?.keyspace ?? node.description)" }
 }

@@ -34,7 +34,7 @@ package enum RingChangeRefused: Error, Equatable, Sendable, CustomStringConverti
     package var description: String {
         switch self {
         case .busy(let kind, let node):
-            "Another topology change is in progress: \(kind.words) \(node). Wait for it to finish, or abort it"
+            "Another topology change is in progress: \(kind.nounPhrase) \(node). Wait for it to finish, or abort it"
         case .changingReplication(let keyspace):
             "The replication of keyspace \(keyspace) is being changed; 'nodetool ringchanges' shows what that waits for"
         case .onlyReplica(let keyspaces):
@@ -72,7 +72,7 @@ extension RingChangeRefused {
 
 extension RingChange.Kind {
     /// The noun phrase that precedes the node's name in messages.
-    package var words: String {
+    package var nounPhrase: String {
         switch self {
         case .join: "the bootstrap of"
         case .replace: "the replacement by"
@@ -131,12 +131,12 @@ extension ClusterMetadata {
     package static let builtInKeyspaces: Set<String> = expendableKeyspaces.union(["system_auth"])
 
     /// Returns another member with this name that has not left.
-    package func namesake(of node: NodeID, called name: String) -> Member? {
+    package func nameConflict(of node: NodeID, called name: String) -> Member? {
         name.isEmpty ? nil : members.first { $0.name == name && $0.id != node && $0.state != .left }
     }
 
     /// The nodes that were declared lost, or are being replaced or removed.
-    package var givenUpNodes: Set<NodeID> { lostNodes.union(changes.filter { !$0.isAborting }.compactMap(\.dead)) }
+    package var abandonedNodes: Set<NodeID> { lostNodes.union(changes.filter { !$0.isAborting }.compactMap(\.dead)) }
 
     /// Returns the change in progress that involves a node.
     package func change(of node: NodeID) -> RingChange? {
@@ -283,7 +283,7 @@ extension ClusterMetadata {
     /// Gives the ranges that an aborting change has handed over back to their previous replicas. Those replicas have
     /// received every write since, so no streaming is needed. A dead node has not, and fetches the ranges if it comes
     /// back.
-    package func givingBack(_ id: UUID, after step: UInt64) throws(RingChangeRefused) -> ClusterMetadata {
+    package func revertingHandover(_ id: UUID, after step: UInt64) throws(RingChangeRefused) -> ClusterMetadata {
         guard var change = change(id) else { throw .noSuchChange }
         guard change.isAborting, change.stepEpoch == step else { throw .superseded }
         var after: ClusterMetadata = self

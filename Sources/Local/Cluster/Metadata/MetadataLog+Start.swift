@@ -194,7 +194,7 @@ extension MetadataLog {
             updated.internode = desired.internode
             updated.native = desired.native
             updated.releaseVersion = desired.releaseVersion
-            if metadata.namesake(of: desired.id, called: desired.name) == nil { updated.name = desired.name }
+            if metadata.nameConflict(of: desired.id, called: desired.name) == nil { updated.name = desired.name }
             if updated == entry, !metadata.lostNodes.contains(desired.id) { return }
             do {
                 _ = try await change(timeout: settings.fetchTimeout) { before in
@@ -202,7 +202,7 @@ extension MetadataLog {
                     present.internode = desired.internode
                     present.native = desired.native
                     present.releaseVersion = desired.releaseVersion
-                    if before.namesake(of: desired.id, called: desired.name) == nil { present.name = desired.name }
+                    if before.nameConflict(of: desired.id, called: desired.name) == nil { present.name = desired.name }
                     var after: ClusterMetadata = before
                     after.set(present)
                     after.lostNodes.remove(desired.id)

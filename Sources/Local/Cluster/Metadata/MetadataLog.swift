@@ -158,7 +158,7 @@ package actor MetadataLog {
     }
 
     /// Sets the callback that is notified immediately of a member's new address. Must be called before `start`.
-    package func whenMoved(_ body: @escaping @Sendable (NodeID, SocketAddress) -> Void) {
+    package func onAddressChanged(_ body: @escaping @Sendable (NodeID, SocketAddress) -> Void) {
         addressSeen = body
     }
 

@@ -7,7 +7,7 @@ package struct ClockSkew: Sendable, Hashable {
     /// is not outvoted.
     package var aheadMicroseconds: Int64 = 0
     /// Whether more than half of all members disagree with this clock. The node then assigns no timestamps.
-    package var isFarOff = false
+    package var isOutvoted = false
     /// The members whose clocks differ from this one by half a second or more, sorted, and how far they are ahead.
     package var skewedPeers: [Difference] = []
     /// The offset that moves this node's data clock to the median of the clocks within the threshold.
@@ -22,7 +22,7 @@ package struct ClockSkew: Sendable, Hashable {
 
     /// A description of the skew, such as "clock is 9 minutes ahead", or nil if the clock is fine.
     package var fault: String? {
-        isFarOff ? "clock is \(ClockSkew.describeOffset(aheadMicroseconds))" : nil
+        isOutvoted ? "clock is \(ClockSkew.describeOffset(aheadMicroseconds))" : nil
     }
 
     /// Formats a clock offset, for example as "9 minutes ahead".
@@ -98,7 +98,7 @@ package struct ClockDifferences: Sendable {
             result.skewedPeers.filter { $0.aheadMicroseconds < 0 },
         ]
         where side.count * 2 > memberCount {
-            result.isFarOff = true
+            result.isOutvoted = true
             result.aheadMicroseconds = 0 &- ClockDifferences.median(side.map(\.aheadMicroseconds))
         }
         return result

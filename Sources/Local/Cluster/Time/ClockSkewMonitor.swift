@@ -147,7 +147,7 @@ package final class ClockSkewMonitor: @unchecked Sendable {
             wall: host.time.wallMicroseconds, monotonic: monotonicMicroseconds)
         clock.apply(skew)
         let hasChanged: Bool =
-            skew.isFarOff != reported.isFarOff
+            skew.isOutvoted != reported.isOutvoted
             || skew.skewedPeers.map(\.node) != reported.skewedPeers.map(\.node)
         guard hasChanged else { return }
         reported = skew

@@ -7,7 +7,7 @@ import Synchronization
 ///
 /// Ballots, hints and truncations only need an order, and use `HybridClock`. A data timestamp must also be accurate,
 /// because it is compared with client timestamps. This clock therefore tracks the local wall clock, follows peers only
-/// within the skew of synchronized clocks, and goes back when the wall clock is set back. `givenAhead` then holds the
+/// within the skew of synchronized clocks, and goes back when the wall clock is set back. `latestFutureTimestamp` then holds the
 /// latest timestamp assigned before, and writers must check what they overwrite (docs/decisions/clocks.md).
 ///
 /// Shared by all shards of a node.
@@ -69,7 +69,7 @@ public final class DataClock: Sendable {
     public func next(atWall wall: Int64, after latest: inout Int64) -> Int64 {
         let now: Int64 = wall &+ correction.load(ordering: .relaxed)
         let candidate: Int64 = max(now, max(latest, lastGlobal.load(ordering: .relaxed)) &+ 1)
-        guard !needsCare, !wasSetBack(max(candidate &- 1, last.load(ordering: .relaxed)), now) else { return next() }
+        guard !needsSlowPath, !wasSetBack(max(candidate &- 1, last.load(ordering: .relaxed)), now) else { return next() }
         if candidate > lastAssigned.load(ordering: .acquiring) {
             let leased: Int64 = max(candidate, now &+ DataClock.leaseMicroseconds)
             last.max(leased, ordering: .relaxed)
@@ -116,7 +116,7 @@ public final class DataClock: Sendable {
 
     /// The latest timestamp that this node assigned while its clock was ahead, or nil if that is no longer in the
     /// future.
-    public var givenAhead: Int64? {
+    public var latestFutureTimestamp: Int64? {
         let until: Int64 = aheadUntilMicroseconds.load(ordering: .relaxed)
         if until == 0 { return nil }
         if until > now { return until }
@@ -138,7 +138,7 @@ public final class DataClock: Sendable {
 
     /// The latest timestamp that may have been assigned, or 0 before the first.
     var latestAssigned: Int64 {
-        max(lastAssigned.load(ordering: .relaxed), givenAhead ?? 0)
+        max(lastAssigned.load(ordering: .relaxed), latestFutureTimestamp ?? 0)
     }
 
     // MARK: Skew
@@ -170,14 +170,14 @@ public final class DataClock: Sendable {
     /// already assigned timestamps that are ahead of its clock.
     ///
     /// Hot: once per write without a client timestamp.
-    public var needsCare: Bool {
+    public var needsSlowPath: Bool {
         outvoted.load(ordering: .relaxed) || aheadUntilMicroseconds.load(ordering: .relaxed) != 0
     }
 
     package func apply(_ measured: ClockSkew) {
         lastSkew.withLock { $0 = measured }
         correction.store(measured.correctionMicroseconds, ordering: .relaxed)
-        outvoted.store(measured.isFarOff, ordering: .relaxed)
+        outvoted.store(measured.isOutvoted, ordering: .relaxed)
         agreedOffset.store(now &- measured.aheadMicroseconds &- monotonicMicroseconds, ordering: .relaxed)
     }
 }

@@ -48,7 +48,7 @@ public final class HybridClock: Sendable {
     package var date: Int64 { corrected(current) }
 
     /// Like `next`, with the correction of `date`. Corrected times can repeat.
-    package func nextDate() -> Int64 { corrected(next()) }
+    package func nextCorrected() -> Int64 { corrected(next()) }
 
     /// Like `next`, for a truncation. Every later value of `date` is greater than the result.
     package func nextCutoff() -> Int64 {
@@ -64,7 +64,7 @@ public final class HybridClock: Sendable {
     }
 
     /// Why this clock is too far ahead for peers to follow, or nil if it is not.
-    package var futureFault: String? {
+    package var futureSkewReason: String? {
         let ahead: Int64 = data.skew.aheadMicroseconds
         let lead: Int64 = current &- time.wallMicroseconds &+ ahead
         guard lead > maximumDrift else { return nil }

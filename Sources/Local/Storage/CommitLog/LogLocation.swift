@@ -50,12 +50,12 @@ package struct LogLocation: Equatable, Sendable {
         if let oldest = present.first, oldest > lastSegment &+ 1 { return nil }
         let range: ClosedRange<UInt64> = firstSegment...lastSegment
         if directory != self.directory, !present.contains(where: { range.contains($0) }) {
-            return .damaged(
+            return .corrupt(
                 file: self.directory + "/" + LogFormat.segmentName(firstSegment), offset: 0,
                 reason: "the node stopped without closing its commit log, which is not in \(directory)")
         }
         guard let missing = range.first(where: { !present.contains($0) }) else { return nil }
-        return .damaged(
+        return .corrupt(
             file: directory + "/" + LogFormat.segmentName(missing), offset: 0, reason: "the segment is missing")
     }
 }
@@ -74,12 +74,12 @@ package struct LogLocationFile: Sendable {
 
     /// Returns nil if no location is recorded.
     ///
-    /// - Throws: `.damaged` if the file is corrupt.
+    /// - Throws: `.corrupt` if the file is corrupt.
     func read() async throws(StorageError) -> LogLocation? {
         guard let bytes = try await file.read() else { return nil }
         do throws(DecodingError) {
             return try LogLocation(decoding: bytes)
-        } catch { throw .damaged(manifest: file.path, error) }
+        } catch { throw .corrupt(manifest: file.path, error) }
     }
 
     /// Replaces the recorded location. If the write fails, for example on a full disk, the file is removed so that it

@@ -85,7 +85,7 @@ struct IncrementalCompaction {
             time: shard.host.time, throttle: shard.throttle
         ) { [shard, table] in
             SSTableWriter.Options(
-                table: table.definition, form: shard.directory.sstableFormat,
+                table: table.definition, format: shard.directory.sstableFormat,
                 generation: shard.directory.allocateGeneration(),
                 expectedPartitionCount: 0)
         }

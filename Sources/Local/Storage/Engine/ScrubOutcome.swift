@@ -21,7 +21,7 @@ package struct ScrubOutcome: Sendable {
     package struct Finding: Sendable {
         /// Includes the tokens with lost data.
         package var file: QuarantinedSSTable
-        package var fate: LossOutcome
+        package var outcome: LossOutcome
         /// What was salvaged by rewriting it. Zero if other replicas had, or may have, the lost data.
         package var savedPartitionCount = 0
         package var savedRowCount = 0

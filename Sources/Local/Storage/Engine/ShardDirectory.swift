@@ -49,7 +49,7 @@ final class ShardDirectory: @unchecked Sendable {
             path: folder + "/manifest", magic: ShardManifest.magic, disk: host.disk, hasCopy: true)
         self.nextGeneration = manifest.nextGeneration
         self.writesRecords = options.writesRecords
-        self.sstableFormat = options.fileForm
+        self.sstableFormat = options.sstableFormat
     }
 
     // MARK: Manifest

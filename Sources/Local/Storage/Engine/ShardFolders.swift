@@ -63,7 +63,7 @@ struct ShardFolders {
         do throws(DecodingError) {
             return try ShardLayout(decoding: bytes)
         } catch {
-            throw .damaged(manifest: layoutFile.path, error)
+            throw .corrupt(manifest: layoutFile.path, error)
         }
     }
 
@@ -71,7 +71,7 @@ struct ShardFolders {
         for name in try await layoutFolders() {
             let folder: String = dataDirectory + "/" + name
             if try await containsSSTables(folder) {
-                throw .damaged(
+                throw .corrupt(
                     file: layoutFile.path, offset: 0, reason: "it is missing, and there are SSTables below \(folder)")
             }
             try await removeTree(folder)
@@ -112,7 +112,7 @@ struct ShardFolders {
         }
         guard let manifest = try await readManifest(folder) else {
             if try await containsSSTables(folder) {
-                throw .damaged(
+                throw .corrupt(
                     file: folder + "/manifest", offset: 0, reason: "it is missing, and there are SSTables beside it")
             }
             guard isMissing || origin != nil else { return ShardManifest(shard: shard) }
@@ -160,7 +160,7 @@ struct ShardFolders {
         do throws(DecodingError) {
             return try ShardManifest(decoding: bytes)
         } catch {
-            throw .damaged(manifest: folder + "/manifest", error)
+            throw .corrupt(manifest: folder + "/manifest", error)
         }
     }
 
@@ -241,7 +241,7 @@ struct ShardFolders {
             let opened: LiveSSTable = try await LiveSSTable.open(file, folder: folder, disk: disk, of: table)
             await opened.table.close()
             return opened.table.tokens
-        } catch .damaged {
+        } catch .corrupt {
             return file.tokens
         }
     }

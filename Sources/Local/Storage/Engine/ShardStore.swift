@@ -138,7 +138,7 @@ public final class ShardStore: @unchecked Sendable {
     }
 
     /// Whether the last single-row read found data that the commit log will never make durable, because it has failed.
-    public var isLastReadDoubtful: Bool { !isLastReadDurable && log.failure != nil }
+    public var isLastReadNeverDurable: Bool { !isLastReadDurable && log.failure != nil }
 
     /// Asserts, in debug builds and the simulator, that the caller is on the shard's event loop. The check is off while
     /// the engine opens, when one task owns all shards.
@@ -164,7 +164,7 @@ public final class ShardStore: @unchecked Sendable {
     }
 
     /// Prefetches for a partition that will be written or read a few requests later. Hot.
-    public func expect(_ token: Token, in id: UUID) {
+    public func prefetch(_ token: Token, in id: UUID) {
         table(id)?.memtable?.prefetch(token)
     }
 

@@ -80,17 +80,17 @@ extension StorageEngine {
     /// Rewrites the SSTables of a table individually.
     ///
     /// - Parameters:
-    ///   - onlyOld: whether to skip SSTables that are in the current format.
+    ///   - onlyOlderFormats: whether to skip SSTables that are in the current format.
     ///   - kind: how the compactions are reported.
     /// - Returns: the number of SSTables rewritten.
     package func rewrite(
-        table id: UUID, onlyOld: Bool, as kind: CompactionKind
+        table id: UUID, onlyOlderFormats: Bool, as kind: CompactionKind
     ) async throws(StorageError) -> Int {
         let counts: [Int] = try await fromEachShardAsync("rewrite files") { (shard) throws(StorageError) in
             guard let table = shard.table(id) else { return 0 }
             try await shard.maintenance.flusher.flush(table)
             let generations: [UInt64] = table.sstables.filter { file in
-                !onlyOld || file.table.isOlder(than: shard.directory.sstableFormat)
+                !onlyOlderFormats || file.table.isOlder(than: shard.directory.sstableFormat)
             }.map(\.generation)
             for generation in generations {
                 try await shard.maintenance.compactor.compact(table, kind) { $0.filter { $0.generation == generation } }
@@ -113,7 +113,7 @@ extension StorageEngine {
     /// - Returns: the number of SSTables, and one error for each corrupt one.
     package func verify(
         table id: UUID, only path: String? = nil
-    ) async throws(StorageError) -> (fileCount: Int, damages: [StorageError]) {
+    ) async throws(StorageError) -> (fileCount: Int, corruptions: [StorageError]) {
         let perShard: [[StorageError?]] = try await fromEachShardAsync("verify files") { (shard) throws(StorageError) in
             var outcomes: [StorageError?] = []
             for file in shard.table(id)?.rangeState.lostFiles ?? [] { outcomes.append(file.reason) }
@@ -125,14 +125,14 @@ extension StorageEngine {
                     outcomes.append(nil)
                 } catch .disk(.notFound(let path)) {
                     outcomes.append(
-                        .damaged(
+                        .corrupt(
                             file: path, offset: 0,
                             reason:
                                 "it is missing, and readable only until this process exits: rewrite it with nodetool compact"
                         )
                     )
                 } catch {
-                    if case .damaged = error, let table = shard.table(id) {
+                    if case .corrupt = error, let table = shard.table(id) {
                         shard.maintenance.corruption.corruptionFound(in: file.generation, of: table, error)
                     }
                     outcomes.append(error)
@@ -169,7 +169,7 @@ extension StorageEngine {
     }
 
     /// Registers `observer` to be called after every successful compaction, on the shard's event loop.
-    package func watchCompactions(
+    package func observeCompactions(
         _ observer: @escaping @Sendable (CompactionRecord) -> Void
     ) async throws(StorageError) {
         try await onEachShard("watch compactions") { (shard) throws(StorageError) in
@@ -193,7 +193,7 @@ extension StorageEngine {
     ///   - tokens: the token range to import from each file. By default it is derived from the file name.
     ///   - verifies: whether to verify each file in full first.
     /// - Returns: `.live`, or why the files were rejected: the table was truncated or dropped during the import.
-    /// - Throws: `.damaged` if a file is corrupt or belongs to another table. Nothing is imported in that case.
+    /// - Throws: `.corrupt` if a file is corrupt or belongs to another table. Nothing is imported in that case.
     @discardableResult
     package func importFiles(
         _ paths: [String], tokens: [ClosedRange<Token>]? = nil, into id: UUID, verifies: Bool
@@ -222,7 +222,7 @@ extension StorageEngine {
         let file: SSTable = try await SSTable.open(path: path, disk: host.disk)
         var failure: StorageError?
         if file.statistics.tableID != id {
-            failure = .damaged(
+            failure = .corrupt(
                 file: path, offset: 0,
                 reason:
                     "it belongs to table id \(file.statistics.tableID), not \(id). A recreated table has a new id: "

@@ -15,11 +15,11 @@ extension StorageEngine {
     ///   - flushes: whether to flush first, so that the snapshot includes the memtables.
     ///   - milliseconds: the snapshot's TTL, or nil if it does not expire.
     package func snapshot(
-        named name: String, tables: [UUID]? = nil, flushes: Bool = true, lasting milliseconds: Int64? = nil
+        named name: String, tables: [UUID]? = nil, flushes: Bool = true, ttlMilliseconds milliseconds: Int64? = nil
     ) async throws(StorageError) {
         if flushes { try await flush(tables: tables) }
         let ids: [UUID] = try await snapshotIDs(tables)
-        for id in ids { try await link(id, into: "\(snapshotsFolder)/\(name)", lasting: milliseconds) }
+        for id in ids { try await link(id, into: "\(snapshotsFolder)/\(name)", ttlMilliseconds: milliseconds) }
     }
 
     /// Takes the automatic snapshot before a drop or truncation, if enabled.
@@ -37,7 +37,7 @@ extension StorageEngine {
         let milliseconds: Int64 = host.time.wallMicroseconds / 1_000
         let folder: String = "\(snapshotsFolder)/\(event)-\(milliseconds)-\(definition.name)"
         do throws(StorageError) {
-            try await link(id, into: folder, lasting: options.autoSnapshotMilliseconds)
+            try await link(id, into: folder, ttlMilliseconds: options.autoSnapshotMilliseconds)
         } catch {
             // A partial snapshot is useless and pins disk space. The next attempt creates its own directory.
             await removeSnapshot(folder)
@@ -158,7 +158,7 @@ extension StorageEngine {
         try await fromEachShard("find a table") { $0.table(id)?.definition }.compactMap(\.self).first
     }
 
-    private func link(_ id: UUID, into folder: String, lasting: Int64?) async throws(StorageError) {
+    private func link(_ id: UUID, into folder: String, ttlMilliseconds: Int64?) async throws(StorageError) {
         guard let definition = try await definition(of: id) else { return }
         let directory: String = "\(folder)/\(Snapshot.folderName(definition))"
         do throws(DiskError) {
@@ -175,7 +175,7 @@ extension StorageEngine {
         let now: Int64 = host.time.wallMicroseconds / 1_000
         let manifest = SnapshotManifest(
             files: try await names(in: directory).filter { $0.hasSuffix(".sst") }, createdMilliseconds: now,
-            expiresMilliseconds: lasting.map { now + $0 })
+            expiresMilliseconds: ttlMilliseconds.map { now + $0 })
         // The columns of a table that was dropped while the node was down are not known.
         let describe = definition.partitionKey.isEmpty ? nil : shards[0].backups.tableText.function
         do throws(DiskError) {

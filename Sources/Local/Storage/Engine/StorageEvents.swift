@@ -95,16 +95,16 @@ package final class StorageHealth: Sendable {
     package func count(of kind: StorageEvent.Kind) -> Int { state.withLock { $0.counts[kind] ?? 0 } }
 
     /// The currently quarantined SSTables.
-    package var setAside: [QuarantinedSSTable] { state.withLock { $0.quarantined } }
+    package var quarantinedSSTables: [QuarantinedSSTable] { state.withLock { $0.quarantined } }
 
     /// Returns the tokens of a table for which this node has lost data.
     package func incompleteRanges(of table: UUID) -> TokenRanges {
-        TokenRanges(setAside.filter { $0.table == table }.flatMap(\.incompleteRanges.runs))
+        TokenRanges(quarantinedSSTables.filter { $0.table == table }.flatMap(\.incompleteRanges.runs))
     }
 
     /// The tables for which this node has lost data, as `keyspace.table`, ascending.
     package var incompleteTables: [String] {
-        Set(setAside.filter { !$0.incompleteRanges.isEmpty }.map(\.name)).sorted()
+        Set(quarantinedSSTables.filter { !$0.incompleteRanges.isEmpty }.map(\.name)).sorted()
     }
 
     /// The number of corrupt SSTables that were healed or rewritten since startup.

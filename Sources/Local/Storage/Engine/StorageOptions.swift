@@ -43,7 +43,7 @@ public struct StorageOptions: Sendable, Hashable {
     public var commitFailurePolicy: CommitLogOptions.FailurePolicy = .stop
 
     /// The format of newly written SSTables. Every node that may read them must support it.
-    public var fileForm: SSTableFormat = .newest
+    public var sstableFormat: SSTableFormat = .newest
 
     /// Whether manifests may use the additions of format 5.
     public var writesRecords: Bool = false

@@ -130,7 +130,7 @@ struct TableHealer {
             }
         } catch {
             await shard.directory.discard(rewritten, of: table)
-            if case .damaged = error { shard.maintenance.corruption.examineAgain(table) }
+            if case .corrupt = error { shard.maintenance.corruption.examineAgain(table) }
             throw error
         }
         // A truncation holds this gate while it reads the list of SSTables.
@@ -175,7 +175,7 @@ struct TableHealer {
             return try await rewrite(generation, without: lost)
         } catch {
             // More data has become unreadable since the SSTable was examined, so it must be examined again.
-            if case .damaged = error { table.rangeState.corruptSSTables[generation]?.lost = nil }
+            if case .corrupt = error { table.rangeState.corruptSSTables[generation]?.lost = nil }
             throw error
         }
     }
@@ -229,7 +229,7 @@ struct TableHealer {
                     break
                 } catch {
                     // Retry, to handle corruption that appeared during the rewrite.
-                    guard case .damaged = error, attempt < TableHealer.attemptLimit else { throw error }
+                    guard case .corrupt = error, attempt < TableHealer.attemptLimit else { throw error }
                     attempt += 1
                 }
             }
@@ -251,8 +251,8 @@ struct TableHealer {
             return nil
         }
         var found = ScrubOutcome.Finding(
-            file: corruptSSTable, fate: lost.isEmpty ? .nothingLost : try await recover(corruptSSTable))
-        switch found.fate {
+            file: corruptSSTable, outcome: lost.isEmpty ? .nothingLost : try await recover(corruptSSTable))
+        switch found.outcome {
         case .healed, .pending, .accepted: return found
         case .nothingLost, .lost, .lostWithDeletions: break
         }
@@ -261,7 +261,7 @@ struct TableHealer {
         if let now = table.rangeState.corruptSSTables[generation], now.lost != lost {
             return try await scrub(generation, recover: recover)
         }
-        if found.fate == .lost, mayResurrect(lost, hiddenBy: generation) { found.fate = .lostWithDeletions }
+        if found.outcome == .lost, mayResurrect(lost, hiddenBy: generation) { found.outcome = .lostWithDeletions }
         let written: Written? = try await rewriteCorrupt(generation, without: lost)
         found.savedPartitionCount = written?.partitionCount ?? 0
         found.savedRowCount = written?.rowCount ?? 0
@@ -277,7 +277,7 @@ struct TableHealer {
         guard !lost.isEmpty else { return }
         shard.maintenance.corruption.corruptionFound(
             in: generation, of: table,
-            .damaged(file: file.table.path, offset: 0, reason: "some of its blocks cannot be read"))
+            .corrupt(file: file.table.path, offset: 0, reason: "some of its blocks cannot be read"))
     }
 
     /// Whether other SSTables have rows in the lost tokens that this SSTable's tombstones may have shadowed.

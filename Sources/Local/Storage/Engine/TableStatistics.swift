@@ -30,7 +30,7 @@ public struct TableStatistics: Sendable, Equatable {
     public var filterByteCount: Int = 0
     /// The number of filter positives in single-partition reads, and the number of false positives among them.
     public var filterPassCount: Int = 0
-    public var filterMistakeCount: Int = 0
+    public var filterFalsePositiveCount: Int = 0
     public var flushedByteCount: Int = 0
     public var compactedByteCount: Int = 0
     public var droppableTombstoneCount: Int = 0
@@ -39,7 +39,7 @@ public struct TableStatistics: Sendable, Equatable {
     /// The maximum number of SSTables that a read of one token has to consult.
     public var readDepth: Int = 0
     /// The number of pending compactions, and the SSTables and bytes in them.
-    public var waitingMergeCount: Int = 0
+    public var pendingCompactionCount: Int = 0
     public var waitingFileCount: Int = 0
     public var waitingByteCount: Int = 0
     /// The error that is blocking the table's compactions, or nil if they are running normally.
@@ -72,7 +72,7 @@ public struct TableStatistics: Sendable, Equatable {
         residentByteCount += other.residentByteCount
         filterByteCount += other.filterByteCount
         filterPassCount += other.filterPassCount
-        filterMistakeCount += other.filterMistakeCount
+        filterFalsePositiveCount += other.filterFalsePositiveCount
         flushedByteCount += other.flushedByteCount
         compactedByteCount += other.compactedByteCount
         droppableTombstoneCount += other.droppableTombstoneCount
@@ -80,7 +80,7 @@ public struct TableStatistics: Sendable, Equatable {
         isCompacting = isCompacting || other.isCompacting
         droppedFileCount += other.droppedFileCount
         readDepth = max(readDepth, other.readDepth)
-        waitingMergeCount += other.waitingMergeCount
+        pendingCompactionCount += other.pendingCompactionCount
         waitingFileCount += other.waitingFileCount
         waitingByteCount += other.waitingByteCount
         compactionFailure = compactionFailure ?? other.compactionFailure

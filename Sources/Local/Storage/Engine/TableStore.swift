@@ -309,7 +309,7 @@ public final class TableStore: @unchecked Sendable {
         result.isCompacting = !compaction.active.isEmpty
         result.readDepth = readDepth
         let waiting: CompactionBacklog = backlog
-        result.waitingMergeCount = waiting.compactionCount
+        result.pendingCompactionCount = waiting.compactionCount
         result.waitingFileCount = waiting.fileCount
         result.waitingByteCount = waiting.byteCount
         result.compactionFailure = compaction.failure

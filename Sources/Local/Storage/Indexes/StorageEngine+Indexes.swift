@@ -8,7 +8,7 @@ package struct IndexState: Sendable {
     package var entryCount = 0
     package var fileCount = 0
     /// The number of SSTables that are not indexed yet. Searches scan them instead.
-    package var missingFileCount = 0
+    package var unindexedSSTableCount = 0
     package var missingByteCount = 0
 
     package init() {}
@@ -26,7 +26,7 @@ extension StorageEngine {
                 states[name, default: IndexState()].byteCount += part.byteCount
                 states[name, default: IndexState()].entryCount += part.entryCount
                 states[name, default: IndexState()].fileCount += part.fileCount
-                states[name, default: IndexState()].missingFileCount += part.missingFileCount
+                states[name, default: IndexState()].unindexedSSTableCount += part.unindexedSSTableCount
                 states[name, default: IndexState()].missingByteCount += part.missingByteCount
             }
         }
@@ -61,7 +61,7 @@ extension TableStore {
                 state.entryCount += max(0, file.statistics.rowCount - 1)
             }
             let missing: [LiveSSTable] = unindexedSSTables(index)
-            state.missingFileCount = missing.count
+            state.unindexedSSTableCount = missing.count
             state.missingByteCount = missing.reduce(0) { $0 + $1.byteCount }
             states[index.definition.name] = state
         }

@@ -5,7 +5,7 @@ import Primitives
 /// The first rows of a *timeline*: a table whose only index is on a bigint column that equals each row's write timestamp.
 package struct TimelinePage: Sendable {
     /// The rows that were found, in ascending time order. A row key can appear twice.
-    package fileprivate(set) var entries: [(time: Int64, place: IndexedRowKey)] = []
+    package fileprivate(set) var entries: [(time: Int64, rowKey: IndexedRowKey)] = []
     /// The page is complete up to and including this time.
     package fileprivate(set) var through: Int64
 }

@@ -52,12 +52,12 @@ extension Memtable {
 
 extension TableStore {
     /// Whether the memtable is large enough that cache misses cost more than prefetching.
-    public var isWorthExpecting: Bool {
+    public var isWorthPrefetching: Bool {
         memtable?.usedByteCount ?? 0 > PartitionHashIndex.thresholds.prefetchByteCount
     }
 
     /// Prefetches partitions that are about to be read or written. Hot.
-    public func expect(_ tokens: Span<Token>) {
+    public func prefetch(_ tokens: Span<Token>) {
         memtable?.prefetch(tokens)
     }
 }

@@ -76,6 +76,6 @@ extension SSTableCursor {
     }
 
     private func lostDeletions() -> StorageError {
-        .damaged(file: table.path, offset: deletionsLocation.offset, reason: "the deletions of a partition are missing")
+        .corrupt(file: table.path, offset: deletionsLocation.offset, reason: "the deletions of a partition are missing")
     }
 }

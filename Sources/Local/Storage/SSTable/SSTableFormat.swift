@@ -1,5 +1,5 @@
 /// The SSTable formats that this release reads (docs/formats/sstable.md). The format to write is configurable
-/// (`StorageOptions.fileForm`), because peers and the previous release must be able to read it.
+/// (`StorageOptions.sstableFormat`), because peers and the previous release must be able to read it.
 public enum SSTableFormat: UInt32, Comparable, Sendable, CaseIterable {
     case first = 1
     /// Adds packed blocks, partitioned Bloom filters, bounded roots and compression dictionaries.

@@ -40,10 +40,10 @@ package final class SSTableWriter {
         package var repairedAtSeconds: Int64 = 0
 
         package init(
-            table: TableDefinition, form: SSTableFormat = .newest, generation: UInt64, expectedPartitionCount: Int,
+            table: TableDefinition, format: SSTableFormat = .newest, generation: UInt64, expectedPartitionCount: Int,
             logPosition: UInt64 = 0, createdSeconds: Int64 = 0
         ) {
-            self.format = form
+            self.format = format
             self.tableID = table.id
             self.generation = generation
             let parsed: CompressionOptions = CompressionOptions(table.options.compression)

@@ -110,7 +110,7 @@ struct TextIndexSearch {
     // MARK: Matching
 
     private mutating func matches(in sources: [[any TextSegment]]) async throws(StorageError) -> IndexResponse {
-        var found: IndexMatches = IndexMatches(limit: max(1, command.placeLimit))
+        var found: IndexMatches = IndexMatches(limit: max(1, command.rowKeyLimit))
         for segments in sources {
             // One match beyond the limit shows that the result is incomplete.
             var remainingCount: Int = found.limit + 1
@@ -147,7 +147,7 @@ struct TextIndexSearch {
         -> IndexResponse
     {
         let terms: [[UInt8]] = scoring.terms.map(StoredTerm.of)
-        var best: BestRows = BestRows(limit: max(1, command.placeLimit))
+        var best: BestRows = BestRows(limit: max(1, command.rowKeyLimit))
         for segment in segments {
             guard !budget.isAborted else { return .tooMany }
             guard var ranker = try await ranker(of: segment, terms, scoring, threshold: best.threshold) else {
@@ -226,7 +226,7 @@ private struct BestRows {
     }
 
     mutating func add(_ score: Float, _ rowKey: [UInt8]) {
-        all.append(RankedRowKey(score: score, place: rowKey))
+        all.append(RankedRowKey(score: score, rowKey: rowKey))
         if all.count >= 2 * limit { trim() }
     }
 

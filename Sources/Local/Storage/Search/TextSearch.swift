@@ -65,9 +65,9 @@ public struct RankedRowKey: Hashable, Sendable {
     /// An encoded `IndexedRowKey`.
     package var rowKey: [UInt8]
 
-    package init(score: Float, place: [UInt8]) {
+    package init(score: Float, rowKey: [UInt8]) {
         self.score = score
-        self.rowKey = place
+        self.rowKey = rowKey
     }
 
     /// Returns the first `limit` distinct rows, by descending score and then in ring order.

@@ -42,7 +42,7 @@ extension TableStatistics {
         readCount = counters.readCount
         rangeCount = counters.rangeCount
         filterPassCount = counters.filterPassCount
-        filterMistakeCount = counters.filterFalsePositiveCount
+        filterFalsePositiveCount = counters.filterFalsePositiveCount
         flushCount = counters.flushCount
         flushedByteCount = counters.flushedByteCount
         compactionCount = counters.compactionCount

@@ -152,7 +152,7 @@ final class RowIngest: @unchecked Sendable {
         try await shard.directory.ensureManifest()
         generation = shard.directory.allocateGeneration()
         let options = SSTableWriter.Options(
-            table: table.definition, form: shard.directory.sstableFormat, generation: generation,
+            table: table.definition, format: shard.directory.sstableFormat, generation: generation,
             expectedPartitionCount: expectedPartitionCount, createdSeconds: shard.host.time.wallSeconds)
         last = nil
         return try await SSTableWriter.create(in: shard.directory.folder, disk: shard.host.disk, options: options)

@@ -143,9 +143,9 @@ package struct RingReport: Report {
     package var unprotectedPorts: [String]
 
     package init(
-        keyspace: String?, isOwnershipEffective: Bool, note: String?, nodes: [RingNode], openDoors: [String] = []
+        keyspace: String?, isOwnershipEffective: Bool, note: String?, nodes: [RingNode], unprotectedPorts: [String] = []
     ) {
-        self.unprotectedPorts = openDoors
+        self.unprotectedPorts = unprotectedPorts
         self.keyspace = keyspace
         self.isOwnershipEffective = isOwnershipEffective
         self.note = note
@@ -158,7 +158,7 @@ package struct RingReport: Report {
             keyspace: try record.optionalText("keyspace"),
             isOwnershipEffective: try record.boolean("ownership_is_effective"), note: try record.optionalText("note"),
             nodes: try record.reports("nodes", of: RingNode.self),
-            openDoors: record["open_doors"] == nil ? [] : try record.texts("open_doors"))
+            unprotectedPorts: record["open_doors"] == nil ? [] : try record.texts("open_doors"))
     }
 
     package var json: JSONValue {

@@ -52,10 +52,10 @@ package struct UpgradeReport: Report {
     /// Sorted by address.
     package var nodes: [Node]
 
-    package init(written: Int, newest: Int, goesOnAt: String?, nodes: [Node]) {
+    package init(written: Int, newest: Int, switchTime: String?, nodes: [Node]) {
         self.written = written
         self.newest = newest
-        self.switchTime = goesOnAt
+        self.switchTime = switchTime
         self.nodes = nodes.sorted { $0.endpoint < $1.endpoint }
     }
 
@@ -66,7 +66,7 @@ package struct UpgradeReport: Report {
         let record = try JSONRecord(json)
         self.init(
             written: try record.integer("formats"), newest: try record.integer("newest_formats"),
-            goesOnAt: try record.optionalText("goes_on_at"), nodes: try record.reports("nodes", of: Node.self))
+            switchTime: try record.optionalText("goes_on_at"), nodes: try record.reports("nodes", of: Node.self))
     }
 
     package var json: JSONValue {

@@ -10,7 +10,7 @@ import Query
 
 /// The backup statements as admin routes, with the same options and permissions.
 struct BackupRoutes: Sendable {
-    private let source: PartsSource<any BackupParts>
+    private let source: PartsSource<any BackupServices>
     private let time: any TimeSource
     private let operations: Operations
 
@@ -98,11 +98,11 @@ struct BackupRoutes: Sendable {
         AdminRoute(
             method, path,
             forCaller: { (request, caller) throws(AdminFailure) in
-                let parts: any BackupParts = try source.current().parts
-                let principal: Principal? = caller.role.flatMap { parts.authenticator.principal($0) }
+                let services: any BackupServices = try source.current().services
+                let principal: Principal? = caller.role.flatMap { services.authenticator.principal($0) }
                 if let role = caller.role, principal == nil { throw .forbidden("The role \(role) no longer exists.") }
                 do {
-                    return try await answer(request, parts.backups, principal)
+                    return try await answer(request, services.backups, principal)
                 } catch { throw Self.failure(error) }
             })
     }
@@ -120,9 +120,9 @@ struct BackupRoutes: Sendable {
 }
 
 /// The parts of a node that `BackupRoutes` uses.
-protocol BackupParts: Sendable {
+protocol BackupServices: Sendable {
     var backups: BackupService { get }
     var authenticator: Authenticator { get }
 }
 
-extension Node.Parts: BackupParts {}
+extension Node.Services: BackupServices {}

@@ -16,7 +16,7 @@ import Storage
 ///
 /// The file is disposable: a failure to read or write it is logged and has no other effect.
 struct HistoryRecorder: Sendable {
-    private let parts: Node.Parts
+    private let services: Node.Services
     private let store: HistoryStore
     private let file: ManifestFile
     private let local: NodeID
@@ -29,24 +29,24 @@ struct HistoryRecorder: Sendable {
     /// An interval of this length means that the process or one of its shards did not run.
     private static let stallMilliseconds: UInt64 = 3 * MetricHistory.sampleSeconds * 1_000
 
-    init(_ parts: Node.Parts, store: HistoryStore, sampler: MetricSampler) {
-        self.parts = parts
+    init(_ services: Node.Services, store: HistoryStore, sampler: MetricSampler) {
+        self.services = services
         self.store = store
         self.sampler = sampler
-        self.local = NodeID(parts.local.hostID)
-        self.members = parts.metadata.current?.members ?? []
+        self.local = NodeID(services.local.hostID)
+        self.members = services.metadata.current?.members ?? []
         self.file = ManifestFile(
-            path: parts.configuration.dataDirectory + "/metric-history", magic: Self.magic, disk: parts.host.disk)
+            path: services.configuration.dataDirectory + "/metric-history", magic: Self.magic, disk: services.host.disk)
     }
 
     /// Records until the work is cancelled, and then saves the history.
     func begin() -> any BackgroundWork {
-        parts.messages.service.handle(.metricHistory) { [store, local] in try store.answer($0, local: local) }
-        parts.gossip.liveness.listen { [store, metadata = parts.metadata] node, isAlive in
+        services.messages.service.handle(.metricHistory) { [store, local] in try store.answer($0, local: local) }
+        services.gossip.liveness.listen { [store, metadata = services.metadata] node, isAlive in
             guard let member: Member = metadata.current?.member(node), member.state != .left else { return }
             store.noteLiveness(of: member, isAlive: isAlive)
         }
-        return parts.host.background.run("record the metric history", on: parts.host.loops[0]) {
+        return services.host.background.run("record the metric history", on: services.host.loops[0]) {
             var recorder: HistoryRecorder = self
             await recorder.run()
         }
@@ -54,18 +54,18 @@ struct HistoryRecorder: Sendable {
 
     private var exchange: HistoryExchange {
         HistoryExchange(
-            messenger: parts.messages.service, liveness: parts.gossip.liveness, members: members, failures: failures,
-            log: parts.log)
+            messenger: services.messages.service, liveness: services.gossip.liveness, members: members, failures: failures,
+            log: services.log)
     }
 
     private mutating func run() async {
-        sampler.beginInterval(parts.host.time)
+        sampler.beginInterval(services.host.time)
         await load()
         noteOwn(.started, "started")
         var count: Int = 0
         while await waitForEndOfInterval() {
             followRing()
-            guard let sample: MetricSample = await sampler.sample(parts, failures) else { continue }
+            guard let sample: MetricSample = await sampler.sample(services, failures) else { continue }
             if count == 0 { await recoverUnsavedSamples() }
             store.add(sample)
             exchange.publish(sample, of: local)
@@ -82,15 +82,15 @@ struct HistoryRecorder: Sendable {
     /// Intervals end at multiples of their length, so that all nodes' samples line up. Returns false if cancelled.
     private func waitForEndOfInterval() async -> Bool {
         let step: Int64 = Int64(MetricHistory.sampleSeconds) * 1_000_000
-        let remaining: Int64 = step - parts.host.time.wallMicroseconds % step
+        let remaining: Int64 = step - services.host.time.wallMicroseconds % step
         do throws(CancellationError) {
-            try await parts.host.time.sleep(for: .microseconds(remaining < step / 10 ? remaining + step : remaining))
+            try await services.host.time.sleep(for: .microseconds(remaining < step / 10 ? remaining + step : remaining))
             return true
         } catch { return false }
     }
 
     private mutating func followRing() {
-        guard let current: [Member] = parts.metadata.current?.members, current != members else { return }
+        guard let current: [Member] = services.metadata.current?.members, current != members else { return }
         for member in current {
             let old: Member? = members.first { $0.id == member.id }
             if let change: String = HistoryEvent.ringChange(from: old, to: member) { store.note(.ring, member, change) }
@@ -118,13 +118,13 @@ struct HistoryRecorder: Sendable {
         do {
             if let bytes: [UInt8] = try await file.read() { store.restore(try MetricHistory(bytes: bytes)) }
         } catch {
-            parts.log.notice(
+            services.log.notice(
                 "Cannot read the dashboard's history; starting a new one",
                 metadata: ["path": "\(file.path)", "reason": "\(StorageFailure.message(error))"])
         }
     }
 
     private func save() async {
-        await failures.attempt(.save(path: file.path), parts.log) { try await file.write(store.own.bytes) }
+        await failures.attempt(.save(path: file.path), services.log) { try await file.write(store.own.bytes) }
     }
 }

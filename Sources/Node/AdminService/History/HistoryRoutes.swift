@@ -22,7 +22,7 @@ struct HistoryRoutes: Sendable {
         let excerpt: HistoryExcerpt?
     }
 
-    private let source: PartsSource<any HistoryParts>
+    private let source: PartsSource<any HistoryServices>
     private let draining: DrainState
     private let failures: HistoryFailures = HistoryFailures()
 
@@ -36,22 +36,22 @@ struct HistoryRoutes: Sendable {
     }
 
     private func history(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
-        let (parts, metadata): (any HistoryParts, ClusterMetadata) = try source.current()
+        let (services, metadata): (any HistoryServices, ClusterMetadata) = try source.current()
         // Without internode messages, every node would seem unresponsive.
         if let phase = draining.phase { throw .unavailable("The node is \(phase.rawValue).") }
         let range: Int = try request.number("range", defaultValue: 900, in: 1...Int(MetricHistory.spanSeconds))
-        let start: UInt64 = UInt64(clamping: parts.host.time.wallSeconds - Int64(range))
+        let start: UInt64 = UInt64(clamping: services.host.time.wallSeconds - Int64(range))
         let since: UInt64 = max(start, UInt64(try request.number("since", defaultValue: 0, in: 0...Int.max)))
         let step: UInt64 = MetricHistory.tiers.first { $0.spanSeconds >= range }?.stepSeconds ?? 0
         let members: [Member] = metadata.members.filter { $0.state != .left }
         let exchange: HistoryExchange = HistoryExchange(
-            messenger: parts.messages.service, liveness: parts.gossip.liveness, members: members, failures: failures,
-            log: parts.log, clock: parts.host.time
+            messenger: services.messages.service, liveness: services.gossip.liveness, members: members, failures: failures,
+            log: services.log, clock: services.host.time
         )
-        let pending = RequestFanOut<Member, Answer>("fetch a metric history", to: members, of: parts.host) { member in
+        let pending = RequestFanOut<Member, Answer>("fetch a metric history", to: members, of: services.host) { member in
             await Self.ask(HistoryQuery(node: member.id, stepSeconds: step, sinceSeconds: since), exchange)
         }
-        let endpoints: [EndpointState] = await parts.gossip.endpoints()
+        let endpoints: [EndpointState] = await services.gossip.endpoints()
         var nodes: [JSONValue] = []
         var events: [(observer: String, event: HistoryEvent)] = []
         for (member, result) in zip(members, await pending.results()) {
@@ -60,7 +60,7 @@ struct HistoryRoutes: Sendable {
             for event in answer.excerpt?.events ?? [] { events.append((member.id.description, event)) }
         }
         return .record([
-            "now": .big(parts.host.time.wallSeconds), "step": .big(step),
+            "now": .big(services.host.time.wallSeconds), "step": .big(step),
             "columns": .texts(["time"] + HistoryMetric.allCases.map(\.name)), "nodes": .array(nodes),
             "events": .array(ObservedEvent.merge(events).map { Self.json($0) }),
         ])
@@ -108,11 +108,11 @@ struct HistoryRoutes: Sendable {
 }
 
 /// The parts of a node that `HistoryRoutes` uses.
-protocol HistoryParts: Sendable {
+protocol HistoryServices: Sendable {
     var host: Host { get }
     var log: Logger { get }
     var messages: NodeMessages { get }
     var gossip: GossipLoop { get }
 }
 
-extension Node.Parts: HistoryParts {}
+extension Node.Services: HistoryServices {}

@@ -46,9 +46,9 @@ struct MetricSampler: Sendable {
     }
 
     /// Finishes the interval and starts the next. Returns nil if the request counters cannot be read.
-    mutating func sample(_ parts: Node.Parts, _ failures: HistoryFailures) async -> MetricSample? {
-        let time: any TimeSource = parts.host.time
-        let current: RequestStatistics? = await failures.attempt(.sample, parts.log) { try await statistics.requests() }
+    mutating func sample(_ services: Node.Services, _ failures: HistoryFailures) async -> MetricSample? {
+        let time: any TimeSource = services.host.time
+        let current: RequestStatistics? = await failures.attempt(.sample, services.log) { try await statistics.requests() }
         guard let current else { return nil }
         // The middle of the interval determines its timestamp, so the timer may fire early or late.
         var sample: MetricSample = MetricSample(
@@ -59,19 +59,19 @@ struct MetricSampler: Sendable {
         requests = current
         beginInterval(time)
 
-        sample[.connections] = UInt64(parts.sessions.reduce(0) { $0 + $1.descriptions.count })
+        sample[.connections] = UInt64(services.sessions.reduce(0) { $0 + $1.descriptions.count })
         // A node that is still joining the ring is not expected to serve clients.
-        let isOwner: Bool = parts.metadata.current?.member(NodeID(parts.local.hostID))?.state.isOwner ?? false
-        sample[.refusesClients] = await parts.clientListener.isOpen || !isOwner ? 0 : 1
+        let isOwner: Bool = services.metadata.current?.member(NodeID(services.local.hostID))?.state.isOwner ?? false
+        sample[.refusesClients] = await services.clientListener.isOpen || !isOwner ? 0 : 1
         sample[.memory] = memory.map { UInt64(clamping: $0().resident) }
-        sample[.hints] = UInt64(clamping: await parts.hints.backlog().reduce(0) { $0 + $1.byteCount })
+        sample[.hints] = UInt64(clamping: await services.hints.backlog().reduce(0) { $0 + $1.byteCount })
         sample[.repairCoverage] = repairCoverage(time)
-        sample[.pendingCompactions] = await failures.attempt(.compactionBacklog, parts.log) {
-            UInt64(clamping: try await parts.engine.pendingCompactions().values.reduce(0, +))
+        sample[.pendingCompactions] = await failures.attempt(.compactionBacklog, services.log) {
+            UInt64(clamping: try await services.engine.pendingCompactions().values.reduce(0, +))
         }
-        let directory: String = parts.configuration.dataDirectory
-        sample[.freeDisk] = await failures.attempt(.freeDisk(path: directory), parts.log) {
-            UInt64(clamping: try await parts.host.disk.freeByteCount(directory))
+        let directory: String = services.configuration.dataDirectory
+        sample[.freeDisk] = await failures.attempt(.freeDisk(path: directory), services.log) {
+            UInt64(clamping: try await services.host.disk.freeByteCount(directory))
         }
         return sample
     }

@@ -26,7 +26,7 @@ extension MetricsRoutes {
         }
         writer.family("martlet_backup_schedule_period_seconds", .gauge, "The time between a schedule's backups.")
         for schedule in schedules {
-            writer.sample(MetricsWriter.Labels(["schedule": schedule.name]), seconds(schedule.everyMicroseconds))
+            writer.sample(MetricsWriter.Labels(["schedule": schedule.name]), seconds(schedule.intervalMicroseconds))
         }
         let archives: [ArchiveStatus] = await service.archiveStatuses()
         writer.family(

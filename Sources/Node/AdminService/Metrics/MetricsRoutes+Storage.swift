@@ -6,8 +6,8 @@ import Storage
 
 /// Storage health metrics.
 extension MetricsRoutes {
-    func writeStorage(_ writer: inout MetricsWriter, _ parts: any MetricsParts) async {
-        let health: StorageHealth = parts.engine.health
+    func writeStorage(_ writer: inout MetricsWriter, _ services: any MetricsServices) async {
+        let health: StorageHealth = services.engine.health
         writer.family(
             "martlet_storage_problems_total", .counter, "Problems in background storage tasks.")
         for kind in StorageEvent.Kind.allCases {
@@ -16,7 +16,7 @@ extension MetricsRoutes {
         writer.family("martlet_storage_refuses_writes", .gauge, "1 while the node rejects writes.")
         writer.sample(.none, health.writeRejection == nil ? 0 : 1)
         writer.family("martlet_storage_damaged_files", .gauge, "Corrupt SSTables in quarantine.")
-        let corruptFiles: [QuarantinedSSTable] = health.setAside
+        let corruptFiles: [QuarantinedSSTable] = health.quarantinedSSTables
         if corruptFiles.isEmpty { writer.sample(.none, 0) }
         for file in corruptFiles { writer.sample(MetricsWriter.Labels(["table": file.name, "file": file.path]), 1) }
         writer.family(
@@ -31,7 +31,7 @@ extension MetricsRoutes {
         writer.family("martlet_storage_mended_files_total", .counter, "Corrupt SSTables that were repaired.")
         writer.sample(.none, health.healedCount)
         // Omit the sample while the engine is closing.
-        if let scrubProgress = try? await parts.engine.scrubProgress() {
+        if let scrubProgress = try? await services.engine.scrubProgress() {
             writer.family(
                 "martlet_storage_verify_bytes", .gauge,
                 "SSTable bytes read and remaining in the current background verification pass.")
@@ -39,13 +39,13 @@ extension MetricsRoutes {
             writer.sample(MetricsWriter.Labels(["state": "left"]), scrubProgress.byteCount - scrubProgress.doneByteCount)
         }
         writer.family("martlet_disk_free_bytes", .gauge, "Free disk space.")
-        let storage: StorageOptions = parts.configuration.storage
+        let storage: StorageOptions = services.configuration.storage
         let folders: [(name: String, path: String)] = [
             ("data", storage.dataDirectory), ("commitlog", storage.commitLogDirectory),
         ]
         for folder in folders {
             // Omit the sample if the disk cannot report its free space.
-            guard let free = try? await parts.host.disk.freeByteCount(folder.path) else { continue }
+            guard let free = try? await services.host.disk.freeByteCount(folder.path) else { continue }
             writer.sample(MetricsWriter.Labels(["folder": folder.name]), free)
         }
     }

@@ -15,7 +15,7 @@ import Views
 
 /// Serves the node's metrics in the Prometheus format.
 final class MetricsRoutes: Sendable {
-    private let source: PartsSource<any MetricsParts>
+    private let source: PartsSource<any MetricsServices>
     private let time: any TimeSource
     private let uptime: Uptime
     private let memory: MemoryProbe?
@@ -47,32 +47,32 @@ final class MetricsRoutes: Sendable {
     }
 
     private func metrics() async throws(AdminFailure) -> [UInt8] {
-        let (parts, metadata) = try source.current()
+        let (services, metadata) = try source.current()
         let tables: MetricsLabels = metricsLabels(metadata)
         let numbers: StorageMetricsSnapshot = try await withAdminFailure {
             StorageMetricsSnapshot(
-                try await parts.engine.tableMetrics(of: tables.ids, withPartitions: false),
-                pending: try await parts.engine.pendingCompactions(), work: try await parts.engine.work())
+                try await services.engine.tableMetrics(of: tables.ids, withPartitions: false),
+                pending: try await services.engine.pendingCompactions(), work: try await services.engine.work())
         }
         var writer = MetricsWriter(capacity: 64 << 10 + tables.ids.count << 12)
-        await writeNode(&writer, parts, metadata)
-        await writeStorage(&writer, parts)
-        let loop: any Loop = parts.host.loops[0]
+        await writeNode(&writer, services, metadata)
+        await writeStorage(&writer, services)
+        let loop: any Loop = services.host.loops[0]
         await MetricsTables.write(&writer, tables, numbers) {
             await withUnsafeContinuation { continuation in loop.execute { continuation.resume() } }
         }
-        try await writeClients(&writer, parts)
-        writeGuardrails(&writer, parts.group.guardrails)
+        try await writeClients(&writer, services)
+        writeGuardrails(&writer, services.group.guardrails)
         writeStages(&writer, try await statistics.stages(numbers.statistics, numbers.work))
         MetricsTables.writeCache(&writer, numbers.work)
-        await writeInternode(&writer, parts, metadata)
-        await writeHints(&writer, parts)
-        writeBatchLog(&writer, parts)
+        await writeInternode(&writer, services, metadata)
+        await writeHints(&writer, services)
+        writeBatchLog(&writer, services)
         writer.family("martlet_transaction_intents_unresolved", .gauge, "Abandoned intents that cannot be resolved.")
-        writer.sample(.none, parts.group.coordination.transactions.sweeper.unresolvedCount)
-        writeViews(&writer, await parts.views.statuses(), now: time.wallMicroseconds)
-        writeConsumers(&writer, await ConsumerStatus.all(in: parts.group) ?? [])
-        try await writeBackups(&writer, parts.backups, now: time.wallMicroseconds)
+        writer.sample(.none, services.group.coordination.transactions.sweeper.unresolvedCount)
+        writeViews(&writer, await services.views.statuses(), now: time.wallMicroseconds)
+        writeConsumers(&writer, await ConsumerStatus.all(in: services.group) ?? [])
+        try await writeBackups(&writer, services.backups, now: time.wallMicroseconds)
         return writer.finish()
     }
 
@@ -84,9 +84,9 @@ final class MetricsRoutes: Sendable {
         return newLabels
     }
 
-    private func writeNode(_ writer: inout MetricsWriter, _ parts: any MetricsParts, _ metadata: ClusterMetadata) async
+    private func writeNode(_ writer: inout MetricsWriter, _ services: any MetricsServices, _ metadata: ClusterMetadata) async
     {
-        let version = MetricsWriter.Labels(["release": ServerVersions.release, "host_id": "\(parts.local.hostID)"])
+        let version = MetricsWriter.Labels(["release": ServerVersions.release, "host_id": "\(services.local.hostID)"])
         writer.family("martlet_node_info", .gauge, "The node's release and host ID.")
         writer.sample(version, 1)
         writer.family("martlet_node_uptime_seconds", .gauge, "Process uptime.")
@@ -105,7 +105,7 @@ final class MetricsRoutes: Sendable {
         writer.family("martlet_metadata_epoch", .gauge, "The node's cluster metadata epoch.")
         writer.sample(.none, metadata.epoch)
         let members: [Member] = metadata.members.filter { $0.state != .left }
-        let up: Int = members.count { parts.gossip.liveness.isAlive($0.id) }
+        let up: Int = members.count { services.gossip.liveness.isAlive($0.id) }
         writer.family("martlet_cluster_nodes", .gauge, "Cluster members by state, as seen by this node.")
         writer.sample(MetricsWriter.Labels(["state": "up"]), up)
         writer.sample(MetricsWriter.Labels(["state": "down"]), members.count - up)
@@ -115,24 +115,24 @@ final class MetricsRoutes: Sendable {
         for end in certificates.expiries {
             writer.sample(MetricsWriter.Labels(["port": end.port.rawValue]), Int(clamping: end.seconds - now))
         }
-        let ports: UnprotectedPorts = parts.unprotectedPorts
+        let ports: UnprotectedPorts = services.unprotectedPorts
         writer.family("martlet_open_doors", .gauge, "1 for each kind of access that is not protected.")
         for exposure in UnprotectedPorts.PortExposure.allCases {
             writer.sample(MetricsWriter.Labels(["door": exposure.rawValue]), ports.reasons[exposure] == nil ? 0 : 1)
         }
         writer.family("martlet_node_impaired", .gauge, "1 for each capability that the node currently lacks.")
-        let condition: NodeHealth = parts.condition.current
+        let condition: NodeHealth = services.condition.current
         for impairment in NodeHealth.Impairment.allCases {
             writer.sample(MetricsWriter.Labels(["lack": impairment.rawValue]), condition[impairment] == nil ? 0 : 1)
         }
     }
 
-    private func writeClients(_ writer: inout MetricsWriter, _ parts: any MetricsParts) async throws(AdminFailure) {
-        let history: ClientHistory = await parts.clientHistory()
+    private func writeClients(_ writer: inout MetricsWriter, _ services: any MetricsServices) async throws(AdminFailure) {
+        let history: ClientHistory = await services.clientHistory()
         let requests: RequestStatistics = try await statistics.requests()
         writer.family("martlet_client_connections", .gauge, "Open client connections.")
-        writer.sample(.none, parts.sessions.reduce(0) { $0 + $1.descriptions.count })
-        let logins: (succeeded: Int, failed: Int) = parts.authenticator.counts
+        writer.sample(.none, services.sessions.reduce(0) { $0 + $1.descriptions.count })
+        let logins: (succeeded: Int, failed: Int) = services.authenticator.counts
         writer.family("martlet_client_logins_total", .counter, "Login attempts, including those on the admin port.")
         writer.sample(MetricsWriter.Labels(["result": "succeeded"]), logins.succeeded)
         writer.sample(MetricsWriter.Labels(["result": "refused"]), logins.failed)
@@ -162,7 +162,7 @@ final class MetricsRoutes: Sendable {
         for kind in RequestKind.allCases { writer.sample(MetricsRoutes.labels(kind), requests[kind].failures) }
         // A request is shed before it is parsed, so its kind is not known.
         writer.sample(MetricsWriter.Labels(["request": "Shed"]), requests.shedCount)
-        let repairs: (attempted: Int, repaired: Int) = try await parts.readRepairs()
+        let repairs: (attempted: Int, repaired: Int) = try await services.readRepairs()
         writer.family("martlet_read_repairs_total", .counter, "Reads that found a mismatch between replicas.")
         writer.sample(MetricsWriter.Labels(["result": "repaired"]), repairs.repaired)
         writer.sample(MetricsWriter.Labels(["result": "nothing_missing"]), repairs.attempted - repairs.repaired)
@@ -192,9 +192,9 @@ final class MetricsRoutes: Sendable {
     }
 
     private func writeInternode(
-        _ writer: inout MetricsWriter, _ parts: any MetricsParts, _ metadata: ClusterMetadata
+        _ writer: inout MetricsWriter, _ services: any MetricsServices, _ metadata: ClusterMetadata
     ) async {
-        let traffic: [(MetricsWriter.Labels, PeerTraffic)] = await parts.peerTraffic().compactMap { peer in
+        let traffic: [(MetricsWriter.Labels, PeerTraffic)] = await services.peerTraffic().compactMap { peer in
             // A new node may have the address of one that has left, and a series must not appear twice.
             guard let member = metadata.member(peer.node), member.state != .left else { return nil }
             let labels = MetricsWriter.Labels(["peer": member.internode.description, "lane": "\(peer.lane)"])
@@ -230,10 +230,10 @@ final class MetricsRoutes: Sendable {
         }
     }
 
-    private func writeHints(_ writer: inout MetricsWriter, _ parts: any MetricsParts) async {
-        let kept = await parts.hints.currentCounters()
-        let delivered = await parts.delivery.currentCounters()
-        let backlog: [HintStore.Backlog] = await parts.hints.backlog()
+    private func writeHints(_ writer: inout MetricsWriter, _ services: any MetricsServices) async {
+        let kept = await services.hints.currentCounters()
+        let delivered = await services.delivery.currentCounters()
+        let backlog: [HintStore.Backlog] = await services.hints.backlog()
         writer.family("martlet_hints_created_total", .counter, "Hints stored for other nodes.")
         writer.sample(.none, kept.created)
         writer.family("martlet_hints_refused_total", .counter, "Hints that were not stored.")
@@ -244,8 +244,8 @@ final class MetricsRoutes: Sendable {
         writer.sample(.none, backlog.reduce(0) { $0 + $1.byteCount })
     }
 
-    private func writeBatchLog(_ writer: inout MetricsWriter, _ parts: any MetricsParts) {
-        let counters: BatchLog.Counters = parts.group.coordination.batchLog.counters
+    private func writeBatchLog(_ writer: inout MetricsWriter, _ services: any MetricsServices) {
+        let counters: BatchLog.Counters = services.group.coordination.batchLog.counters
         writer.family("martlet_batchlog_replays_total", .counter, "Logged batches replayed.")
         writer.sample(.none, counters.replayed)
         writer.family("martlet_batchlog_failed_replays_total", .counter, "Replays that failed or were postponed.")
@@ -254,7 +254,7 @@ final class MetricsRoutes: Sendable {
 }
 
 /// The parts of a node that `MetricsRoutes` uses.
-protocol MetricsParts: Sendable {
+protocol MetricsServices: Sendable {
     var views: NodeViews { get }
     var host: Host { get }
     var configuration: NodeConfiguration { get }
@@ -274,4 +274,4 @@ protocol MetricsParts: Sendable {
     func clientHistory() async -> ClientHistory
 }
 
-extension Node.Parts: MetricsParts {}
+extension Node.Services: MetricsServices {}

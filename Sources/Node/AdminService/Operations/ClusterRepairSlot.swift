@@ -33,9 +33,9 @@ final class ClusterRepairSlot: Sendable {
     }
 
     /// Returns nil if no cluster repair is unfinished.
-    func load(_ parts: any RepairParts) async throws(AdminFailure) -> RepairCheckpoint? {
+    func load(_ services: any RepairServices) async throws(AdminFailure) -> RepairCheckpoint? {
         do {
-            guard let bytes = try await withFile(parts, { try await $0.load() }), !bytes.isEmpty else { return nil }
+            guard let bytes = try await withFile(services, { try await $0.load() }), !bytes.isEmpty else { return nil }
             return try RepairCheckpoint(decoding: bytes.span.bytes)
         } catch {
             var cause: String = "\(error)"
@@ -48,35 +48,35 @@ final class ClusterRepairSlot: Sendable {
     }
 
     /// - Parameter checkpoint: nil once the repair has completed.
-    func save(_ checkpoint: RepairCheckpoint?, _ parts: any RepairParts) async throws(AdminFailure) {
-        do { try await withFile(parts) { try await $0.store(checkpoint?.encoded() ?? []) } } catch {
+    func save(_ checkpoint: RepairCheckpoint?, _ services: any RepairServices) async throws(AdminFailure) {
+        do { try await withFile(services) { try await $0.store(checkpoint?.encoded() ?? []) } } catch {
             throw .unavailable("The progress of the cluster repair cannot be saved: \(error). Check this node's disk.")
         }
     }
 
     /// Describes the unfinished repair; null if there is none.
-    func status(_ parts: any RepairParts) async -> JSONValue {
+    func status(_ services: any RepairServices) async -> JSONValue {
         do throws(AdminFailure) {
-            guard let checkpoint = try await load(parts) else { return .null }
+            guard let checkpoint = try await load(services) else { return .null }
             return .record([
                 "running": .boolean(running != nil), "ranges": .integer(checkpoint.rangeCount),
                 "ranges_done": .integer(checkpoint.doneRangeCount),
-                "started_seconds_ago": .big(max(0, parts.host.time.wallSeconds &- checkpoint.startedAtSeconds)),
+                "started_seconds_ago": .big(max(0, services.host.time.wallSeconds &- checkpoint.startedAtSeconds)),
             ])
         } catch { return .record(["error": .string(error.reason)]) }
     }
 
     /// Serializes access to the record, because even loading it may write.
     private func withFile<Value: Sendable>(
-        _ parts: any RepairParts, _ body: (DurableRecord) async throws -> Value
+        _ services: any RepairServices, _ body: (DurableRecord) async throws -> Value
     ) async throws -> Value {
         while isFileInUse.exchange(true, ordering: .acquiring) {
-            try await parts.host.time.sleep(for: ClusterRepairSlot.lockPollInterval)
+            try await services.host.time.sleep(for: ClusterRepairSlot.lockPollInterval)
         }
         defer { isFileInUse.store(false, ordering: .releasing) }
         return try await body(
             DurableRecord(
-                disk: parts.host.disk, directory: parts.repair.directory, name: "cluster-repair",
+                disk: services.host.disk, directory: services.repair.directory, name: "cluster-repair",
                 magic: ClusterRepairSlot.magic))
     }
 }

@@ -5,7 +5,7 @@ import Environment
 import NodeCore
 import Primitives
 
-extension Node.Parts {
+extension Node.Services {
     private static let fillingPollInterval: Duration = .milliseconds(250)
 
     /// Waits until no node is still fetching ranges of these keyspaces that it gained without streaming, since it would
@@ -16,7 +16,7 @@ extension Node.Parts {
             operation.note(
                 "Waiting for \(node.internode.hostText) to fetch its new ranges; see nodetool verify --status there. "
                     + "If they have no source, nodetool scrub --accept-loss there ends the wait")
-            try await host.time.sleep(for: Node.Parts.fillingPollInterval)
+            try await host.time.sleep(for: Node.Services.fillingPollInterval)
         }
     }
 

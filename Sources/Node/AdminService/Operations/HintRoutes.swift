@@ -9,7 +9,7 @@ import Primitives
 
 /// Reports and controls hinted handoff.
 struct HintRoutes: HandoffControl {
-    private let source: PartsSource<any HintParts>
+    private let source: PartsSource<any HintServices>
     private let settings: SettingRoutes
 
     init(_ lifecycle: NodeLifecycle, settings: SettingRoutes) {
@@ -20,29 +20,29 @@ struct HintRoutes: HandoffControl {
     var routes: [AdminRoute] {
         [
             .change("/hints/pause") { (_) throws(AdminFailure) in
-                await (try self.source.current()).parts.delivery.pause()
+                await (try self.source.current()).services.delivery.pause()
             },
             .change("/hints/resume") { (_) throws(AdminFailure) in
-                await (try self.source.current()).parts.delivery.resume()
+                await (try self.source.current()).services.delivery.resume()
             },
             .get("/hints/delivery") { (_) throws(AdminFailure) in
-                .record(["paused": .boolean(await (try self.source.current()).parts.delivery.isDeliveryPaused())])
+                .record(["paused": .boolean(await (try self.source.current()).services.delivery.isDeliveryPaused())])
             },
             .change("/hints/datacenter") { (request) throws(AdminFailure) in
-                let (parts, metadata) = try self.source.current()
+                let (services, metadata) = try self.source.current()
                 guard let name = request.parameter("name"), let isEnabled = try request.boolean("enabled") else {
                     throw .invalid("The parameters name and enabled are required.")
                 }
                 guard metadata.members.contains(where: { $0.datacenter == name }) else {
                     throw .invalid("There is no datacenter \(name).")
                 }
-                await parts.hints.setEnabled(isEnabled, datacenter: name)
+                await services.hints.setEnabled(isEnabled, datacenter: name)
             },
         ]
     }
 
     func handoff() async throws(AdminFailure) -> HandoffReport {
-        let switches = try await source.current().parts.hints.handoffStatus()
+        let switches = try await source.current().services.hints.handoffStatus()
         return HandoffReport(isEnabled: switches.isEnabled, disabledDatacenters: switches.disabledDatacenters)
     }
 
@@ -51,27 +51,27 @@ struct HintRoutes: HandoffControl {
     }
 
     func pendingHints() async throws(AdminFailure) -> PendingHintsReport {
-        let (parts, metadata) = try source.current()
+        let (services, metadata) = try source.current()
         // The newest hints are in memory, and are counted only once flushed.
-        await parts.hints.flush()
-        let backlog: [HintStore.Backlog] = await parts.hints.backlog()
+        await services.hints.flush()
+        let backlog: [HintStore.Backlog] = await services.hints.backlog()
         return PendingHintsReport(
             targets: backlog.map { waiting in
                 let member: Member? = metadata.member(waiting.target)
                 return PendingHintsReport.Target(
                     id: waiting.target.description, endpoint: member.map { Endpoint($0.internode) },
                     datacenter: member?.datacenter, rack: member?.rack,
-                    isUp: parts.gossip.liveness.isAlive(waiting.target), fileCount: waiting.fileCount,
+                    isUp: services.gossip.liveness.isAlive(waiting.target), fileCount: waiting.fileCount,
                     byteCount: waiting.byteCount, oldestMicroseconds: waiting.oldestMicroseconds.map { Int($0) },
                     newestMicroseconds: waiting.newestMicroseconds.map { Int($0) })
             })
     }
 
     func truncateHints(of node: String?) async throws(AdminFailure) {
-        let (parts, metadata) = try source.current()
+        let (services, metadata) = try source.current()
         // The ranges of the hints are not looked up, so mark all ranges for early verification.
-        if await !parts.hints.backlog().isEmpty { parts.repair.missed.noteEverything() }
-        guard let node else { return await parts.hints.truncate() }
+        if await !services.hints.backlog().isEmpty { services.repair.missed.noteEverything() }
+        guard let node else { return await services.hints.truncate() }
         // A node that has left may still have hints here, and may be known only by its ID.
         let named: [Member] = metadata.members.filter { member in
             member.id.description == node || member.internode.hostText == node || member.internode.description == node
@@ -81,16 +81,16 @@ struct HintRoutes: HandoffControl {
         guard let target = member?.id ?? UUID(text: node).map({ NodeID($0) }) else {
             throw .invalid("There is no node \(node).")
         }
-        await parts.hints.truncate(target)
+        await services.hints.truncate(target)
     }
 }
 
 /// The parts of a node that `HintRoutes` uses.
-protocol HintParts: Sendable {
+protocol HintServices: Sendable {
     var gossip: GossipLoop { get }
     var hints: HintStore { get }
     var delivery: HintDelivery { get }
     var repair: NodeRepair { get }
 }
 
-extension Node.Parts: HintParts {}
+extension Node.Services: HintServices {}

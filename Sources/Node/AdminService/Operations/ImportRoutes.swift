@@ -19,7 +19,7 @@ import Views
 /// Imports SSTables. Those of a snapshot of this cluster are linked as they are. Cassandra's, and those imported
 /// without naming a table, are written row by row.
 struct ImportRoutes: Sendable {
-    private let source: PartsSource<any ImportParts>
+    private let source: PartsSource<any ImportServices>
     private let operations: Operations
     private let draining: DrainState
 
@@ -34,7 +34,7 @@ struct ImportRoutes: Sendable {
     }
 
     private func importFiles(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
-        let parts: any ImportParts = try source.current().parts
+        let services: any ImportServices = try source.current().services
         try request.refuseParameters(except: "keyspace", "table", "directory", "no_verify")
         try request.refuseEmpty("keyspace", "table")
         let namesNoTable: Bool = request.parameter("keyspace") == nil && request.parameter("table") == nil
@@ -47,25 +47,25 @@ struct ImportRoutes: Sendable {
         if paths.isEmpty { throw .invalid("The parameter directory is required.") }
         let verifies: Bool = !request.flag("no_verify")
         return operations.begin("import") { operation in
-            try await requireOpenArchive(parts)
+            try await requireOpenArchive(services)
             let folders: [SSTableFolder] = try await FolderSearch.folders(
-                paths, on: parts.host.disk, withEmptyTables: true)
+                paths, on: services.host.disk, withEmptyTables: true)
             operation.note("\(folders.reduce(0) { $0 + $1.cassandra.count + $1.martlet.count }) SSTables")
             // Linked files reach neither a change feed nor pending replicas, which may have streamed the table already.
-            if let targetTable, folders.allSatisfy(\.cassandra.isEmpty), !parts.hasFeed(targetTable.id),
-                let replicas = parts.settledReplicas(of: targetTable)
+            if let targetTable, folders.allSatisfy(\.cassandra.isEmpty), !services.hasFeed(targetTable.id),
+                let replicas = services.settledReplicas(of: targetTable)
             {
-                for folder in folders { try await SnapshotColumns.require(of: folder, in: targetTable, on: parts.host.disk) }
+                for folder in folders { try await SnapshotColumns.require(of: folder, in: targetTable, on: services.host.disk) }
                 let files: [SSTableFolder.MartletFile] = folders.flatMap(\.martlet)
-                let start: UInt64 = parts.host.time.monotonicNanoseconds
-                try await ImportRoutes.link(files, into: targetTable, verifies: verifies, parts)
-                try await requireOpenArchive(parts)
-                guard parts.settledReplicas(of: targetTable) == replicas else {
+                let start: UInt64 = services.host.time.monotonicNanoseconds
+                try await ImportRoutes.link(files, into: targetTable, verifies: verifies, services)
+                try await requireOpenArchive(services)
+                guard services.settledReplicas(of: targetTable) == replicas else {
                     throw AdminFailure.unavailable(
                         "The ring changed during the import, so new replicas may lack rows. Import again.")
                 }
-                var warnings: [String] = try await parts.backups.archiver.confirmImport(into: targetTable, since: start)
-                if let warning = ImportRoutes.warning(for: targetTable, parts) { warnings.append(warning) }
+                var warnings: [String] = try await services.backups.archiver.confirmImport(into: targetTable, since: start)
+                if let warning = ImportRoutes.warning(for: targetTable, services) { warnings.append(warning) }
                 return .record([
                     "files": .integer(files.count),
                     "warning": .optional(warnings.isEmpty ? nil : warnings.joined(separator: "\n")),
@@ -76,23 +76,23 @@ struct ImportRoutes: Sendable {
             progress.count = { operation.note(done: $0, of: $1) }
             progress.isStopRequested = { operation.isStopRequested }
             let work = TableImport(
-                to: LiveImportTarget(parts), from: parts.host.disk, nowSeconds: parts.host.time.wallSeconds,
+                to: LiveImportTarget(services), from: services.host.disk, nowSeconds: services.host.time.wallSeconds,
                 into: targetTable, verifies: verifies, progress: progress
             )
             let report: JSONValue = try ImportRoutes.report(try await work.run(folders))
-            try await requireOpenArchive(parts)
+            try await requireOpenArchive(services)
             return report
         }
     }
 
     /// A drain ends continuous archiving, so AS OF would not know of a later import.
-    private func requireOpenArchive(_ parts: any ImportParts) async throws(AdminFailure) {
-        if await !parts.backups.archiveStatuses().isEmpty { try draining.requireNotDraining() }
+    private func requireOpenArchive(_ services: any ImportServices) async throws(AdminFailure) {
+        if await !services.backups.archiveStatuses().isEmpty { try draining.requireNotDraining() }
     }
 
     /// Returns a warning that some rows may not be served, if the node does not own all tokens of the table.
-    private static func warning(for table: TableDefinition, _ parts: any ImportParts) -> String? {
-        guard let metadata = parts.metadata.current, let owned = parts.ring.owned(in: metadata)[table.keyspace],
+    private static func warning(for table: TableDefinition, _ services: any ImportServices) -> String? {
+        guard let metadata = services.metadata.current, let owned = services.ring.owned(in: metadata)[table.keyspace],
             !owned.contains(TokenRanges.wholeRing)
         else { return nil }
         return "Only rows in this node's token ranges were imported; no row was sent to another node. If the ring has "
@@ -101,12 +101,12 @@ struct ImportRoutes: Sendable {
 
     /// Adds SSTables to this node as they are.
     private static func link(
-        _ files: [SSTableFolder.MartletFile], into table: TableDefinition, verifies: Bool, _ parts: any ImportParts
+        _ files: [SSTableFolder.MartletFile], into table: TableDefinition, verifies: Bool, _ services: any ImportServices
     ) async throws {
-        let hold: ImportHold = parts.importHold(of: table.id)
+        let hold: ImportHold = services.importHold(of: table.id)
         try await hold.begin()
         do {
-            try await parts.engine.importFiles(
+            try await services.engine.importFiles(
                 files.map(\.path), tokens: files.map(\.tokens), into: table.id, verifies: verifies
             ).requireLive()
         } catch {
@@ -114,7 +114,7 @@ struct ImportRoutes: Sendable {
             throw error
         }
         await ImportHold.end([hold])
-        if parts.hasFeed(table.id) {
+        if services.hasFeed(table.id) {
             throw AdminFailure.unavailable("A change feed began during the import, and lacks its rows. Import again.")
         }
     }

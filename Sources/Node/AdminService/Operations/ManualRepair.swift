@@ -16,17 +16,17 @@ struct ManualRepair: Sendable {
     private static let checkpointRangesPerPoll: Int = 2_000
 
     let options: RepairOptions
-    let parts: any RepairParts
+    let services: any RepairServices
     private let coordinator: RepairCoordinator
     private let keyspaces: [String]
     private let tableIDs: Set<UUID>
 
     /// - Throws: `.invalid` for invalid options, so that they are rejected before any waiting.
     init(
-        _ options: RepairOptions, _ tables: [RepairTable], _ parts: any RepairParts, _ coordinator: RepairCoordinator
+        _ options: RepairOptions, _ tables: [RepairTable], _ services: any RepairServices, _ coordinator: RepairCoordinator
     ) throws(AdminFailure) {
         self.options = options
-        self.parts = parts
+        self.services = services
         self.coordinator = coordinator
         self.keyspaces = Set(tables.map(\.keyspace)).sorted()
         self.tableIDs = Set(tables.map(\.id))
@@ -45,7 +45,7 @@ struct ManualRepair: Sendable {
     {
         var checkpoint: RepairCheckpoint = first
         checkpoint.rangeCount = try plan().targets.count
-        try await slot.save(checkpoint, parts)
+        try await slot.save(checkpoint, services)
         let job: RepairJob = try await start(operation, after: first.progress)
         // If a checkpoint fails, so does the operation, and the job must not outlive it.
         defer { job.cancel() }
@@ -61,18 +61,18 @@ struct ManualRepair: Sendable {
             pollCount = 0
             (checkpoint.rangeCount, checkpoint.doneRangeCount) = (report.rangeCount, report.doneRangeCount)
             checkpoint.progress = job.progress
-            try await slot.save(report.state == .completed ? nil : checkpoint, parts)
+            try await slot.save(report.state == .completed ? nil : checkpoint, services)
         }
         return try await result(
             job.report, operation, advice: "Fix the cause, then run 'nodetool repair --resume' on this node.")
     }
 
     private func plan() throws(AdminFailure) -> RepairPlan {
-        guard let topology = parts.repair.topology() else { throw .unavailable("The node is starting.") }
-        let tables: [RepairTable] = parts.repair.tables().filter { tableIDs.contains($0.id) }
-        let liveness: Liveness = parts.gossip.liveness
+        guard let topology = services.repair.topology() else { throw .unavailable("The node is starting.") }
+        let tables: [RepairTable] = services.repair.tables().filter { tableIDs.contains($0.id) }
+        let liveness: Liveness = services.gossip.liveness
         do throws(RepairRefusal) {
-            return try RepairPlan(options, tables: tables, topology: topology, local: NodeID(parts.local.hostID)) {
+            return try RepairPlan(options, tables: tables, topology: topology, local: NodeID(services.local.hostID)) {
                 liveness.isAlive($0)
             }
         } catch { throw .invalid(error.description) }
@@ -80,20 +80,20 @@ struct ManualRepair: Sendable {
 
     /// Waits until no ALTER KEYSPACE is moving the tables' data, and then starts the repair job.
     private func start(_ operation: Operation, after progress: RepairProgress?) async throws -> RepairJob {
-        while let metadata = parts.metadata.current,
+        while let metadata = services.metadata.current,
             let keyspace = keyspaces.first(where: { metadata.isChangingReplication(of: $0) })
         {
             try operation.checkCancellation()
             operation.note("Waiting for the replication change of \(keyspace) to end; see nodetool ringchanges")
-            try await parts.host.time.sleep(for: ManualRepair.pollInterval)
+            try await services.host.time.sleep(for: ManualRepair.pollInterval)
         }
-        try await parts.waitForNewRanges(of: keyspaces, operation)
+        try await services.waitForNewRanges(of: keyspaces, operation)
         let first: RepairPlan = try plan()
         // Planning fails once a selected host or datacenter has left. Its ranges then fail under the old plan, by name.
         let continuation: RepairContinuation? = progress.map {
-            RepairContinuation(after: $0, epoch: { parts.metadata.current?.epoch }, plan: { try? plan() })
+            RepairContinuation(after: $0, epoch: { services.metadata.current?.epoch }, plan: { try? plan() })
         }
-        let history: RepairHistory = parts.history(of: options)
+        let history: RepairHistory = services.history(of: options)
         let job: RepairJob = try coordinator.start(
             options, first, continuation: continuation, ended: { await history.note($0) },
             finished: { await history.finish($0) })
@@ -108,19 +108,19 @@ struct ManualRepair: Sendable {
         let report: RepairReport = job.report
         guard report.state == .running else { return false }
         ManualRepair.note(report, operation)
-        try await parts.host.time.sleep(for: ManualRepair.pollInterval)
+        try await services.host.time.sleep(for: ManualRepair.pollInterval)
         return true
     }
 
     private func result(_ report: RepairReport, _ operation: Operation, advice: String?) async throws -> JSONValue {
         // Persist the hashes, so that they need not be recomputed after a restart.
-        try await parts.engine.saveHashes()
+        try await services.engine.saveHashes()
         ManualRepair.note(report, operation)
         switch report.state {
         case .cancelled: throw CancellationError()
         case .failed:
             throw AdminFailure.unavailable(ManualRepair.failureText(report) + (advice.map { "\n" + $0 } ?? ""))
-        case .completed, .running: return report.detailedJSON(parts.metadata.current)
+        case .completed, .running: return report.detailedJSON(services.metadata.current)
         }
     }
 
@@ -138,11 +138,11 @@ struct ManualRepair: Sendable {
         var lines: [String] = [
             "\(report.failedRangeCount) of \(report.rangeCount) ranges were not repaired (repair \(report.id)):"
         ]
-        for obstacle in report.obstacles.sorted(by: { $0.rangeCount > $1.rangeCount }).prefix(10) {
+        for obstacle in report.failureGroups.sorted(by: { $0.rangeCount > $1.rangeCount }).prefix(10) {
             let count: String = obstacle.rangeCount == 1 ? "1 range" : "\(obstacle.rangeCount) ranges"
             lines.append("  \(obstacle.message): \(count) not repaired")
         }
-        let hidden: Int = report.obstacles.count - 10
+        let hidden: Int = report.failureGroups.count - 10
         if hidden > 0 { lines.append("  and \(hidden) more reasons") }
         if !report.findings.tables.isEmpty {
             lines.append("Differences were found; 'nodetool repair_admin summarize \(report.id)' shows them.")

@@ -19,7 +19,7 @@ struct MaterializedViewRoutes: Sendable {
     var routes: [AdminRoute] {
         [
             .get("/views") { (_) throws(AdminFailure) in
-                .record(["views": .array(try await self.source.current().parts.statuses().map(\.json))])
+                .record(["views": .array(try await self.source.current().services.statuses().map(\.json))])
             },
             .get("/views/build") { (request) throws(AdminFailure) in try await self.builds(request) },
             .work("/views/check") { (request) throws(AdminFailure) in try self.check(request) },

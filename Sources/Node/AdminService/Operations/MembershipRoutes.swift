@@ -11,7 +11,7 @@ import Synchronization
 
 /// The routes that add, remove and move nodes, and report on those changes.
 struct MembershipRoutes: Sendable {
-    private let source: PartsSource<any MembershipParts>
+    private let source: PartsSource<any MembershipServices>
     private let operations: Operations
     private let draining: DrainState
 
@@ -37,12 +37,12 @@ struct MembershipRoutes: Sendable {
             },
             .change("/ring/assassinate") { (request) throws(AdminFailure) in
                 let node: NodeID = try self.node(request)
-                let parts: any MembershipParts = try self.source.current().parts
-                guard !parts.gossip.liveness.isAlive(node) else {
+                let services: any MembershipServices = try self.source.current().services
+                guard !services.gossip.liveness.isAlive(node) else {
                     throw .unavailable(
                         "The node is alive: run 'nodetool decommission' on it to remove it from the ring.")
                 }
-                try await withAdminFailure { try await parts.ring.assassinate(node) }
+                try await withAdminFailure { try await services.ring.assassinate(node) }
             },
             .work("/ring/move") { (request) throws(AdminFailure) in
                 try request.refuseParameters(except: "token")
@@ -72,7 +72,7 @@ struct MembershipRoutes: Sendable {
                 }
             },
             .work("/ring/abort") { (request) throws(AdminFailure) in
-                let ring: RingOperations = try self.source.current().parts.ring
+                let ring: RingOperations = try self.source.current().services.ring
                 let waiting: [RingChange] = await ring.requestedChanges
                 if waiting.isEmpty, let revocation = try self.revokeLoss(request) { return revocation }
                 let change: RingChange = try self.chosenChange(request, orAmong: waiting)
@@ -126,8 +126,8 @@ struct MembershipRoutes: Sendable {
                 var named: Set<NodeID> = []
                 for text in request.parameters("node") { named.insert(try self.node(named: text)) }
                 guard !named.isEmpty else { throw .invalid("The parameter node is required.") }
-                let (parts, metadata): (any MembershipParts, ClusterMetadata) = try self.source.current()
-                do { try await parts.ring.recoverVoters(without: named) } catch {
+                let (services, metadata): (any MembershipServices, ClusterMetadata) = try self.source.current()
+                do { try await services.ring.recoverVoters(without: named) } catch {
                     throw .unavailable(MembershipRoutes.withAddresses("\(error).", metadata))
                 }
             },
@@ -152,7 +152,7 @@ struct MembershipRoutes: Sendable {
     private var dataRoutes: [AdminRoute] {
         [
             .work("/ring/rebuild") { (request) throws(AdminFailure) in
-                let (parts, metadata) = try self.source.current()
+                let (services, metadata) = try self.source.current()
                 let datacenter: String? = request.parameter("datacenter")
                 let names: [String] = request.parameters("keyspace")
                 if let datacenter, !metadata.members.contains(where: { $0.datacenter == datacenter }) {
@@ -160,11 +160,11 @@ struct MembershipRoutes: Sendable {
                 }
                 try MembershipRoutes.requireKeyspaces(names, in: metadata)
                 return self.operations.begin("rebuild") { operation in
-                    try await parts.waitForNewRanges(
+                    try await services.waitForNewRanges(
                         of: names.isEmpty ? metadata.schema.keyspaces.keys.sorted() : names, operation)
-                    MembershipRoutes.measure(operation, parts.streams)
+                    MembershipRoutes.measure(operation, services.streams)
                     let down: Mutex<[NodeID]> = Mutex([])
-                    try await parts.ring.rebuild(from: datacenter, keyspaces: names.isEmpty ? nil : names) {
+                    try await services.ring.rebuild(from: datacenter, keyspaces: names.isEmpty ? nil : names) {
                         try operation.checkCancellation()
                         operation.note(MembershipRoutes.withAddresses($0, metadata))
                     } omitted: { nodes in
@@ -176,12 +176,12 @@ struct MembershipRoutes: Sendable {
             .work("/cleanup") { (request) throws(AdminFailure) in
                 try request.refuseParameters(except: "keyspace", "force")
                 try request.refuseEmpty("keyspace")
-                let (parts, metadata) = try self.source.current()
+                let (services, metadata) = try self.source.current()
                 let names: [String] = request.parameters("keyspace")
                 try MembershipRoutes.requireKeyspaces(names, in: metadata)
                 let isForced: Bool = request.parameter("force") == "true"
                 return self.operations.begin("cleanup") { operation in
-                    try await parts.ring.cleanup(names.isEmpty ? nil : names, isForced: isForced) {
+                    try await services.ring.cleanup(names.isEmpty ? nil : names, isForced: isForced) {
                         try operation.checkCancellation()
                         operation.note(MembershipRoutes.withAddresses($0, metadata))
                     }
@@ -197,13 +197,13 @@ struct MembershipRoutes: Sendable {
     // MARK: Changes
 
     func ringChanges() async throws(AdminFailure) -> [JSONValue] {
-        let (parts, metadata) = try source.current()
-        return await parts.ring.reports.map { MembershipRoutes.json($0, metadata) }
+        let (services, metadata) = try source.current()
+        return await services.ring.reports.map { MembershipRoutes.json($0, metadata) }
     }
 
     func streamReports() async throws(AdminFailure) -> [JSONValue] {
-        let (parts, metadata) = try source.current()
-        let all: [StreamProgress] = parts.streams.receiver.progress() + (await parts.streams.source.progress())
+        let (services, metadata) = try source.current()
+        let all: [StreamProgress] = services.streams.receiver.progress() + (await services.streams.source.progress())
         return all.map { MembershipRoutes.json($0, metadata) }
     }
 
@@ -213,23 +213,23 @@ struct MembershipRoutes: Sendable {
     private func change(
         _ name: String, _ begin: @escaping @Sendable (RingOperations, UUID) async throws -> UUID
     ) throws(AdminFailure) -> Operation {
-        let parts: any MembershipParts = try source.current().parts
+        let services: any MembershipServices = try source.current().services
         try draining.requireNotDraining()
         return operations.begin(name) { operation in
-            let ring: RingOperations = parts.ring
+            let ring: RingOperations = services.ring
             operation.whenStopped { try await MembershipRoutes.abort(operation.id, ring) }
             let id: UUID = try await begin(ring, operation.id)
             operation.whenStopped { try await MembershipRoutes.abort(id, ring) }
             // If the abort is rejected, the change continues and its outcome is reported.
             if operation.isStopRequested {
                 do { try await MembershipRoutes.abort(id, ring) } catch {
-                    operation.note(MembershipRoutes.withAddresses("Could not stop: \(error)", parts.metadata.current))
+                    operation.note(MembershipRoutes.withAddresses("Could not stop: \(error)", services.metadata.current))
                 }
             }
             let end: RingChangeOutcome = try await ring.end(of: id) { progress in
                 operation.note(done: Int(progress.share * 1_000), of: 1_000, unit: "thousandths")
                 if !progress.waitReason.isEmpty {
-                    operation.note(MembershipRoutes.withAddresses(progress.waitReason, parts.metadata.current))
+                    operation.note(MembershipRoutes.withAddresses(progress.waitReason, services.metadata.current))
                 }
             }
             guard end == .done else { throw AdminFailure.unavailable("The \(name) was aborted.") }
@@ -239,13 +239,13 @@ struct MembershipRoutes: Sendable {
 
     /// Reinstates a node declared dead for a removal or replacement that never started. Returns nil for other requests.
     private func revokeLoss(_ request: HTTPRequest) throws(AdminFailure) -> Operation? {
-        let (parts, metadata): (any MembershipParts, ClusterMetadata) = try source.current()
+        let (services, metadata): (any MembershipServices, ClusterMetadata) = try source.current()
         // During other changes, its removal may still be waiting on another node.
         guard request.parameter("kind") == "remove", request.parameter("node") != nil, metadata.changes.isEmpty,
             metadata.queuedReplications.isEmpty, case let node = try node(request), metadata.lostNodes.contains(node)
         else { return nil }
         return operations.begin("abort") { _ in
-            guard try await parts.ring.revokeLoss(of: node) else {
+            guard try await services.ring.revokeLoss(of: node) else {
                 throw AdminFailure.unavailable(
                     "The node stays given up, because most metadata voters would be down with it. Start or remove it.")
             }
@@ -379,7 +379,7 @@ struct MembershipRoutes: Sendable {
 }
 
 /// The parts of a node that `MembershipRoutes` uses.
-protocol MembershipParts: Sendable {
+protocol MembershipServices: Sendable {
     var metadata: MetadataLog { get }
     var gossip: GossipLoop { get }
     var ring: RingOperations { get }
@@ -387,4 +387,4 @@ protocol MembershipParts: Sendable {
     func waitForNewRanges(of keyspaces: [String], _ operation: Operation) async throws
 }
 
-extension Node.Parts: MembershipParts {}
+extension Node.Services: MembershipServices {}

@@ -29,7 +29,7 @@ extension RepairReport {
             "cluster": .boolean(options.isClusterWide), "ranges_resumed": .integer(resumedRangeCount),
             "failures": .texts(failures),
             "obstacles": .array(
-                obstacles.map { obstacle in
+                failureGroups.map { obstacle in
                     var nodes: [NodeID] = []
                     switch obstacle.failure {
                     case .participant(let node, _): nodes = [node]

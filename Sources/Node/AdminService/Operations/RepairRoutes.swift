@@ -12,7 +12,7 @@ import Storage
 
 /// The routes that start and monitor repairs, and report the verification status of ranges.
 struct RepairRoutes: Sendable {
-    private let source: PartsSource<any RepairParts>
+    private let source: PartsSource<any RepairServices>
     private let operations: Operations
     private let settings: SettingRoutes
     private let slot: ClusterRepairSlot = ClusterRepairSlot()
@@ -56,7 +56,7 @@ struct RepairRoutes: Sendable {
     }
 
     private func repairs() throws(AdminFailure) -> NodeRepair.Running {
-        guard let running = try source.current().parts.repair.current else {
+        guard let running = try source.current().services.repair.current else {
             throw .unavailable("The node is starting.")
         }
         return running
@@ -78,13 +78,13 @@ struct RepairRoutes: Sendable {
         if repair.options.repairStrategy.isPreview { return operations.begin("repair") { try await repair.run($0) } }
         return try begin(
             repair,
-            from: RepairCheckpoint(startedAtSeconds: repair.parts.host.time.wallSeconds, parameters: request.query))
+            from: RepairCheckpoint(startedAtSeconds: repair.services.host.time.wallSeconds, parameters: request.query))
     }
 
     private func resume(_ request: HTTPRequest) async throws(AdminFailure) -> Operation {
         try request.refuseParameters(except: "wait")
         if let running = slot.running { return running }
-        guard let checkpoint = try await slot.load(try source.current().parts) else {
+        guard let checkpoint = try await slot.load(try source.current().services) else {
             throw .invalid(
                 "There is nothing to resume: this node has completed its last cluster repair, or has started none. "
                     + "'nodetool repair_admin' lists its repairs, and 'nodetool repair --cluster' starts one.")
@@ -104,12 +104,12 @@ struct RepairRoutes: Sendable {
     }
 
     private func manualRepair(_ request: HTTPRequest, isClusterWide: Bool) throws(AdminFailure) -> ManualRepair {
-        let (parts, metadata): (any RepairParts, ClusterMetadata) = try source.current()
+        let (services, metadata): (any RepairServices, ClusterMetadata) = try source.current()
         let coordinator: RepairCoordinator = try repairs().coordinator
-        let tables: [RepairTable] = try repairTables(request, parts.repair.tables(), metadata.schema)
+        let tables: [RepairTable] = try repairTables(request, services.repair.tables(), metadata.schema)
         var options: RepairOptions = try repairOptions(request, tables, metadata)
         options.isClusterWide = isClusterWide
-        return try ManualRepair(options, tables, parts, coordinator)
+        return try ManualRepair(options, tables, services, coordinator)
     }
 
     /// Returns the shared tables that a request names, or by default all except the repair history.
@@ -200,17 +200,17 @@ struct RepairRoutes: Sendable {
     }
 
     private func repairStatus(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
-        let (parts, metadata) = try source.current()
+        let (services, metadata) = try source.current()
         let (keyspace, tables): (String?, [String]) = (request.parameter("keyspace"), request.parameters("table"))
         // Rejects unknown names.
-        if keyspace != nil { _ = try repairTables(request, parts.repair.tables(), metadata.schema) }
+        if keyspace != nil { _ = try repairTables(request, services.repair.tables(), metadata.schema) }
         let running: [RepairReport] = try repairs().coordinator.reports().filter { $0.state == .running }
         let continuous: ContinuousRepair = try repairs().continuous
-        let now: Int64 = parts.host.time.wallSeconds
+        let now: Int64 = services.host.time.wallSeconds
         let ranges: [RangeStatus] = continuous.status().filter {
             (keyspace == nil || $0.keyspace == keyspace) && (tables.isEmpty || tables.contains($0.table))
         }
-        let clusterRepair: JSONValue = await slot.status(parts)
+        let clusterRepair: JSONValue = await slot.status(services)
         let counters: ContinuousRepair.Counters = continuous.counters
         return .record([
             "enabled": .boolean(continuous.isEnabled),
@@ -239,9 +239,9 @@ struct RepairRoutes: Sendable {
 
     /// The rows of `system_views.repair_status`.
     func repairRows() throws(AdminFailure) -> [NodeStateTables.Row] {
-        let (parts, metadata) = try source.current()
+        let (services, metadata) = try source.current()
         let continuous: ContinuousRepair = try repairs().continuous
-        let now: Int64 = parts.host.time.wallSeconds
+        let now: Int64 = services.host.time.wallSeconds
         return continuous.status().map { range in
             var row: NodeStateTables.Row = [
                 "keyspace_name": .text(range.keyspace), "table_name": .text(range.table),
@@ -261,8 +261,8 @@ struct RepairRoutes: Sendable {
 
     /// The rows of `system_views.repairs`.
     func repairReportRows() throws(AdminFailure) -> [NodeStateTables.Row] {
-        let (parts, metadata) = try source.current()
-        guard let running = parts.repair.current else { return [] }
+        let (services, metadata) = try source.current()
+        guard let running = services.repair.current else { return [] }
         return running.coordinator.reports().map { report in
             let options: RepairOptions = report.options
             let started: Int64 = report.startedAtMicroseconds / 1_000
@@ -306,7 +306,7 @@ struct RepairRoutes: Sendable {
 }
 
 /// The parts of a node that `RepairRoutes` uses.
-protocol RepairParts: Sendable {
+protocol RepairServices: Sendable {
     var host: Host { get }
     var local: LocalNode { get }
     var metadata: MetadataLog { get }
@@ -317,6 +317,6 @@ protocol RepairParts: Sendable {
     func history(of options: RepairOptions) -> RepairHistory
 }
 
-extension Node.Parts: RepairParts {
+extension Node.Services: RepairServices {
     func history(of options: RepairOptions) -> RepairHistory { RepairHistory(self, options) }
 }

@@ -9,8 +9,8 @@ import Storage
 /// Corrupt SSTables: listing them, the status of background verification, and scrubbing.
 extension SSTableRoutes {
     func scrub(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
-        let parts: any SSTableRouteParts = try source.current().parts
-        let (engine, healer): (StorageEngine, RangeHealer) = (parts.engine, parts.healer)
+        let services: any SSTableRouteServices = try source.current().services
+        let (engine, healer): (StorageEngine, RangeHealer) = (services.engine, services.healer)
         try request.refuseParameters(except: "keyspace", "keyspaces", "table", "tables", "no_snapshot", "accept_loss")
         try request.refuseEmpty("keyspace", "keyspaces", "table", "tables")
         let tables: [TableDefinition] = try source.chosenTablesWithLogs(request)
@@ -35,7 +35,7 @@ extension SSTableRoutes {
                 count += outcome.fileCount
                 corruptFiles += outcome.corrupt.map { SSTableRoutes.record($0) }
                 for found in outcome.corrupt {
-                    guard case .pending(let reason) = found.fate else { continue }
+                    guard case .pending(let reason) = found.outcome else { continue }
                     let sentence: String = "\(found.file.name) is still incomplete: \(reason)."
                     if !waits.contains(sentence) { waits.append(sentence) }
                 }
@@ -50,7 +50,7 @@ extension SSTableRoutes {
     /// Reports what a scrub recovered from an SSTable, and what was lost.
     private static func record(_ found: ScrubOutcome.Finding) -> JSONValue {
         let outcome: (name: String, reason: String?) =
-            switch found.fate {
+            switch found.outcome {
             case .nothingLost: ("nothing_lost", nil)
             case .healed: ("mended", nil)
             case .pending(let reason): ("waits", reason)
@@ -83,15 +83,15 @@ extension SSTableRoutes {
 
     /// Reports the progress of background verification, and the SSTables that are currently corrupt.
     func corruptionStatus() async throws(AdminFailure) -> JSONValue {
-        let parts: any SSTableRouteParts = try source.current().parts
-        let engine: StorageEngine = parts.engine
+        let services: any SSTableRouteServices = try source.current().services
+        let engine: StorageEngine = services.engine
         let scrubProgress: ScrubProgress = try await withAdminFailure { try await engine.scrubProgress() }
-        let corruptFiles: [JSONValue] = engine.health.setAside.map { file in
+        let corruptFiles: [JSONValue] = engine.health.quarantinedSSTables.map { file in
             let state: String = file.lost == nil ? "being_read" : (file.lost?.isEmpty == true ? "whole" : "incomplete")
             return .object(
                 SSTableRoutes.members(of: file) + [
                     .init(name: "state", value: .string(state)),
-                    .init(name: "waits_for", value: .optional(parts.healer.waitReason(of: file))),
+                    .init(name: "waits_for", value: .optional(services.healer.waitReason(of: file))),
                 ])
         }
         return .record([

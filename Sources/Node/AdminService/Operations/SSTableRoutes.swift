@@ -9,7 +9,7 @@ import Storage
 
 /// The routes that flush, compact, verify and rewrite SSTables.
 struct SSTableRoutes: Sendable {
-    let source: PartsSource<any SSTableRouteParts>
+    let source: PartsSource<any SSTableRouteServices>
     let time: any TimeSource
     let operations: Operations
 
@@ -35,7 +35,7 @@ struct SSTableRoutes: Sendable {
             .work("/upgradesstables") { (request) throws(AdminFailure) in
                 let all: Bool = request.flag("all")
                 return try self.eachTable("upgradesstables", request) { engine, table, _ in
-                    _ = try await engine.rewrite(table: table.id, onlyOld: !all, as: .upgrade)
+                    _ = try await engine.rewrite(table: table.id, onlyOlderFormats: !all, as: .upgrade)
                 }
             },
             .get("/sstables") { (request) throws(AdminFailure) in try await self.files(request) },
@@ -48,7 +48,7 @@ struct SSTableRoutes: Sendable {
         _ name: String, _ request: HTTPRequest,
         _ body: @escaping @Sendable (StorageEngine, TableDefinition, Operation) async throws -> Void
     ) throws(AdminFailure) -> Operation {
-        let engine: StorageEngine = try source.current().parts.engine
+        let engine: StorageEngine = try source.current().services.engine
         let tables: [TableDefinition] = try source.chosenTables(request)
         return operations.begin(name) { operation in
             SSTableRoutes.follow(tables, of: engine, operation)
@@ -63,7 +63,7 @@ struct SSTableRoutes: Sendable {
 
     /// Rebuilds the index files of a table.
     private func rebuildIndexes(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
-        let engine: StorageEngine = try source.current().parts.engine
+        let engine: StorageEngine = try source.current().services.engine
         let names: [String] = request.parameters("index")
         let tables: [TableDefinition] = try source.chosenTables(request).filter { !$0.indexes.isEmpty }
         for name in names where !tables.contains(where: { $0.index(named: name) != nil }) {
@@ -96,7 +96,7 @@ struct SSTableRoutes: Sendable {
     }
 
     private func flush(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
-        let engine: StorageEngine = try source.current().parts.engine
+        let engine: StorageEngine = try source.current().services.engine
         let tables: [TableDefinition] = try source.chosenTablesWithLogs(request)
         return operations.begin("flush") { operation in
             for (index, table) in tables.enumerated() {
@@ -115,7 +115,7 @@ struct SSTableRoutes: Sendable {
         }
         let files: [String] = request.parameters("file")
         if !files.isEmpty {
-            let engine: StorageEngine = try source.current().parts.engine
+            let engine: StorageEngine = try source.current().services.engine
             return operations.begin("compact") { _ in
                 let missing: [String] = try await engine.compact(files: files)
                 guard missing.isEmpty else {
@@ -151,7 +151,7 @@ struct SSTableRoutes: Sendable {
     }
 
     private func verify(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
-        let engine: StorageEngine = try source.current().parts.engine
+        let engine: StorageEngine = try source.current().services.engine
         let tables: [TableDefinition] = try source.chosenTablesWithLogs(request)
         return operations.begin("verify") { operation in
             try await .record(["files": .integer(SSTableRoutes.check(tables, engine, operation))])
@@ -173,7 +173,7 @@ struct SSTableRoutes: Sendable {
             operation.note("\(table.keyspace).\(table.name)")
             let found = try await engine.verify(table: table.id)
             fileCount += found.fileCount
-            corruptions += found.damages.map { StorageFailure.message($0) }
+            corruptions += found.corruptions.map { StorageFailure.message($0) }
         }
         guard corruptions.isEmpty else {
             throw AdminFailure.unavailable(
@@ -186,7 +186,7 @@ struct SSTableRoutes: Sendable {
 
     /// Lists the SSTables on this node that may contain a partition.
     private func files(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
-        let engine: StorageEngine = try source.current().parts.engine
+        let engine: StorageEngine = try source.current().services.engine
         let table: TableDefinition = try source.chosenTable(request)
         guard let key = request.parameter("key") else { throw .invalid("The parameter key is required.") }
         let token: Token
@@ -217,7 +217,7 @@ struct SSTableRoutes: Sendable {
     }
 
     private func stopCompactions(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
-        let engine: StorageEngine = try source.current().parts.engine
+        let engine: StorageEngine = try source.current().services.engine
         var kind: CompactionKind?
         if let word = request.parameter("kind")?.lowercased() {
             let known: [String: CompactionKind] = [
@@ -242,9 +242,9 @@ struct SSTableRoutes: Sendable {
 }
 
 /// The parts of a node that `SSTableRoutes` uses.
-protocol SSTableRouteParts: Sendable {
+protocol SSTableRouteServices: Sendable {
     var engine: StorageEngine { get }
     var healer: RangeHealer { get }
 }
 
-extension Node.Parts: SSTableRouteParts {}
+extension Node.Services: SSTableRouteServices {}

@@ -10,7 +10,7 @@ import Storage
 
 /// Creates, lists and removes snapshots, and removes expired ones automatically.
 struct SnapshotRoutes: Sendable {
-    private let source: PartsSource<any SnapshotParts>
+    private let source: PartsSource<any SnapshotServices>
     private let time: any TimeSource
     private let links: SnapshotLinker
     private let operations: Operations
@@ -43,7 +43,7 @@ struct SnapshotRoutes: Sendable {
     }
 
     private func snapshots() async throws(AdminFailure) -> [Snapshot] {
-        let engine: StorageEngine = try source.current().parts.engine
+        let engine: StorageEngine = try source.current().services.engine
         return try await withAdminFailure { try await engine.snapshots() }
     }
 
@@ -59,7 +59,7 @@ struct SnapshotRoutes: Sendable {
     }
 
     private func snapshot(_ request: HTTPRequest) async throws(AdminFailure) -> Operation {
-        let engine: StorageEngine = try source.current().parts.engine
+        let engine: StorageEngine = try source.current().services.engine
         let tables: [TableDefinition] = try source.chosenVisibleTables(request)
         let name: String = request.parameter("tag") ?? String(time.wallMicroseconds / 1_000)
         guard Snapshot.isValidName(name) else { throw .invalid("\(name) is not a valid snapshot name.") }
@@ -84,7 +84,7 @@ struct SnapshotRoutes: Sendable {
                 operation.note(done: index, of: tables.count, unit: "tables")
                 operation.note("\(table.keyspace).\(table.name)")
                 try await engine.snapshot(
-                    named: name, tables: [table.id], flushes: flushes, lasting: milliseconds)
+                    named: name, tables: [table.id], flushes: flushes, ttlMilliseconds: milliseconds)
                 if wasIncomplete || !engine.health.incompleteRanges(of: table.id).isEmpty {
                     incomplete.append(table)
                 }
@@ -101,7 +101,7 @@ struct SnapshotRoutes: Sendable {
     }
 
     private func clearSnapshots(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
-        let engine: StorageEngine = try source.current().parts.engine
+        let engine: StorageEngine = try source.current().services.engine
         try request.refuseParameters(except: "tag", "all", "keyspace", "older_than", "older_than_timestamp")
         try request.refuseEmpty("tag", "keyspace", "older_than", "older_than_timestamp")
         let name: String? = request.parameter("tag")
@@ -159,7 +159,7 @@ struct SnapshotRoutes: Sendable {
     }
 
     private func removeOldSnapshots(_ now: Int64) async throws {
-        let engine: StorageEngine = try source.current().parts.engine
+        let engine: StorageEngine = try source.current().services.engine
         let over: [Snapshot] = try await snapshots().filter { $0.expiresMilliseconds.map { $0 <= now } ?? false }
         if !over.isEmpty { try await engine.remove(over) }
         try await engine.reclaimDiskSpace()
@@ -168,8 +168,8 @@ struct SnapshotRoutes: Sendable {
 }
 
 /// The parts of a node that `SnapshotRoutes` uses.
-protocol SnapshotParts: Sendable {
+protocol SnapshotServices: Sendable {
     var engine: StorageEngine { get }
 }
 
-extension Node.Parts: SnapshotParts {}
+extension Node.Services: SnapshotServices {}

@@ -14,7 +14,7 @@ import Views
 
 /// The routes that enable and disable services at run time, and that drain the node.
 struct SwitchRoutes: Sendable {
-    private let source: PartsSource<any SwitchParts>
+    private let source: PartsSource<any SwitchServices>
     private let settings: LiveSettings
     private let operations: Operations
     private let certificates: NodeCertificates
@@ -36,7 +36,7 @@ struct SwitchRoutes: Sendable {
     var routes: [AdminRoute] {
         clientSwitches + [
             .get("/gossip") { (_) throws(AdminFailure) in
-                .record(["running": .boolean(await self.gossips(try self.source.current().parts))])
+                .record(["running": .boolean(await self.gossips(try self.source.current().services))])
             },
             .change("/gossip/enable") { (_) throws(AdminFailure) in try self.serving().gossip.start() },
             .change("/gossip/disable") { (_) throws(AdminFailure) in await (try self.serving()).gossip.stop() },
@@ -66,19 +66,19 @@ struct SwitchRoutes: Sendable {
         ]
     }
 
-    private func gossips(_ parts: any SwitchParts) async -> Bool { await parts.gossip.isGossipRunning() }
+    private func gossips(_ services: any SwitchServices) async -> Bool { await services.gossip.isGossipRunning() }
 
     /// Returns the node's components. Throws once a drain has started.
-    private func serving() throws(AdminFailure) -> any SwitchParts {
-        let parts: any SwitchParts = try source.current().parts
+    private func serving() throws(AdminFailure) -> any SwitchServices {
+        let services: any SwitchServices = try source.current().services
         try draining.requireNotDraining()
-        return parts
+        return services
     }
 
     /// Startup opens the native transport once the node has its ranges, overriding any toggle. Repair starts last.
-    private func requireStarted(_ parts: any SwitchParts) async throws(AdminFailure) {
-        if await parts.clientListener.isOpen || parts.repair.current != nil { return }
-        throw .unavailable(parts.staleRowsWait ?? "The node is starting or joining the ring.")
+    private func requireStarted(_ services: any SwitchServices) async throws(AdminFailure) {
+        if await services.clientListener.isOpen || services.repair.current != nil { return }
+        throw .unavailable(services.staleRowsWait ?? "The node is starting or joining the ring.")
     }
 
     // MARK: Clients
@@ -86,29 +86,29 @@ struct SwitchRoutes: Sendable {
     private var clientSwitches: [AdminRoute] {
         [
             .get("/binary") { (_) throws(AdminFailure) in
-                .record(["running": .boolean(await (try self.source.current()).parts.clientListener.isOpen)])
+                .record(["running": .boolean(await (try self.source.current()).services.clientListener.isOpen)])
             },
             .change("/binary/enable") { (_) throws(AdminFailure) in
                 await self.transportChanges.enter()
                 defer { self.transportChanges.leave() }
-                let parts: any SwitchParts = try self.serving()
-                try await self.requireStarted(parts)
-                if parts.metadata.current?.member(NodeID(parts.local.hostID))?.state == .left {
+                let services: any SwitchServices = try self.serving()
+                try await self.requireStarted(services)
+                if services.metadata.current?.member(NodeID(services.local.hostID))?.state == .left {
                     throw AdminFailure.unavailable("The node has left the ring and cannot accept clients.")
                 }
-                try await withAdminFailure { try await parts.clientListener.open() }
-                parts.gossip.publish(.nativeReady, "true")
-                parts.log.notice("Native transport enabled")
+                try await withAdminFailure { try await services.clientListener.open() }
+                services.gossip.publish(.nativeReady, "true")
+                services.log.notice("Native transport enabled")
             },
             .change("/binary/disable") { (_) throws(AdminFailure) in
                 await self.transportChanges.enter()
                 defer { self.transportChanges.leave() }
-                let parts: any SwitchParts = try self.serving()
-                try await self.requireStarted(parts)
-                parts.gossip.publish(.nativeReady, "false")
-                await parts.clientListener.close()
-                await parts.drainClients()
-                parts.log.notice("Native transport disabled")
+                let services: any SwitchServices = try self.serving()
+                try await self.requireStarted(services)
+                services.gossip.publish(.nativeReady, "false")
+                await services.clientListener.close()
+                await services.drainClients()
+                services.log.notice("Native transport disabled")
             },
         ]
     }
@@ -116,7 +116,7 @@ struct SwitchRoutes: Sendable {
     // MARK: Compaction
 
     private func automaticCompaction(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
-        let engine: StorageEngine = try source.current().parts.engine
+        let engine: StorageEngine = try source.current().services.engine
         let tables: [TableDefinition] = try source.chosenTables(request)
         let running: [UUID] = try await withAdminFailure { try await engine.tablesWithAutoCompaction(tables.map(\.id)) }
         let all: [JSONValue] = tables.map { table in
@@ -129,7 +129,7 @@ struct SwitchRoutes: Sendable {
     }
 
     private func setAutomaticCompaction(_ isEnabled: Bool, _ request: HTTPRequest) async throws(AdminFailure) {
-        let engine: StorageEngine = try source.current().parts.engine
+        let engine: StorageEngine = try source.current().services.engine
         let ids: [UUID] = try source.chosenTables(request).map(\.id)
         try await withAdminFailure { try await engine.setAutoCompactionEnabled(isEnabled, tables: ids) }
     }
@@ -141,33 +141,33 @@ struct SwitchRoutes: Sendable {
     private func drain() async throws(AdminFailure) -> Operation {
         await transportChanges.enter()
         defer { transportChanges.leave() }
-        let parts: any SwitchParts = try source.current().parts
-        try await requireStarted(parts)
+        let services: any SwitchServices = try source.current().services
+        try await requireStarted(services)
         guard draining.begin() else { throw .unavailable("The node is already draining or drained.") }
         return operations.begin("drain") { [self] operation in
             operation.note("clients")
-            await parts.clientListener.close()
-            await parts.drainClients()
+            await services.clientListener.close()
+            await services.drainClients()
             operation.note("the other nodes")
-            await parts.views.stopBackgroundWork()
-            await parts.coordination.stopReplays()
-            await parts.gossip.stop()
-            await parts.delivery.stop()
-            await parts.metadata.stop()
-            await parts.messages.service.stop()
-            await parts.backups.archiver.stop()
+            await services.views.stopBackgroundWork()
+            await services.coordination.stopReplays()
+            await services.gossip.stop()
+            await services.delivery.stop()
+            await services.metadata.stop()
+            await services.messages.service.stop()
+            await services.backups.archiver.stop()
             operation.note("hints and memtables")
-            await parts.hints.close()
-            try await parts.engine.flush()
+            await services.hints.close()
+            try await services.engine.flush()
             draining.finish()
-            parts.log.notice("Drained")
+            services.log.notice("Drained")
             return .object([])
         }
     }
 }
 
 /// The parts of a node that `SwitchRoutes` uses.
-protocol SwitchParts: Sendable {
+protocol SwitchServices: Sendable {
     var views: NodeViews { get }
     var backups: BackupService { get }
     var local: LocalNode { get }
@@ -185,4 +185,4 @@ protocol SwitchParts: Sendable {
     func drainClients() async
 }
 
-extension Node.Parts: SwitchParts {}
+extension Node.Services: SwitchServices {}

@@ -14,7 +14,7 @@ import Views
 
 /// Serves the dashboard at `/`, and the data that it polls.
 struct DashboardRoutes: Sendable {
-    private let source: PartsSource<any DashboardParts>
+    private let source: PartsSource<any DashboardServices>
     private let time: any TimeSource
     private let uptime: Uptime
     private let memory: MemoryProbe?
@@ -66,26 +66,26 @@ struct DashboardRoutes: Sendable {
 
     /// Returns the node's current activity, and cumulative counters from which the page computes rates.
     private func overview() async throws(AdminFailure) -> JSONValue {
-        let (parts, metadata) = try source.current()
+        let (services, metadata) = try source.current()
         let ring: RingReport = try await cluster.ring(keyspace: nil, includesTokens: false)
         let requests: RequestStatistics = try await statistics.requests()
-        let work: [ShardWork] = try await withAdminFailure { try await parts.engine.work() }
-        let running: [CompactionProgress] = try await withAdminFailure { try await parts.engine.compactions() }
-        let backlog: [HintStore.Backlog] = await parts.hints.backlog()
+        let work: [ShardWork] = try await withAdminFailure { try await services.engine.work() }
+        let running: [CompactionProgress] = try await withAdminFailure { try await services.engine.compactions() }
+        let backlog: [HintStore.Backlog] = await services.hints.backlog()
         var operations: [JSONValue] = []
         for operation in self.operations.known { operations.append(await operation.currentReport().json) }
         let keyspaces: [String] = metadata.schema.sortedKeyspaces.map(\.name).filter {
             !SystemKeyspaceNames.isSystem($0)
         }
-        let consumers: JSONValue = await ConsumerStatus.all(in: parts.group).map { .array($0.map(\.json)) } ?? .null
+        let consumers: JSONValue = await ConsumerStatus.all(in: services.group).map { .array($0.map(\.json)) } ?? .null
         let used: (resident: Int, machine: Int)? = memory?()
         return .record([
             "now_ms": .big(time.wallMicroseconds / 1_000), "uptime_ms": .big(uptime.nanoseconds / 1_000_000),
-            "cluster": .string(metadata.clusterName), "host_id": .string("\(parts.local.hostID)"),
-            "release": .string(ServerVersions.release), "shards": .integer(parts.host.loops.count),
+            "cluster": .string(metadata.clusterName), "host_id": .string("\(services.local.hostID)"),
+            "release": .string(ServerVersions.release), "shards": .integer(services.host.loops.count),
             "resident_memory": .optional(used?.resident), "machine_memory": .optional(used?.machine),
-            "clients": .integer(parts.sessions.reduce(0) { $0 + $1.descriptions.count }),
-            "asks_for_login": .boolean(!parts.authenticator.options.methods.isEmpty),
+            "clients": .integer(services.sessions.reduce(0) { $0 + $1.descriptions.count }),
+            "asks_for_login": .boolean(!services.authenticator.options.methods.isEmpty),
             "nodes": .array(ring.nodes.map(\.json)),
             "requests": .object(
                 RequestKind.allCases.map { JSONValue.Member(name: $0.name, value: Self.json(requests[$0])) }),
@@ -95,11 +95,11 @@ struct DashboardRoutes: Sendable {
             "hint_bytes": .integer(backlog.reduce(0) { $0 + $1.byteCount }), "operations": .array(operations),
             "changes": .array(try await membership.ringChanges()),
             "streams": .array(try await membership.streamReports()),
-            "repairs": .array(parts.repair.current == nil ? [] : try repairs.repairReports()),
+            "repairs": .array(services.repair.current == nil ? [] : try repairs.repairReports()),
             "slow": .array(try slowReports()), "epoch": .big(metadata.epoch), "keyspaces": .texts(keyspaces),
-            "continuous_repair": .boolean(parts.repair.current?.continuous.isEnabled ?? false),
-            "views": .array(await parts.views.statuses().map(\.json)), "consumers": consumers,
-            "drain": .optional(draining.phase?.rawValue), "gossip": .boolean(await parts.gossip.isGossipRunning()),
+            "continuous_repair": .boolean(services.repair.current?.continuous.isEnabled ?? false),
+            "views": .array(await services.views.statuses().map(\.json)), "consumers": consumers,
+            "drain": .optional(draining.phase?.rawValue), "gossip": .boolean(await services.gossip.isGossipRunning()),
         ])
     }
 
@@ -137,7 +137,7 @@ struct DashboardRoutes: Sendable {
 
     /// Returns the top tables by `size`, `reads`, `writes` or `tombstones`.
     private func largestTables(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
-        let (parts, metadata) = try source.current()
+        let (services, metadata) = try source.current()
         let order: String = request.parameter("by") ?? "size"
         let measures: [String: @Sendable (TableStatistics, TableMeters) -> Double] = [
             "size": { statistics, _ in Double(statistics.diskByteCount + statistics.memtableByteCount) },
@@ -151,7 +151,7 @@ struct DashboardRoutes: Sendable {
         let tables: [TableDefinition] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(metadata.schema))
         let tableIDs: [UUID] = tables.map(\.id)
         let measurements = try await withAdminFailure {
-            try await parts.engine.tableMetrics(of: tableIDs, withPartitions: false)
+            try await services.engine.tableMetrics(of: tableIDs, withPartitions: false)
         }
         let sorted: [Int] = tables.indices.sorted { left, right in
             let (first, second): (Double, Double) = (
@@ -184,7 +184,7 @@ struct DashboardRoutes: Sendable {
 
     /// Executes a statement like any other client, with a login if one is required and with its permissions.
     private func query(_ request: HTTPRequest, _ caller: AdminCaller) async throws(AdminFailure) -> JSONValue {
-        let parts: any DashboardParts = try source.current().parts
+        let services: any DashboardServices = try source.current().services
         let record: JSONRecord
         let input: (text: String, level: String?)
         let needsConfirmation: Bool
@@ -204,7 +204,7 @@ struct DashboardRoutes: Sendable {
         } catch {
             throw .invalid("The body is not a JSON object with a statement: \(error).")
         }
-        guard await parts.clientListener.isOpen else {
+        guard await services.clientListener.isOpen else {
             throw .unavailable("The node is not accepting clients (nodetool enablebinary).")
         }
         let statement: ConsoleStatement = try ConsoleStatement(input.text, level: input.level)
@@ -212,7 +212,7 @@ struct DashboardRoutes: Sendable {
             return .record(["needs_confirmation": .string(destruction)])
         }
         let startNanoseconds: UInt64 = time.monotonicNanoseconds
-        let result: QueryResult = try await Self.run(statement, as: login, from: caller.address, on: parts)
+        let result: QueryResult = try await Self.run(statement, as: login, from: caller.address, on: services)
         let microseconds = Int((time.monotonicNanoseconds &- startNanoseconds) / 1_000)
         return Self.json(result, at: statement.consistency, microseconds: microseconds)
     }
@@ -249,13 +249,13 @@ struct DashboardRoutes: Sendable {
 
     private static func run(
         _ statement: ConsoleStatement, as login: StatementService.Credentials?, from address: SocketAddress?,
-        on parts: any DashboardParts
+        on services: any DashboardServices
     ) async throws(AdminFailure) -> QueryResult {
         let result: QueryResult?
         do {
-            result = try await parts.group.run(on: 0) { executor in
-                try await parts.host.within(statementTimeout, on: executor.loop, "request") {
-                    try await parts.statements[0].query(
+            result = try await services.group.run(on: 0) { executor in
+                try await services.host.within(statementTimeout, on: executor.loop, "request") {
+                    try await services.statements[0].query(
                         statement.text, RequestContext(consistency: statement.consistency, pageSize: shownRows),
                         as: login,
                         from: address ?? .loopback(port: 0))
@@ -278,7 +278,7 @@ struct DashboardRoutes: Sendable {
 }
 
 /// The parts of a node that `DashboardRoutes` uses.
-protocol DashboardParts: Sendable {
+protocol DashboardServices: Sendable {
     var views: NodeViews { get }
     var host: Host { get }
     var local: LocalNode { get }
@@ -293,4 +293,4 @@ protocol DashboardParts: Sendable {
     var clientListener: any ClientListener { get }
 }
 
-extension Node.Parts: DashboardParts {}
+extension Node.Services: DashboardServices {}

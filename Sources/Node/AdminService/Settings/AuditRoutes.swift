@@ -6,7 +6,7 @@ import NodeRuntime
 
 /// Enables and disables audit logging. Changes last until the node restarts.
 struct AuditRoutes: AdminAuditing {
-    private let source: PartsSource<any AuditParts>
+    private let source: PartsSource<any AuditServices>
     private let settings: LiveSettings
 
     init(_ lifecycle: NodeLifecycle, settings: LiveSettings) {
@@ -37,19 +37,19 @@ struct AuditRoutes: AdminAuditing {
     private func changeAudit(
         _ change: (inout NodeConfiguration) throws(ConfigurationError) -> Void
     ) async throws(AdminFailure) -> JSONValue {
-        let parts: any AuditParts = try source.current().parts
+        let services: any AuditServices = try source.current().services
         await settings.changes.enter()
         defer { settings.changes.leave() }
         var next: NodeConfiguration = settings.current
         do throws(ConfigurationError) {
-            for setting in Settings.audit { try next.set(setting.name, parts.configuration.text(of: setting)) }
+            for setting in Settings.audit { try next.set(setting.name, services.configuration.text(of: setting)) }
             try change(&next)
             _ = try AuditOptions(next)
         } catch {
             throw .invalid(error.description)
         }
         let changed: NodeConfiguration = next
-        try await withAdminFailure { try await parts.audit.configure(changed) }
+        try await withAdminFailure { try await services.audit.configure(changed) }
         settings.update(changed)
         return auditReport
     }
@@ -67,31 +67,31 @@ struct AuditRoutes: AdminAuditing {
                 member.name == "audit_logs_dir" ? .init(name: member.name, value: .string(options.directory)) : member
             }
         }
-        let audit: AuditLog? = (try? source.current())?.parts.audit.audit
+        let audit: AuditLog? = (try? source.current())?.services.audit.audit
         members.append(JSONValue.Member(name: "dropped_entries", value: .integer(audit?.droppedCount ?? 0)))
         return .object(members)
     }
 
     func willChange(_ request: HTTPRequest, by user: String?, from address: SocketAddress?) {
-        (try? source.current())?.parts.audit.audit?.noteChange(request, by: user, from: address)
+        (try? source.current())?.services.audit.audit?.noteChange(request, by: user, from: address)
     }
 
     func didRejectLogin(_ user: String?, from address: SocketAddress?) {
-        (try? source.current())?.parts.audit.audit?.noteLogin(
+        (try? source.current())?.services.audit.audit?.noteLogin(
             role: user ?? AuditEntry.anonymous, address: address, succeeded: false,
             reason: "The admin port username or password is incorrect.")
     }
 
     func didForbid(_ request: HTTPRequest, by user: String?, from address: SocketAddress?) {
-        (try? source.current())?.parts.audit.audit?.noteUnauthorizedAttempt(
+        (try? source.current())?.services.audit.audit?.noteUnauthorizedAttempt(
             role: user, address: address, operation: request.path)
     }
 }
 
 /// The parts of a node that `AuditRoutes` uses.
-protocol AuditParts: Sendable {
+protocol AuditServices: Sendable {
     var configuration: NodeConfiguration { get }
     var audit: AuditSwitch { get }
 }
 
-extension Node.Parts: AuditParts {}
+extension Node.Services: AuditServices {}

@@ -28,69 +28,69 @@ final class LiveSettings: Sendable {
     }
 
     /// Applies a setting's new value, after it has been validated.
-    typealias Effect = @Sendable (NodeConfiguration, Node.Parts) async throws -> Void
+    typealias Effect = @Sendable (NodeConfiguration, Node.Services) async throws -> Void
 
     /// The settings that can be changed while the node runs.
     static let effects: [Setting: Effect] = {
-        let timeouts: Effect = { configuration, parts in
+        let timeouts: Effect = { configuration, services in
             let timeouts: RequestTimeouts = configuration.execution.timeouts
-            for shard in parts.group.executors.indices {
-                try await parts.group.run(on: shard) { $0.configure(timeouts) }
+            for shard in services.group.executors.indices {
+                try await services.group.run(on: shard) { $0.configure(timeouts) }
             }
         }
-        let streams: Effect = { configuration, parts in
+        let streams: Effect = { configuration, services in
             let settings: StreamSettings = configuration.streams
-            await parts.streams.source.setThroughput(
+            await services.streams.source.setThroughput(
                 bytesPerSecond: settings.bytesPerSecond, interDatacenter: settings.interDatacenterBytesPerSecond)
         }
-        let views: Effect = { configuration, parts in await parts.views.configure(configuration.views) }
-        let audit: Effect = { configuration, parts in try await parts.audit.configure(configuration) }
+        let views: Effect = { configuration, services in await services.views.configure(configuration.views) }
+        let audit: Effect = { configuration, services in try await services.audit.configure(configuration) }
         let others: [Setting: Effect] = [
             .readRequestTimeout: timeouts, .rangeRequestTimeout: timeouts, .writeRequestTimeout: timeouts,
             .counterWriteRequestTimeout: timeouts, .casContentionTimeout: timeouts,
             .truncateRequestTimeout: timeouts, .requestTimeout: timeouts,
-            .compactionThroughput: { configuration, parts in
-                parts.engine.setCompactionThroughput(configuration.storage.compactionByteCountPerSecond)
+            .compactionThroughput: { configuration, services in
+                services.engine.setCompactionThroughput(configuration.storage.compactionByteCountPerSecond)
             },
-            .repairThroughput: { configuration, parts in
-                parts.engine.setHashThroughput(configuration.storage.hashByteCountPerSecond)
+            .repairThroughput: { configuration, services in
+                services.engine.setHashThroughput(configuration.storage.hashByteCountPerSecond)
             },
             .viewBuildThroughput: views, .viewCheckThroughput: views,
-            .sstableVerifyWindow: { configuration, parts in
-                try await parts.engine.configureScrubber(windowSeconds: configuration.storage.verifyWindowSeconds)
+            .sstableVerifyWindow: { configuration, services in
+                try await services.engine.configureScrubber(windowSeconds: configuration.storage.verifyWindowSeconds)
             },
-            .continuousRepair: { configuration, parts in
-                guard let running = parts.repair.current else {
+            .continuousRepair: { configuration, services in
+                guard let running = services.repair.current else {
                     throw AdminFailure.unavailable("The node is starting.")
                 }
                 running.continuous.setEnabled(configuration[.continuousRepair])
-                await parts.views.configure(configuration.views)
+                await services.views.configure(configuration.views)
             },
-            .snapshotLinksPerSecond: { configuration, parts in
-                parts.engine.setSnapshotThrottle(linksPerSecond: configuration[.snapshotLinksPerSecond])
+            .snapshotLinksPerSecond: { configuration, services in
+                services.engine.setSnapshotThrottle(linksPerSecond: configuration[.snapshotLinksPerSecond])
             },
-            .incrementalBackups: { configuration, parts in
-                try await parts.engine.setBackups(configuration[.incrementalBackups])
+            .incrementalBackups: { configuration, services in
+                try await services.engine.setBackups(configuration[.incrementalBackups])
             },
-            .hintedHandoffEnabled: { configuration, parts in
-                await parts.hints.setEnabled(configuration[.hintedHandoffEnabled])
+            .hintedHandoffEnabled: { configuration, services in
+                await services.hints.setEnabled(configuration[.hintedHandoffEnabled])
             },
-            .hintedHandoffThrottle: { configuration, parts in
-                await parts.delivery.setThrottle(bytesPerSecond: configuration.hints.throttleBytesPerSecond)
+            .hintedHandoffThrottle: { configuration, services in
+                await services.delivery.setThrottle(bytesPerSecond: configuration.hints.throttleBytesPerSecond)
             },
-            .maxHintWindow: { configuration, parts in parts.hints.setWindow(configuration.hints.window) },
-            .batchlogReplayThrottle: { configuration, parts in
-                parts.coordination.batchLog.setThrottle(
+            .maxHintWindow: { configuration, services in services.hints.setWindow(configuration.hints.window) },
+            .batchlogReplayThrottle: { configuration, services in
+                services.coordination.batchLog.setThrottle(
                     bytesPerSecond: configuration.batchLog.throttleBytesPerSecond)
             },
-            .slowQueryLogTimeout: { configuration, parts in parts.setSlowThreshold(configuration) },
+            .slowQueryLogTimeout: { configuration, services in services.setSlowThreshold(configuration) },
             .streamThroughputOutbound: streams, .interDCStreamThroughputOutbound: streams,
         ]
         return others.merging(Settings.audit.map { ($0, audit) }) { effect, _ in effect }
             .merging(Settings.guardrails.map { ($0, guardrails) }) { effect, _ in effect }
     }()
 
-    static let guardrails: Effect = { configuration, parts in
-        try await parts.group.publish(try configuration.guardrails())
+    static let guardrails: Effect = { configuration, services in
+        try await services.group.publish(try configuration.guardrails())
     }
 }

@@ -7,7 +7,7 @@ import Query
 
 /// Manages the cluster-wide CIDR groups, which restrict the addresses from which roles may log in.
 struct NetworkRoutes: Sendable {
-    private let source: PartsSource<any NetworkParts>
+    private let source: PartsSource<any NetworkServices>
 
     init(_ lifecycle: NodeLifecycle) {
         self.source = PartsSource(lifecycle) { $0 }
@@ -77,7 +77,7 @@ struct NetworkRoutes: Sendable {
     private func changeNetworks(
         _ change: @escaping @Sendable (inout AccessRules) throws(AdminFailure) -> Void
     ) async throws(AdminFailure) {
-        let metadata: MetadataLog = try source.current().parts.metadata
+        let metadata: MetadataLog = try source.current().services.metadata
         _ = try await withAdminFailure {
             try await metadata.change(timeout: .seconds(10), provesNoChange: true) { before in
                 try RoleChanges.checkFormats(of: before)
@@ -90,8 +90,8 @@ struct NetworkRoutes: Sendable {
 }
 
 /// The parts of a node that `NetworkRoutes` uses.
-protocol NetworkParts: Sendable {
+protocol NetworkServices: Sendable {
     var metadata: MetadataLog { get }
 }
 
-extension Node.Parts: NetworkParts {}
+extension Node.Services: NetworkServices {}

@@ -12,7 +12,7 @@ import Storage
 
 /// Reads and changes settings at run time.
 struct SettingRoutes: Sendable {
-    private let source: PartsSource<Node.Parts>
+    private let source: PartsSource<Node.Services>
     private let settings: LiveSettings
     private let logs: DeferredLog
 
@@ -59,13 +59,13 @@ struct SettingRoutes: Sendable {
                 return .record(["seeds": .texts(seeds)])
             },
             .get("/traceprobability") { (_) throws(AdminFailure) in
-                .record(["trace_probability": .decimal(try self.source.current().parts.group.traceProbability)])
+                .record(["trace_probability": .decimal(try self.source.current().services.group.traceProbability)])
             },
             .change("/traceprobability") { (request) throws(AdminFailure) in
                 guard let text = request.parameter("value"), let value = Double(text), value >= 0, value <= 1 else {
                     throw .invalid("Trace probability must be between 0 and 1.")
                 }
-                let group: ShardGroup = try self.source.current().parts.group
+                let group: ShardGroup = try self.source.current().services.group
                 group.traceProbability = value
             },
         ]
@@ -120,7 +120,7 @@ struct SettingRoutes: Sendable {
     private func change(_ changes: [HTTPRequest.Parameter], _ effect: @escaping LiveSettings.Effect)
         async throws(AdminFailure)
     {
-        let parts: Node.Parts = try source.current().parts
+        let services: Node.Services = try source.current().services
         await settings.changes.enter()
         defer { settings.changes.leave() }
         var next: NodeConfiguration = settings.current
@@ -132,11 +132,11 @@ struct SettingRoutes: Sendable {
         }
         let before: NodeConfiguration = settings.current
         let changed: NodeConfiguration = next
-        try await withAdminFailure { try await effect(changed, parts) }
+        try await withAdminFailure { try await effect(changed, services) }
         settings.update(changed)
         for change in changes {
             let previous: String = Settings.named(change.name).map(before.text(of:)) ?? ""
-            parts.log.notice(
+            services.log.notice(
                 "A setting was changed",
                 metadata: [
                     "setting": "\(change.name)", "value": "\(change.value)", "before": "\(previous)",

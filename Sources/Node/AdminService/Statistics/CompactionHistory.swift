@@ -17,10 +17,10 @@ enum CompactionHistory {
         + "compaction_properties FROM system.compaction_history"
 
     /// Starts recording every compaction.
-    static func record(of parts: Node.Parts) async throws {
-        let group: ShardGroup = parts.group
-        let host: Host = parts.host
-        try await parts.engine.watchCompactions { record in
+    static func record(of services: Node.Services) async throws {
+        let group: ShardGroup = services.group
+        let host: Host = services.host
+        try await services.engine.observeCompactions { record in
             // Skip the history table itself: each row would eventually cause another compaction.
             if record.keyspace == "system", record.table == "compaction_history" { return }
             host.background.run("write down a compaction", on: host.loops[0]) {
@@ -57,7 +57,7 @@ enum CompactionHistory {
 extension NodeStatistics {
     /// The compactions of the last week, newest first.
     func compactionHistory() async throws(AdminFailure) -> [JSONValue] {
-        let group: ShardGroup = try source.current().parts.group
+        let group: ShardGroup = try source.current().services.group
         let rows: [[String]] = try await withAdminFailure {
             try await group.run(on: 0) { executor in
                 let statement = try executor.parse(CompactionHistory.selection, keyspace: nil)

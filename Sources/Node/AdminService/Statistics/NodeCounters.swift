@@ -7,7 +7,7 @@ import NodeCore
 import NodeRuntime
 import Query
 
-extension Node.Parts {
+extension Node.Services {
     /// Returns the internode traffic, excluding the messages that the node sends to itself as a replica.
     func peerTraffic() async -> [PeerTraffic] {
         await messages.service.traffic().filter { $0.node != NodeID(local.hostID) }

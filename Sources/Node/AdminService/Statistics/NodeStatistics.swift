@@ -12,7 +12,7 @@ import Storage
 
 /// Node-wide statistics of requests, stages, compactions and clients.
 struct NodeStatistics: Sendable {
-    let source: PartsSource<any StatisticsParts>
+    let source: PartsSource<any StatisticsServices>
     private let settings: LiveSettings
     private let tableRoutes: TableRoutes
 
@@ -32,9 +32,9 @@ struct NodeStatistics: Sendable {
             },
             .get("/clientstats") { (_) throws(AdminFailure) in try await self.clients() },
             .change("/clientstats/clear") { (_) throws(AdminFailure) in
-                let parts: any StatisticsParts = try self.source.current().parts
-                for (index, sessions) in parts.sessions.enumerated() {
-                    parts.host.loops[index].execute { sessions.forgetHistory() }
+                let services: any StatisticsServices = try self.source.current().services
+                for (index, sessions) in services.sessions.enumerated() {
+                    services.host.loops[index].execute { sessions.forgetHistory() }
                 }
             },
         ]
@@ -44,7 +44,7 @@ struct NodeStatistics: Sendable {
 
     /// Returns the request statistics summed over all shards.
     func requests(byTable: Bool = false) async throws(AdminFailure) -> RequestStatistics {
-        let group: ShardGroup = try source.current().parts.group
+        let group: ShardGroup = try source.current().services.group
         return try await withAdminFailure {
             var sum = RequestStatistics()
             for shard in group.executors.indices {
@@ -89,24 +89,24 @@ struct NodeStatistics: Sendable {
     }
 
     func stages() async throws(AdminFailure) -> [Stage] {
-        let (parts, metadata) = try source.current()
+        let (services, metadata) = try source.current()
         let ids: [UUID] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(metadata.schema)).map(\.id)
         let (tables, work): ([TableStatistics], [ShardWork]) = try await withAdminFailure {
             (
-                try await parts.engine.tableMetrics(of: ids, withPartitions: false).statistics,
-                try await parts.engine.work()
+                try await services.engine.tableMetrics(of: ids, withPartitions: false).statistics,
+                try await services.engine.work()
             )
         }
         return try await stages(tables, work)
     }
 
     func stages(_ tables: [TableStatistics], _ work: [ShardWork]) async throws(AdminFailure) -> [Stage] {
-        let parts: any StatisticsParts = try source.current().parts
-        let clients: ClientHistory = await parts.clientHistory()
-        let delivery = await parts.delivery.currentCounters()
-        let gossip = await parts.gossip.currentCounters()
+        let services: any StatisticsServices = try source.current().services
+        let clients: ClientHistory = await services.clientHistory()
+        let delivery = await services.delivery.currentCounters()
+        let gossip = await services.gossip.currentCounters()
         func sum(_ value: (TableStatistics) -> Int) -> Int { tables.reduce(0) { $0 + value($1) } }
-        let shardCount: Int = parts.host.loops.count
+        let shardCount: Int = services.host.loops.count
         return [
             Stage(
                 name: "Native-Transport-Requests", active: clients.inFlightCount,
@@ -141,7 +141,7 @@ struct NodeStatistics: Sendable {
 
     /// Messages that were not delivered or not read in time, by lane.
     private func droppedMessages() async throws(AdminFailure) -> [JSONValue] {
-        let traffic: [PeerTraffic] = try await source.current().parts.peerTraffic()
+        let traffic: [PeerTraffic] = try await source.current().services.peerTraffic()
         return Lane.allCases.map { lane in
             var sum = PeerTraffic(node: .none, lane: lane)
             for peer in traffic where peer.lane == lane { sum.add(peer) }
@@ -158,11 +158,11 @@ struct NodeStatistics: Sendable {
     // MARK: Compactions
 
     private func compactions() async throws(AdminFailure) -> JSONValue {
-        let (parts, metadata) = try source.current()
+        let (services, metadata) = try source.current()
         let tables: [TableDefinition] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(metadata.schema))
         let measurements: [TableRoutes.TableMeasurements] = try await tableRoutes.measurements(of: tables)
-        let running: [CompactionProgress] = try await withAdminFailure { try await parts.engine.compactions() }
-        let work: [ShardWork] = try await withAdminFailure { try await parts.engine.work() }
+        let running: [CompactionProgress] = try await withAdminFailure { try await services.engine.compactions() }
+        let work: [ShardWork] = try await withAdminFailure { try await services.engine.work() }
         let throughput: Int = settings.current[.compactionThroughput]
         let pending: [JSONValue] = measurements.filter { $0.pendingCompactionCount > 0 }.map { measurements in
             .record([
@@ -182,7 +182,7 @@ struct NodeStatistics: Sendable {
         }
         let left: Int = running.reduce(0) { $0 + $1.totalByteCount - $1.doneByteCount }
         return .record([
-            "concurrent_compactors": .integer(parts.host.loops.count * CompactionScheduler.concurrencyLimit),
+            "concurrent_compactors": .integer(services.host.loops.count * CompactionScheduler.concurrencyLimit),
             "pending_tasks": .integer(measurements.reduce(0) { $0 + $1.pendingCompactionCount }),
             "pending_by_table": .array(pending), "postponed": .array(postponed),
             "slowed_shards": .integer(work.count(where: \.areWritesThrottled)),
@@ -208,9 +208,9 @@ struct NodeStatistics: Sendable {
     // MARK: Clients
 
     private func clients() async throws(AdminFailure) -> JSONValue {
-        let parts: any StatisticsParts = try source.current().parts
-        let history: ClientHistory = await parts.clientHistory()
-        let connections: [JSONValue] = parts.sessions.flatMap(\.descriptions).map { client in
+        let services: any StatisticsServices = try source.current().services
+        let history: ClientHistory = await services.clientHistory()
+        let connections: [JSONValue] = services.sessions.flatMap(\.descriptions).map { client in
             .record([
                 "address": .string("\(client.endpoint.address)"), "port": .integer(Int(client.endpoint.port)),
                 "ssl": .boolean(client.isEncrypted), "cipher": .optional(client.cipherSuite),
@@ -243,7 +243,7 @@ struct NodeStatistics: Sendable {
 }
 
 /// The parts of a node that `NodeStatistics` uses.
-protocol StatisticsParts: Sendable {
+protocol StatisticsServices: Sendable {
     var host: Host { get }
     var engine: StorageEngine { get }
     var gossip: GossipLoop { get }
@@ -254,4 +254,4 @@ protocol StatisticsParts: Sendable {
     func clientHistory() async -> ClientHistory
 }
 
-extension Node.Parts: StatisticsParts {}
+extension Node.Services: StatisticsServices {}

@@ -11,7 +11,7 @@ import Query
 
 /// Computes how much of each table has been verified as consistent across replicas.
 struct RepairCoverage: Sendable {
-    private let source: PartsSource<any CoverageParts>
+    private let source: PartsSource<any CoverageServices>
 
     init(_ lifecycle: NodeLifecycle) {
         self.source = PartsSource(lifecycle) { $0 }
@@ -20,9 +20,9 @@ struct RepairCoverage: Sendable {
     /// Returns the fraction of this node's ranges of each table that was verified within the repair window. Tables with
     /// a single replica are omitted.
     func repairedShares() throws(AdminFailure) -> [QualifiedTable: Double] {
-        let parts: any CoverageParts = try source.current().parts
-        guard let continuous = parts.repair.current?.continuous else { return [:] }
-        let oldest: Int64 = parts.host.time.wallSeconds &- continuous.windowSeconds
+        let services: any CoverageServices = try source.current().services
+        guard let continuous = services.repair.current?.continuous else { return [:] }
+        let oldest: Int64 = services.host.time.wallSeconds &- continuous.windowSeconds
         return QualifiedTable.repairedShares(of: continuous, since: oldest)
     }
 
@@ -36,9 +36,9 @@ struct RepairCoverage: Sendable {
 }
 
 /// The parts of a node that `RepairCoverage` uses.
-protocol CoverageParts: Sendable {
+protocol CoverageServices: Sendable {
     var host: Host { get }
     var repair: NodeRepair { get }
 }
 
-extension Node.Parts: CoverageParts {}
+extension Node.Services: CoverageServices {}

@@ -13,7 +13,7 @@ import Synchronization
 
 /// Per-table statistics, histograms, top partitions and token ranges.
 final class TableRoutes: Sendable {
-    private let source: PartsSource<any TableParts>
+    private let source: PartsSource<any TableServices>
     private let time: any TimeSource
     private let coverage: RepairCoverage
     /// Whether a `toppartitions` sampling is running.
@@ -50,7 +50,7 @@ final class TableRoutes: Sendable {
     }
 
     func measurements(of tables: [TableDefinition]) async throws(AdminFailure) -> [TableMeasurements] {
-        let engine: StorageEngine = try source.current().parts.engine
+        let engine: StorageEngine = try source.current().services.engine
         let snapshots: [Snapshot] = try await withAdminFailure { try await engine.snapshots() }
         var snapshotBytes: [UUID: Int] = [:]
         for snapshot in snapshots { snapshotBytes[snapshot.tableID, default: 0] += snapshot.exclusiveByteCount }
@@ -103,7 +103,7 @@ final class TableRoutes: Sendable {
 
     /// Adds the figures that do not come from storage: speculative retries and repair coverage.
     private func withCoordination(_ measurements: [TableMeasurements]) async throws(AdminFailure) -> [TableMeasurements] {
-        let group: ShardGroup = try source.current().parts.group
+        let group: ShardGroup = try source.current().services.group
         let counts: [UUID: Int] = try await withAdminFailure {
             var sums: [UUID: Int] = [:]
             for shard in group.executors.indices {
@@ -170,7 +170,7 @@ final class TableRoutes: Sendable {
 
     /// Parameters: `duration` in milliseconds, `size` for the sampler's capacity, and `top` for the number of results.
     private func topPartitions(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
-        let engine: StorageEngine = try source.current().parts.engine
+        let engine: StorageEngine = try source.current().services.engine
         let tables: [TableDefinition] = try source.chosenVisibleTables(request)
         let duration: Int = try request.number("duration", defaultValue: 10_000, in: 1...600_000)
         let capacity: Int = try request.number("size", defaultValue: 1_024, in: 1...65_536)
@@ -212,7 +212,7 @@ final class TableRoutes: Sendable {
     }
 
     private func rangeKeySample() async throws(AdminFailure) -> JSONValue {
-        let engine: StorageEngine = try source.current().parts.engine
+        let engine: StorageEngine = try source.current().services.engine
         let ids: [UUID] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema)).map(
             \.id)
         let tokens: [Int64] = try await withAdminFailure { try await engine.boundaryTokens(of: ids) }
@@ -223,13 +223,13 @@ final class TableRoutes: Sendable {
 
     /// Returns the token ranges of a keyspace, each with its replicas.
     private func describeRing(_ request: HTTPRequest) throws(AdminFailure) -> JSONValue {
-        let (parts, metadata) = try source.current()
+        let (services, metadata) = try source.current()
         let schema: Schema = LiveSchema.withLocalKeyspaces(metadata.schema)
         guard let name = request.parameter("keyspace") else { throw .invalid("The parameter keyspace is required.") }
         guard let keyspace = schema.keyspace(name), !keyspace.isVirtual else {
             throw .invalid("The keyspace \(name) does not exist.")
         }
-        let topology = Topology(metadata, local: NodeID(parts.local.hostID))
+        let topology = Topology(metadata, local: NodeID(services.local.hostID))
         guard let placement = try? topology.placement(forKeyspace: keyspace.name, replication: keyspace.replication)
         else {
             throw .invalid("The keyspace \(name) has no replicas.")
@@ -288,9 +288,9 @@ extension TableRoutes.TableMeasurements {
             "compaction_bytes_written": .integer(statistics.compactedByteCount),
             // A table with a single replica counts as fully repaired.
             "percent_repaired": .decimal(ReportedNumber.percent(repairedShare ?? 1)),
-            "bloom_filter_false_positives": .integer(statistics.filterMistakeCount),
+            "bloom_filter_false_positives": .integer(statistics.filterFalsePositiveCount),
             "bloom_filter_false_ratio": .decimal(
-                ReportedNumber.ratio(statistics.filterMistakeCount, of: statistics.filterPassCount)),
+                ReportedNumber.ratio(statistics.filterFalsePositiveCount, of: statistics.filterPassCount)),
             "bloom_filter_space_used": .integer(statistics.filterByteCount),
             "file_memory_used": .integer(statistics.residentByteCount),
             "compacted_partition_minimum_bytes": .big(partitions.minimum),
@@ -307,10 +307,10 @@ extension TableRoutes.TableMeasurements {
 }
 
 /// The parts of a node that `TableRoutes` uses.
-protocol TableParts: Sendable {
+protocol TableServices: Sendable {
     var local: LocalNode { get }
     var engine: StorageEngine { get }
     var group: ShardGroup { get }
 }
 
-extension Node.Parts: TableParts {}
+extension Node.Services: TableServices {}

@@ -10,50 +10,50 @@ import Storage
 
 /// Reports on all nodes, as this node sees them.
 struct ClusterStatus: ClusterReporting {
-    private let source: PartsSource<any ClusterParts>
+    private let source: PartsSource<any ClusterServices>
 
     init(_ lifecycle: NodeLifecycle) {
         self.source = PartsSource(lifecycle) { $0 }
     }
 
     func ring(keyspace: String?, includesTokens: Bool) async throws(AdminFailure) -> RingReport {
-        let (parts, metadata) = try source.current()
-        let topology = Topology(metadata, local: NodeID(parts.local.hostID))
+        let (services, metadata) = try source.current()
+        let topology = Topology(metadata, local: NodeID(services.local.hostID))
         let ownership: Ownership = try Ownership(
             of: keyspace, in: LiveSchema.withLocalKeyspaces(metadata.schema), shared: metadata.schema, topology)
         var loads: [NodeID: Int] = [:]
         var conditions: [NodeID: NodeHealth] = [:]
-        for endpoint in await parts.gossip.endpoints() {
-            if parts.gossip.liveness.isAlive(endpoint.id) {
+        for endpoint in await services.gossip.endpoints() {
+            if services.gossip.liveness.isAlive(endpoint.id) {
                 conditions[endpoint.id] = endpoint[.condition].map { NodeHealth($0) }
             }
             loads[endpoint.id] = endpoint[.load].flatMap { Double($0) }.flatMap { Int(exactly: $0.rounded()) }
         }
         // Use this node's current load, which may not have been gossiped yet.
-        loads[NodeID(parts.local.hostID)] = await NodeLoad.byteCount(of: parts.engine, metadata.schema)
+        loads[NodeID(services.local.hostID)] = await NodeLoad.byteCount(of: services.engine, metadata.schema)
         let nodes: [RingNode] = metadata.members.filter { $0.state != .left }.map { member in
             RingNode(
                 id: member.id.description, endpoint: Endpoint(member.internode), native: Endpoint(member.native),
-                datacenter: member.datacenter, rack: member.rack, isUp: parts.gossip.liveness.isAlive(member.id),
+                datacenter: member.datacenter, rack: member.rack, isUp: services.gossip.liveness.isAlive(member.id),
                 state: RingState(member.state), loadByteCount: loads[member.id], tokenCount: member.tokens.count,
                 owned: ownership.shares.map { $0[member.id] ?? 0 }, releaseVersion: member.releaseVersion,
                 tokens: includesTokens || member.tokens.count == 1 ? member.tokens.map(\.value) : [],
                 condition: conditions[member.id].flatMap { $0.isHealthy ? nil : $0.description })
         }
-        let hasLeft: Bool = metadata.member(NodeID(parts.local.hostID))?.state == .left
+        let hasLeft: Bool = metadata.member(NodeID(services.local.hostID))?.state == .left
         return RingReport(
             keyspace: keyspace, isOwnershipEffective: ownership.shares != nil,
             note: hasLeft ? "This node has left the ring" : ownership.note, nodes: nodes,
-            openDoors: parts.unprotectedPorts.messages)
+            unprotectedPorts: services.unprotectedPorts.messages)
     }
 
     func cluster() async throws(AdminFailure) -> ClusterReport {
-        let (parts, metadata) = try source.current()
-        let local = NodeID(parts.local.hostID)
+        let (services, metadata) = try source.current()
+        let local = NodeID(services.local.hostID)
         let members: [Member] = metadata.members.filter { $0.state != .left }
-        let live: [Member] = members.filter { parts.gossip.liveness.isAlive($0.id) }
+        let live: [Member] = members.filter { services.gossip.liveness.isAlive($0.id) }
         var schemas: [String: [Endpoint]] = [:]
-        let endpoints: [EndpointState] = await parts.gossip.endpoints()
+        let endpoints: [EndpointState] = await services.gossip.endpoints()
         for member in live {
             let version: String =
                 member.id == local
@@ -88,12 +88,12 @@ struct ClusterStatus: ClusterReporting {
     }
 
     func upgrade() async throws(AdminFailure) -> UpgradeReport {
-        let (parts, metadata) = try source.current()
-        let upgradeStatus: UpgradeStatus = await parts.upgradeStatus(metadata)
+        let (services, metadata) = try source.current()
+        let upgradeStatus: UpgradeStatus = await services.upgradeStatus(metadata)
         let waitingFor: [NodeID] = upgradeStatus.waitingFor.map(\.member.id)
         return UpgradeReport(
             written: Int(upgradeStatus.written.rawValue), newest: Int(upgradeStatus.newest.rawValue),
-            goesOnAt: upgradeStatus.dueSeconds(after: parts.upgradeDelay).map { TimestampText.text($0 * 1_000) },
+            switchTime: upgradeStatus.dueSeconds(after: services.upgradeDelay).map { TimestampText.text($0 * 1_000) },
             nodes: upgradeStatus.nodes.map { node in
                 UpgradeReport.Node(
                     id: node.member.id.description, endpoint: Endpoint(node.member.internode), isUp: node.isUp,
@@ -109,9 +109,9 @@ struct ClusterStatus: ClusterReporting {
     }
 
     func gossip() async throws(AdminFailure) -> GossipReport {
-        let (parts, metadata) = try source.current()
+        let (services, metadata) = try source.current()
         var nodes: [GossipReport.Node] = []
-        for state in await parts.gossip.endpoints() {
+        for state in await services.gossip.endpoints() {
             guard let member = metadata.member(state.id) else { continue }
             var values: [GossipReport.Value] = state.entries.map { entry in
                 GossipReport.Value(name: "\(entry.key)", version: Int(entry.version), value: entry.value)
@@ -127,15 +127,15 @@ struct ClusterStatus: ClusterReporting {
             nodes.append(
                 GossipReport.Node(
                     id: member.id.description, endpoint: Endpoint(member.internode),
-                    isUp: parts.gossip.liveness.isAlive(member.id), generation: Int(state.heartbeat.generation),
+                    isUp: services.gossip.liveness.isAlive(member.id), generation: Int(state.heartbeat.generation),
                     heartbeat: Int(state.version), values: values))
         }
         return GossipReport(nodes: nodes)
     }
 
     func failureDetector() async throws(AdminFailure) -> DetectorReport {
-        let (parts, metadata) = try source.current()
-        let health: [FailureDetector.Health] = await parts.gossip.health()
+        let (services, metadata) = try source.current()
+        let health: [FailureDetector.Health] = await services.gossip.health()
         return DetectorReport(
             nodes: health.compactMap { peer in
                 guard let member = metadata.member(peer.id) else { return nil }
@@ -146,7 +146,7 @@ struct ClusterStatus: ClusterReporting {
     }
 
     func replicas(keyspace: String, table: String, key: String) async throws(AdminFailure) -> ReplicasReport {
-        let (parts, metadata) = try source.current()
+        let (services, metadata) = try source.current()
         guard let definition = LiveSchema.withLocalKeyspaces(metadata.schema).keyspace(keyspace) else {
             throw .invalid("The keyspace \(keyspace) does not exist.")
         }
@@ -154,7 +154,7 @@ struct ClusterStatus: ClusterReporting {
             throw .invalid("The table \(keyspace).\(table) does not exist.")
         }
         let token: Token = try PartitionKeyText.token(of: key, columns)
-        let topology = Topology(metadata, local: NodeID(parts.local.hostID))
+        let topology = Topology(metadata, local: NodeID(services.local.hostID))
         guard let placement = try? topology.placement(forKeyspace: definition.name, replication: definition.replication)
         else {
             throw .invalid("The keyspace \(keyspace) has no replicas.")
@@ -216,7 +216,7 @@ private struct Ownership {
 }
 
 /// The parts of a node that `ClusterStatus` uses.
-protocol ClusterParts: Sendable {
+protocol ClusterServices: Sendable {
     var local: LocalNode { get }
     var engine: StorageEngine { get }
     var gossip: GossipLoop { get }
@@ -225,4 +225,4 @@ protocol ClusterParts: Sendable {
     func upgradeStatus(_ metadata: ClusterMetadata) async -> UpgradeStatus
 }
 
-extension Node.Parts: ClusterParts {}
+extension Node.Services: ClusterServices {}

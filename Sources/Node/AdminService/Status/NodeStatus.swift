@@ -11,7 +11,7 @@ import Storage
 
 /// Reports on this node: its readiness, identity and internode traffic.
 struct NodeStatus: NodeReporting {
-    private let source: PartsSource<any StatusParts>
+    private let source: PartsSource<any StatusServices>
     private let uptime: Uptime
     private let draining: DrainState
     private let certificates: NodeCertificates
@@ -32,21 +32,21 @@ struct NodeStatus: NodeReporting {
 
     func readiness() async -> Readiness {
         do throws(AdminFailure) {
-            let (parts, metadata) = try source.current()
+            let (services, metadata) = try source.current()
             if let draining = draining.phase {
                 return Readiness(isReady: false, reason: "The node is \(draining.rawValue).")
             }
-            if let wait = parts.staleRowsWait { return Readiness(isReady: false, reason: wait) }
-            let condition: NodeHealth = parts.condition.current
-            guard await parts.clientListener.isOpen else {
-                let state: MemberState? = metadata.member(NodeID(parts.local.hostID))?.state
+            if let wait = services.staleRowsWait { return Readiness(isReady: false, reason: wait) }
+            let condition: NodeHealth = services.condition.current
+            guard await services.clientListener.isOpen else {
+                let state: MemberState? = metadata.member(NodeID(services.local.hostID))?.state
                 if state == .left { return Readiness(isReady: false, reason: "The node has left the ring.") }
                 let advice: String =
                     state == nil || state == .joining
                     ? "is joining the ring (nodetool ringchanges)" : "is not accepting clients (nodetool enablebinary)"
                 return Readiness(isReady: false, reason: "The node \(condition.isServing ? advice : "\(condition)").")
             }
-            guard metadata.member(NodeID(parts.local.hostID))?.state == .normal else {
+            guard metadata.member(NodeID(services.local.hostID))?.state == .normal else {
                 return Readiness(isReady: false, reason: "The node is not a normal member of its cluster.")
             }
             // A node serves without a metadata majority, so a caller waiting to start the next node must not block.
@@ -62,30 +62,30 @@ struct NodeStatus: NodeReporting {
     }
 
     func node() async throws(AdminFailure) -> NodeReport {
-        let (parts, metadata) = try source.current()
-        let own: Member? = metadata.member(NodeID(parts.local.hostID))
+        let (services, metadata) = try source.current()
+        let own: Member? = metadata.member(NodeID(services.local.hostID))
         let used: (resident: Int, machine: Int)? = memory?()
-        let internode: SocketAddress = own?.internode ?? parts.messages.service.address ?? .loopback(port: 0)
+        let internode: SocketAddress = own?.internode ?? services.messages.service.address ?? .loopback(port: 0)
         return NodeReport(
-            id: parts.local.hostID.description, clusterName: metadata.clusterName,
-            endpoint: Endpoint(internode), native: Endpoint(own?.native ?? parts.clientListener.address),
-            datacenter: parts.local.dataCenter, rack: parts.local.rack, state: RingState(own?.state ?? .joining),
-            isGossiping: await parts.gossip.isGossipRunning(), isServingClients: await parts.clientListener.isOpen,
-            loadByteCount: await NodeLoad.byteCount(of: parts.engine, metadata.schema),
-            generation: Int(parts.local.generation),
+            id: services.local.hostID.description, clusterName: metadata.clusterName,
+            endpoint: Endpoint(internode), native: Endpoint(own?.native ?? services.clientListener.address),
+            datacenter: services.local.dataCenter, rack: services.local.rack, state: RingState(own?.state ?? .joining),
+            isGossiping: await services.gossip.isGossipRunning(), isServingClients: await services.clientListener.isOpen,
+            loadByteCount: await NodeLoad.byteCount(of: services.engine, metadata.schema),
+            generation: Int(services.local.generation),
             uptimeSeconds: Int(uptime.nanoseconds / 1_000_000_000),
             residentByteCount: used?.resident, memoryByteCount: used?.machine,
-            shardCount: parts.host.loops.count, epoch: Int(clamping: metadata.epoch),
+            shardCount: services.host.loops.count, epoch: Int(clamping: metadata.epoch),
             releaseVersion: ServerVersions.release, tokens: (own?.tokens ?? []).map(\.value),
-            cache: try await cacheReport(parts), percentRepaired: coverage.repairedPercent(),
-            condition: parts.condition.current.isHealthy ? nil : parts.condition.current.description,
+            cache: try await cacheReport(services), percentRepaired: coverage.repairedPercent(),
+            condition: services.condition.current.isHealthy ? nil : services.condition.current.description,
             certificates: certificates.expiries.map { end in
                 NodeReport.Certificate(port: end.port.rawValue, endDate: CivilDate.text(ofSeconds: end.seconds))
             })
     }
 
-    private func cacheReport(_ parts: any StatusParts) async throws(AdminFailure) -> NodeReport.Cache {
-        let work: [ShardWork] = try await withAdminFailure { try await parts.engine.work() }
+    private func cacheReport(_ services: any StatusServices) async throws(AdminFailure) -> NodeReport.Cache {
+        let work: [ShardWork] = try await withAdminFailure { try await services.engine.work() }
         func sum(_ value: (ShardWork) -> Int) -> Int { work.reduce(0) { $0 + value($1) } }
         return NodeReport.Cache(
             entryCount: sum(\.cacheEntryCount), byteCount: sum(\.cacheByteCount), byteLimit: sum(\.cacheByteLimit),
@@ -98,8 +98,8 @@ struct NodeStatus: NodeReporting {
                 mode: "STARTING", readRepairsAttempted: nil, readRepairsBlocking: nil, readRepairsBackground: nil,
                 pools: [], peers: [])
         }
-        let (parts, metadata) = try source.current()
-        let traffic: [PeerTraffic] = await parts.peerTraffic()
+        let (services, metadata) = try source.current()
+        let traffic: [PeerTraffic] = await services.peerTraffic()
         let lanes: [(Lane, String)] = [
             (.bulk, "Large messages"), (.data, "Small messages"), (.control, "Gossip messages"),
         ]
@@ -110,8 +110,8 @@ struct NodeStatus: NodeReporting {
                 name: name, pending: sum.outstandingRequests, completed: Int(clamping: sum.counts.sentMessages),
                 dropped: Int(clamping: sum.counts.droppedMessages))
         }
-        let own: Member? = metadata.member(NodeID(parts.local.hostID))
-        let repairs: (attempted: Int, repaired: Int) = try await parts.readRepairs()
+        let own: Member? = metadata.member(NodeID(services.local.hostID))
+        let repairs: (attempted: Int, repaired: Int) = try await services.readRepairs()
         return NetworkReport(
             mode: operationMode(own?.state), readRepairsAttempted: repairs.attempted,
             readRepairsBlocking: repairs.repaired, readRepairsBackground: 0, pools: pools,
@@ -166,7 +166,7 @@ extension RingState {
 }
 
 /// The parts of a node that `NodeStatus` uses.
-protocol StatusParts: Sendable {
+protocol StatusServices: Sendable {
     var host: Host { get }
     var local: LocalNode { get }
     var messages: NodeMessages { get }
@@ -179,4 +179,4 @@ protocol StatusParts: Sendable {
     func readRepairs() async throws(AdminFailure) -> (attempted: Int, repaired: Int)
 }
 
-extension Node.Parts: StatusParts {}
+extension Node.Services: StatusServices {}

@@ -10,7 +10,7 @@ import Synchronization
 
 /// Decides whether the node may be stopped without making data unavailable.
 final class StopAdvisor: StopAdvising {
-    private let source: PartsSource<any StopParts>
+    private let source: PartsSource<any StopServices>
     private let time: any TimeSource
     private let draining: DrainState
     /// The number of requests waiting until the node may be stopped.
@@ -43,34 +43,34 @@ final class StopAdvisor: StopAdvising {
     }
 
     private func currentAdvice() async throws(AdminFailure) -> StopAdvice {
-        let (parts, metadata) = try source.current()
+        let (services, metadata) = try source.current()
         var conditions: [NodeID: NodeHealth] = [:]
-        for endpoint in await parts.gossip.endpoints() {
+        for endpoint in await services.gossip.endpoints() {
             conditions[endpoint.id] = endpoint[.condition].map { NodeHealth($0) }
         }
-        let gossipAdvice: StopAdvice = advice(parts, metadata, conditions, silent: [])
+        let gossipAdvice: StopAdvice = advice(services, metadata, conditions, silent: [])
         guard gossipAdvice == .yes else { return gossipAdvice }
         // The failure detector takes seconds to notice a node that has stalled.
-        return advice(parts, metadata, conditions, silent: await silentNodes(parts))
+        return advice(services, metadata, conditions, silent: await silentNodes(services))
     }
 
     /// Returns the nodes that are considered up but do not respond to a ping.
-    private func silentNodes(_ parts: any StopParts) async -> Set<NodeID> {
-        let others: [NodeID] = parts.gossip.liveness.alive.filter { $0 != NodeID(parts.local.hostID) }
-        return await parts.messages.service.silentNodes(among: others, within: StopAdvisor.pingTimeout, parts.host)
+    private func silentNodes(_ services: any StopServices) async -> Set<NodeID> {
+        let others: [NodeID] = services.gossip.liveness.alive.filter { $0 != NodeID(services.local.hostID) }
+        return await services.messages.service.silentNodes(among: others, within: StopAdvisor.pingTimeout, services.host)
     }
 
     private func advice(
-        _ parts: any StopParts, _ metadata: ClusterMetadata, _ conditions: [NodeID: NodeHealth], silent: Set<NodeID>
+        _ services: any StopServices, _ metadata: ClusterMetadata, _ conditions: [NodeID: NodeHealth], silent: Set<NodeID>
     ) -> StopAdvice {
-        let local = NodeID(parts.local.hostID)
+        let local = NodeID(services.local.hostID)
         // Stopping a node that is drained or owns no tokens does not affect availability.
         if draining.phase == .drained || metadata.member(local)?.tokens.isEmpty ?? true { return .yes }
         let topology = Topology(metadata, local: local)
         let keyspaces: [KeyspaceDefinition] = metadata.schema.sortedKeyspaces.filter {
             !SystemKeyspaceNames.isSystem($0.name)
         }
-        let liveness: Liveness = parts.gossip.liveness
+        let liveness: Liveness = services.gossip.liveness
         return StopSafetyCheck(
             node: local,
             holdings: keyspaces.compactMap { keyspace in
@@ -78,11 +78,11 @@ final class StopAdvisor: StopAdvising {
                     let placement = try? topology.placement(
                         forKeyspace: keyspace.name, replication: keyspace.replication), placement.strategy != .local
                 else { return nil }
-                let counts = ReplicaCounts(placement.strategy, localDatacenter: parts.local.dataCenter)
+                let counts = ReplicaCounts(placement.strategy, localDatacenter: services.local.dataCenter)
                 return StopSafetyCheck.KeyspaceReplicas(keyspace: keyspace.name, placement: placement, counts: counts)
             },
             voters: metadata.voters, datacenter: { topology.member($0)?.datacenter },
-            isUsable: { liveness.takesWrites($0) && !silent.contains($0) },
+            isUsable: { liveness.acceptsWrites($0) && !silent.contains($0) },
             name: { topology.member($0)?.internode.hostText ?? $0.description },
             isIncomplete: { conditions[$0]?.isIncomplete(keyspace: $1) ?? false }
         ).advice
@@ -90,11 +90,11 @@ final class StopAdvisor: StopAdvising {
 }
 
 /// The parts of a node that `StopAdvisor` uses.
-protocol StopParts: Sendable {
+protocol StopServices: Sendable {
     var host: Host { get }
     var local: LocalNode { get }
     var messages: NodeMessages { get }
     var gossip: GossipLoop { get }
 }
 
-extension Node.Parts: StopParts {}
+extension Node.Services: StopServices {}

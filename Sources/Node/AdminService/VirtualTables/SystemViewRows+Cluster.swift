@@ -31,9 +31,9 @@ extension SystemViewRows {
     }
 
     func inboundRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
-        let (parts, metadata) = try source.current()
+        let (services, metadata) = try source.current()
         var sums: [NodeID: TrafficCounts] = [:]
-        for peer in await parts.peerTraffic() { sums[peer.node, default: TrafficCounts()].add(peer.counts) }
+        for peer in await services.peerTraffic() { sums[peer.node, default: TrafficCounts()].add(peer.counts) }
         return metadata.members.compactMap { member in
             guard let counts = sums[member.id], let address = InetAddress(bytes: member.internode.host) else {
                 return nil
@@ -53,10 +53,10 @@ extension SystemViewRows {
 
     /// Lists the requests in progress: those on the general path, and single-row reads that wait for other replicas.
     func queryRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
-        let parts: any SystemViewParts = try source.current().parts
+        let services: any SystemViewServices = try source.current().services
         var rows: [NodeStateTables.Row] = []
-        for (shard, service) in parts.statements.enumerated() {
-            let general: [RequestInProgress] = await parts.host.loops[shard].value { service.requestsInProgress }
+        for (shard, service) in services.statements.enumerated() {
+            let general: [RequestInProgress] = await services.host.loops[shard].value { service.requestsInProgress }
             rows += general.map { request in
                 [
                     "thread_id": .text("shard-\(shard)-request-\(request.number)"),
@@ -64,7 +64,7 @@ extension SystemViewRows {
                     "running_micros": .bigint(request.runningMicroseconds), "task": .text(request.text),
                 ]
             }
-            let waiting: [(microseconds: Int, text: String)] = try await rowReads(of: shard, parts)
+            let waiting: [(microseconds: Int, text: String)] = try await rowReads(of: shard, services)
             rows += waiting.enumerated().map { index, read in
                 [
                     "thread_id": .text("shard-\(shard)-read-\(index)"), "queued_micros": .bigint(0),
@@ -76,11 +76,11 @@ extension SystemViewRows {
     }
 
     private func rowReads(
-        of shard: Int, _ parts: any SystemViewParts
+        of shard: Int, _ services: any SystemViewServices
     ) async throws(AdminFailure) -> [(microseconds: Int, text: String)] {
         let now: UInt64 = time.monotonicNanoseconds
         return try await withAdminFailure {
-            try await parts.group.run(on: shard) { executor in
+            try await services.group.run(on: shard) { executor in
                 executor.coordination.rowReads.waiting.map { read in
                     let id: StatementID? = SystemViewRows.statement(of: read.request)
                     let text: String =
@@ -125,8 +125,8 @@ extension SystemViewRows {
     // MARK: Streaming
 
     func streamRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
-        let (parts, metadata) = try source.current()
-        let all: [StreamProgress] = parts.streams.receiver.progress() + (await parts.streams.source.progress())
+        let (services, metadata) = try source.current()
+        let all: [StreamProgress] = services.streams.receiver.progress() + (await services.streams.source.progress())
         var byOperation: [UUID: [StreamProgress]] = [:]
         for stream in all { byOperation[stream.id, default: []].append(stream) }
         return byOperation.map { SystemViewRows.row($0.key, $0.value, metadata, now: time.wallMicroseconds) }

@@ -9,7 +9,7 @@ import Storage
 extension SystemViewRows {
     /// - Parameter all: whether to include indexes that are not storage-attached, and to report sizes.
     func indexRows(all: Bool) async throws(AdminFailure) -> [NodeStateTables.Row] {
-        let engine: StorageEngine = try source.current().parts.engine
+        let engine: StorageEngine = try source.current().services.engine
         var rows: [NodeStateTables.Row] = []
         for table in StoredTables.all(in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema)) {
             let indexes: [ColumnIndex] = table.indexes
@@ -23,14 +23,14 @@ extension SystemViewRows {
                 var row: NodeStateTables.Row = [
                     "keyspace_name": .text(table.keyspace), "index_name": .text(columnIndex.index.name),
                     "table_name": .text(table.name), "column_name": .text(columnIndex.column.name),
-                    "is_building": .boolean(state.missingFileCount > 0),
+                    "is_building": .boolean(state.unindexedSSTableCount > 0),
                 ]
                 if all {
                     row["kind"] = .text(columnIndex.index.family.displayName)
                     row["entry_count"] = .bigint(state.entryCount)
                     row["files"] = .int(state.fileCount)
                     row["size_bytes"] = .bigint(state.byteCount)
-                    row["missing_files"] = .int(state.missingFileCount)
+                    row["missing_files"] = .int(state.unindexedSSTableCount)
                     row["missing_bytes"] = .bigint(state.missingByteCount)
                 } else {
                     let options: [String] = columnIndex.index.options.sorted { $0.key < $1.key }.map {

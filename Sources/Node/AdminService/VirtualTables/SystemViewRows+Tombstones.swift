@@ -13,16 +13,16 @@ import Storage
 extension SystemViewRows {
     /// The rows of `system_views.tombstones`: one for each SSTable that has any.
     func tombstoneRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
-        let (parts, metadata) = try source.current()
-        let now: Int64 = parts.host.time.wallSeconds
-        let repair: NodeRepair = parts.repair
+        let (services, metadata) = try source.current()
+        let now: Int64 = services.host.time.wallSeconds
+        let repair: NodeRepair = services.repair
         let ranges: [RangeStatus] = repair.current?.continuous.status() ?? []
         var rows: [NodeStateTables.Row] = []
         for table in StoredTables.all(in: LiveSchema.withLocalKeyspaces(metadata.schema)) {
             let (purge, replicated): (TombstonePurge, ReplicaRanges) = repair.purge(of: table)
             let isHeld: Bool = repair.watermarks.holds.isHeld(table.id, nowSeconds: now)
             let own: [RangeStatus] = ranges.filter { $0.keyspace == table.keyspace && $0.table == table.name }
-            let engine: StorageEngine = parts.engine
+            let engine: StorageEngine = services.engine
             let files: [StoredTombstones] = try await withAdminFailure { try await engine.tombstones(of: table.id) }
             for file in files {
                 let isIncoming: Bool = isHeld || replicated.pending.intersects(file.tokens)

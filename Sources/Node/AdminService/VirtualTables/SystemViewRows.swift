@@ -13,7 +13,7 @@ import Views
 
 /// Produces the rows of the `system_views` tables that show the node's live state.
 struct SystemViewRows: Sendable {
-    let source: PartsSource<any SystemViewParts>
+    let source: PartsSource<any SystemViewServices>
     let time: any TimeSource
     private let uptime: Uptime
     let logs: DeferredLog
@@ -60,7 +60,7 @@ struct SystemViewRows: Sendable {
             case "repairs": return try repairs.repairReportRows()
             case "indexes", "sai_column_indexes": return try await indexRows(all: table == "indexes")
             case "materialized_views", "built_views", "view_builds_in_progress":
-                return try await source.current().parts.views.statuses().compactMap { $0.row(in: table) }
+                return try await source.current().services.views.statuses().compactMap { $0.row(in: table) }
             case "change_consumers": return try await consumerRows()
             case "snapshots": return try await snapshotRows()
             default: return try await tableRows(table)
@@ -71,7 +71,7 @@ struct SystemViewRows: Sendable {
     }
 
     private func consumerRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
-        let group: ShardGroup = try source.current().parts.group
+        let group: ShardGroup = try source.current().services.group
         guard let statuses = await ConsumerStatus.all(in: group) else {
             throw .unavailable("The positions in system_distributed.change_consumers could not be read in time.")
         }
@@ -79,7 +79,7 @@ struct SystemViewRows: Sendable {
     }
 
     private func cacheRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
-        let engine: StorageEngine = try source.current().parts.engine
+        let engine: StorageEngine = try source.current().services.engine
         let work: [ShardWork] = try await withAdminFailure { try await engine.work() }
         func sum(_ value: (ShardWork) -> Int) -> Int { work.reduce(0) { $0 + value($1) } }
         let hits: Int = sum(\.cache.hitCount)
@@ -114,7 +114,7 @@ struct SystemViewRows: Sendable {
     }
 
     private func taskRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
-        let engine: StorageEngine = try source.current().parts.engine
+        let engine: StorageEngine = try source.current().services.engine
         return try await withAdminFailure { try await engine.compactions() }.map { running in
             let total: Double = Double(max(1, running.totalByteCount))
             return [
@@ -136,7 +136,7 @@ struct SystemViewRows: Sendable {
                 "keyspace_name": .text(measurements.table.keyspace), "table_name": .text(measurements.table.name),
                 "strategy": .text(name.split(separator: ".").last.map(String.init) ?? name),
                 "sstables": .int(statistics.sstableCount), "read_depth": .int(statistics.readDepth),
-                "running": .boolean(statistics.isCompacting), "pending_compactions": .int(statistics.waitingMergeCount),
+                "running": .boolean(statistics.isCompacting), "pending_compactions": .int(statistics.pendingCompactionCount),
                 "pending_sstables": .int(statistics.waitingFileCount),
                 "pending_bytes": .bigint(statistics.waitingByteCount),
                 "dropped_sstables": .bigint(statistics.droppedFileCount),
@@ -188,9 +188,9 @@ struct SystemViewRows: Sendable {
     }
 
     private func trafficRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
-        let (parts, metadata) = try source.current()
+        let (services, metadata) = try source.current()
         var sums: [NodeID: PeerTraffic] = [:]
-        for peer in await parts.peerTraffic() {
+        for peer in await services.peerTraffic() {
             sums[peer.node, default: PeerTraffic(node: peer.node, lane: peer.lane)].add(peer)
         }
         return metadata.members.compactMap { member in
@@ -264,13 +264,13 @@ struct SystemViewRows: Sendable {
     }
 
     private func snapshotRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
-        let engine: StorageEngine = try source.current().parts.engine
+        let engine: StorageEngine = try source.current().services.engine
         return try await withAdminFailure { try await engine.snapshots() }.map { SystemViewRows.row($0) }
     }
 }
 
 /// The parts of a node that `SystemViewRows` uses.
-protocol SystemViewParts: Sendable {
+protocol SystemViewServices: Sendable {
     var views: NodeViews { get }
     var host: Host { get }
     var engine: StorageEngine { get }
@@ -281,4 +281,4 @@ protocol SystemViewParts: Sendable {
     func peerTraffic() async -> [PeerTraffic]
 }
 
-extension Node.Parts: SystemViewParts {}
+extension Node.Services: SystemViewServices {}

@@ -80,7 +80,7 @@ struct ArchiveGapWatch {
         let base: BackupManifest? = newest[id]?.base
         let index: ArchiveIndex = try await ArchiveIndex(
             repository, below: [metadata.clusterID, id],
-            since: (base?.beganMicroseconds ?? now) - ArchiveLog.leadMicroseconds)
+            since: (base?.startedMicroseconds ?? now) - ArchiveLog.leadMicroseconds)
         guard let history = index.histories.first, history.isRunning(at: now) else { return nil }
         guard let base else { return "the schedule has no backup left" }
         let gap: ArchiveHistory.Gap = history.firstGap(after: base, in: schedule.scope)

@@ -44,7 +44,7 @@ struct ArchiveHistory {
     func horizon(among backups: [BackupManifest]) -> Int64? {
         let created: Int64? = logs.compactMap(\.scheduleCreatedMicroseconds).first
         return backups.filter { $0.clusterID == cluster && $0.belongs(to: schedule, scope, created: created) }
-            .map(\.beganMicroseconds).min()
+            .map(\.startedMicroseconds).min()
     }
 
     /// The backups from which a restore of a scope may start, oldest first.
@@ -52,7 +52,7 @@ struct ArchiveHistory {
         guard scope.contains(requested), let first = versions.first else { return [] }
         let horizon: Int64 = horizon(among: backups) ?? .min
         return backups.filter {
-            $0.clusterID == cluster && $0.scope.contains(requested) && $0.beganMicroseconds >= horizon
+            $0.clusterID == cluster && $0.scope.contains(requested) && $0.startedMicroseconds >= horizon
                 && $0.epoch >= first.epoch
         }.sorted { $0.capturedMicroseconds < $1.capturedMicroseconds }
     }
@@ -74,7 +74,7 @@ struct ArchiveHistory {
 
     func firstGap(after base: BackupManifest, in requested: BackupScope, holes: [ArchiveCoverage.Hole] = []) -> Gap {
         let coverage: ArchiveCoverage = ArchiveCoverage(logs, base: base, holes: holes)
-        let began: Int64 = base.beganMicroseconds
+        let began: Int64 = base.startedMicroseconds
         let times: [Int64] = Set(coverage.changes + versions.map(\.microseconds) + [began]).filter { $0 >= began }
             .sorted()
         var gaps: [Gap] = bypasses(after: base, in: requested)
@@ -105,15 +105,15 @@ struct ArchiveHistory {
         func add(_ table: BackupScope, at time: Int64, _ reason: String) {
             if requested.contains(table) { gaps.append(Gap(from: time, reason: reason, isFinal: true)) }
         }
-        for event in logs.flatMap(\.events) where event.microseconds >= base.beganMicroseconds {
+        for event in logs.flatMap(\.events) where event.microseconds >= base.startedMicroseconds {
             switch event.kind {
             case .import: add(event.name, at: event.microseconds, "SSTables were imported into the \(event.name)")
             case .failedTruncation: add(event.name, at: event.microseconds, "a truncation of the \(event.name) failed")
             case .truncation: break
             }
         }
-        for one in truncations where one.first <= base.capturedMicroseconds && one.last >= base.beganMicroseconds {
-            add(one.name, at: base.beganMicroseconds, "the \(one.name) was truncated while the backup began")
+        for one in truncations where one.first <= base.capturedMicroseconds && one.last >= base.startedMicroseconds {
+            add(one.name, at: base.startedMicroseconds, "the \(one.name) was truncated while the backup began")
         }
         let atBase: ArchivePlacement? = versions.last { $0.epoch <= base.epoch }.flatMap { placements[$0.placement] }
         var known: Set<UUID> = Set(atBase?.restored.map(\.id) ?? [])

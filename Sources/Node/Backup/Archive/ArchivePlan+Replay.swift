@@ -16,7 +16,7 @@ extension ArchivePlan {
     func replay(
         _ repository: BackupRepository, tables neededTokens: [UUID: TokenRanges], _ apply: (ReplayBatch) async throws -> Void
     ) async throws -> [String] {
-        var filter: ReplayFilter = ReplayFilter(catalog.tables, wanted: neededTokens, times: times)
+        var filter: ReplayFilter = ReplayFilter(catalog.tables, tokens: neededTokens, times: times)
         var losses: [Loss] = []
         for source in sources where source.segmentsEnd > source.keys.start {
             for table in tables {

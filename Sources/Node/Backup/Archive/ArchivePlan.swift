@@ -102,7 +102,7 @@ struct ArchivePlan: Sendable {
         let catalog: BackupCatalog = try await ArchivePlan.catalog(at: time, history, repository).limited(to: scope)
         let saved: Schema = try await BackupContents(of: base, in: repository).catalog.schema
         let coverage: ArchiveCoverage = ArchiveCoverage(history.logs, base: nil)
-        let times: Range<Int64> = (min(time, base.beganMicroseconds) - ArchiveLog.writeSpreadMicroseconds)..<(time + 1)
+        let times: Range<Int64> = (min(time, base.startedMicroseconds) - ArchiveLog.writeSpreadMicroseconds)..<(time + 1)
         self.base = base.id
         self.catalog = catalog
         self.scope = scope
@@ -118,7 +118,7 @@ struct ArchivePlan: Sendable {
                     history.placement(at: one.first)?.groups(in: one.name).flatMap(\.nodes) ?? [])
                 guard one.isComplete(at: time, replicas: replicas, coverage) else { continue }
                 return Table(
-                    id: table.id, usesBase: isSaved && one.last < base.beganMicroseconds,
+                    id: table.id, usesBase: isSaved && one.last < base.startedMicroseconds,
                     cutoffs: one.cutoffs(replicas: replicas, coverage))
             }
             return Table(id: table.id, usesBase: isSaved, cutoffs: [])

@@ -56,7 +56,7 @@ final class ArchiveWriter: @unchecked Sendable {
         self.schedule = schedule
         self.id = schedule.archiveID
         self.buffer = ArchiveBuffer(
-            shardCount: context.engine.shards.count, clock: context.coordination.parts.clock.data)
+            shardCount: context.engine.shards.count, clock: context.coordination.services.clock.data)
         self.context = context
         self.cluster = cluster
         self.origin = origin
@@ -184,7 +184,7 @@ final class ArchiveWriter: @unchecked Sendable {
         let elapsed: Int64 = Int64((nanoseconds &- reading.nanoseconds) / 1_000)
         let step: Int64 = abs(now - reading.microseconds - elapsed)
         if step > ArchiveBuffer.clockToleranceMicroseconds + elapsed / 1_000 { return "clock was set" }
-        return context.coordination.parts.clock.data.skew.fault
+        return context.coordination.services.clock.data.skew.fault
     }
 
     private func upload(

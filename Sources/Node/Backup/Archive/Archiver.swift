@@ -154,7 +154,7 @@ package final class Archiver: @unchecked Sendable {
         let all: [ArchiveBuffer] = buffers + finishing.map(\.buffer)
         for shard in context.engine.shards {
             let tap: ArchiveTap = ArchiveTap(
-                shard: shard.index, buffers: all, truncations: context.coordination.parts.truncations)
+                shard: shard.index, buffers: all, truncations: context.coordination.services.truncations)
             await shard.loop.value { shard.observer = all.isEmpty ? nil : tap }
         }
     }

@@ -70,7 +70,7 @@ final class NodeTasks: @unchecked Sendable {
 
     func answer(_ request: TaskRequest, from sender: NodeID) async throws -> TaskStatus {
         context.metadata.observed(epoch: request.epoch, at: sender)
-        let applied: AppliedEpoch = context.coordination.parts.applied
+        let applied: AppliedEpoch = context.coordination.services.applied
         guard await applied.wait(for: request.epoch, within: .seconds(2), on: context.host.loops[0]), !isStopped,
             let job = try context.current().job(request.job), !job.hasEnded, job.term == request.term
         else { throw Refusal(code: 1, reason: "the node is stopping or has not applied the job's metadata") }

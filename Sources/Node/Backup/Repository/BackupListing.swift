@@ -30,7 +30,7 @@ extension BackupRepository {
                 listing.unreadable.append((object.key, error.description))
             }
         }
-        listing.backups.sort { $0.beganMicroseconds < $1.beganMicroseconds }
+        listing.backups.sort { $0.startedMicroseconds < $1.startedMicroseconds }
         return listing
     }
 

@@ -28,7 +28,7 @@ package struct BackupManifest {
     /// The metadata epoch of its schema and placement.
     let epoch: UInt64
     /// The backup has every write that was acknowledged at QUORUM before this time.
-    package let beganMicroseconds: Int64
+    package let startedMicroseconds: Int64
     /// The backup has nothing that arrived after this time.
     package let capturedMicroseconds: Int64
     package let endedMicroseconds: Int64
@@ -95,7 +95,7 @@ extension BackupManifest: Report {
         .record([
             "id": .id(id), "cluster_id": .id(clusterID), "cluster_name": .string(clusterName), "scope": scope.json,
             "schedule": .optional(schedule), "epoch": .integer(Int(clamping: epoch)),
-            "began_microseconds": .time(beganMicroseconds), "captured_microseconds": .time(capturedMicroseconds),
+            "began_microseconds": .time(startedMicroseconds), "captured_microseconds": .time(capturedMicroseconds),
             "ended_microseconds": .time(endedMicroseconds), "byte_count": .integer(byteCount),
             "sent_byte_count": .integer(sentByteCount), "warnings": .texts(warnings), "contents": .reports(contents),
             "catalogs": .reports(catalogs), "coverage": .reports(coverage), "parts": .reports(parts),
@@ -112,7 +112,7 @@ extension BackupManifest: Report {
         schedule = try record.optionalText("schedule")
         scheduleCreatedMicroseconds = try record.optionalTime("schedule_created_microseconds")
         epoch = UInt64(clamping: try record.integer("epoch"))
-        beganMicroseconds = try record.time("began_microseconds")
+        startedMicroseconds = try record.time("began_microseconds")
         capturedMicroseconds = try record.time("captured_microseconds")
         endedMicroseconds = try record.time("ended_microseconds")
         byteCount = try record.integer("byte_count")

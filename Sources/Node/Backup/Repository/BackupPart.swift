@@ -31,7 +31,7 @@ struct BackupPart {
 
     let node: NodeID
     /// The part has everything that the node applied before this time, on the node's clock.
-    let beganMicroseconds: Int64
+    let startedMicroseconds: Int64
     /// The part has nothing that the node applied after this time.
     let capturedMicroseconds: Int64
     let sentByteCount: Int
@@ -77,7 +77,7 @@ extension BackupPart.Table: Report {
 extension BackupPart: Report {
     var json: JSONValue {
         .record([
-            "node": .id(node.uuid), "began_microseconds": .time(beganMicroseconds),
+            "node": .id(node.uuid), "began_microseconds": .time(startedMicroseconds),
             "captured_microseconds": .time(capturedMicroseconds), "sent_byte_count": .integer(sentByteCount),
             "warnings": .texts(warnings), "tables": .reports(tables),
         ])
@@ -86,7 +86,7 @@ extension BackupPart: Report {
     init(json: JSONValue) throws(MalformedReport) {
         let record: JSONRecord = try JSONRecord(json)
         node = NodeID(try record.id("node"))
-        beganMicroseconds = try record.time("began_microseconds")
+        startedMicroseconds = try record.time("began_microseconds")
         capturedMicroseconds = try record.time("captured_microseconds")
         sentByteCount = try record.integer("sent_byte_count")
         warnings = try record.texts("warnings")

@@ -53,7 +53,7 @@ final class RestoreVisibility: Sendable {
         var writer: ByteWriter = ByteWriter()
         writer.write(job.epoch &+ 1)
         let body: [UInt8] = job.id.bytes + writer.array()
-        let isApplied: Bool = context.coordination.parts.applied.epoch > job.epoch
+        let isApplied: Bool = context.coordination.services.applied.epoch > job.epoch
         let nodes: [NodeID] = context.liveMembers(in: try context.current()).filter {
             $0 != context.local || !isApplied
         }
@@ -78,7 +78,7 @@ final class RestoreVisibility: Sendable {
         var reader: ByteReader = ByteReader(bytes.span.bytes)
         let epoch: UInt64 = try reader.readUInt64()
         context.metadata.observed(epoch: epoch, at: sender)
-        let applied: AppliedEpoch = context.coordination.parts.applied
+        let applied: AppliedEpoch = context.coordination.services.applied
         if await applied.wait(for: epoch, within: .seconds(2), on: context.host.loops[0]) { return }
         throw Refusal(code: 1, reason: applied.failure ?? "the node has not applied the restore")
     }

@@ -45,7 +45,7 @@ struct ArchiveVerifier {
     /// Reads every node's copies, whereas a restore stops at the first intact one.
     private func checkDefinitions(_ history: ArchiveHistory, through last: Int64) async throws -> [String] {
         var problems: [String] = []
-        for log in history.logs where log.keys.start <= last && log.end >= base.manifest.beganMicroseconds {
+        for log in history.logs where log.keys.start <= last && log.end >= base.manifest.startedMicroseconds {
             var seen: Set<UUID> = []
             for digest in log.versions.flatMap({ [$0.catalog, $0.placement] }) where seen.insert(digest).inserted {
                 guard try await ArchiveIndex.definition(digest, of: [log], in: repository) == nil else { continue }

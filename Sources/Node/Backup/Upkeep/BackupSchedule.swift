@@ -7,7 +7,7 @@ package struct BackupSchedule {
     package let name: String
     package let scope: BackupScope
     package let destination: BackupURL
-    package let everyMicroseconds: Int64
+    package let intervalMicroseconds: Int64
     /// Nil keeps its backups forever.
     package var retentionMicroseconds: Int64?
     package var bytesPerSecond: Int = 0
@@ -26,29 +26,29 @@ package struct BackupSchedule {
     /// From a second to a century.
     private static let durations: ClosedRange<Int64> = 1_000_000...36_525 * 86_400_000_000
 
-    package init(name: String, scope: BackupScope, destination: BackupURL, everyMicroseconds: Int64) {
+    package init(name: String, scope: BackupScope, destination: BackupURL, intervalMicroseconds: Int64) {
         self.name = name
         self.scope = scope
         self.destination = destination
-        self.everyMicroseconds = everyMicroseconds
+        self.intervalMicroseconds = intervalMicroseconds
     }
 
     func validate() throws(BackupError) {
         guard (1...48).contains(name.count),
             name.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "_") })
         else { throw .invalid("The name of a schedule consists of 1 to 48 letters, digits and underscores.") }
-        let given: [Int64?] = [everyMicroseconds, retentionMicroseconds, archiveIntervalMicroseconds]
+        let given: [Int64?] = [intervalMicroseconds, retentionMicroseconds, archiveIntervalMicroseconds]
         guard given.compactMap(\.self).allSatisfy(BackupSchedule.durations.contains) else {
             throw .invalid("The options every, retention and archive_interval must be between a second and 100 years.")
         }
     }
 
     /// A time that is more than two periods ahead was set by a wrong clock.
-    func isDue(at now: Int64) -> Bool { now >= nextMicroseconds || nextMicroseconds - now > 2 * everyMicroseconds }
+    func isDue(at now: Int64) -> Bool { now >= nextMicroseconds || nextMicroseconds - now > 2 * intervalMicroseconds }
 
     /// Advances to the next multiple of the period since creation, so that the time of day does not drift.
     mutating func advance(past now: Int64) {
-        nextMicroseconds = now + everyMicroseconds - max(0, now - createdMicroseconds) % everyMicroseconds
+        nextMicroseconds = now + intervalMicroseconds - max(0, now - createdMicroseconds) % intervalMicroseconds
     }
 
     func request(_ kind: BackupRequest.Kind) -> BackupRequest {
@@ -86,7 +86,7 @@ extension BackupSchedule: Report {
     package var json: JSONValue {
         .record([
             "name": .string(name), "scope": scope.json, "destination": .string(destination.description),
-            "every_microseconds": .time(everyMicroseconds), "retention_microseconds": .time(retentionMicroseconds),
+            "every_microseconds": .time(intervalMicroseconds), "retention_microseconds": .time(retentionMicroseconds),
             "bytes_per_second": .integer(bytesPerSecond), "is_continuous": .boolean(isContinuous),
             "archive_interval_microseconds": .time(archiveIntervalMicroseconds),
             "created_microseconds": .time(createdMicroseconds), "next_microseconds": .time(nextMicroseconds),
@@ -99,7 +99,7 @@ extension BackupSchedule: Report {
         name = try record.text("name")
         scope = try record.report("scope")
         destination = try record.url("destination")
-        everyMicroseconds = try record.time("every_microseconds")
+        intervalMicroseconds = try record.time("every_microseconds")
         retentionMicroseconds = try record.optionalTime("retention_microseconds")
         bytesPerSecond = try record.integer("bytes_per_second")
         isContinuous = try record.boolean("is_continuous")

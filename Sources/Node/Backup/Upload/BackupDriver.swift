@@ -19,7 +19,7 @@ struct BackupDriver {
         if job.isCommitting {
             manifest = try BackupManifest(json: job.checkpoint)
         } else {
-            manifest = try await collect(try BackupPlan(run.request.scope, in: metadata, beganMicroseconds: began))
+            manifest = try await collect(try BackupPlan(run.request.scope, in: metadata, startedMicroseconds: began))
             // Commit the manifest first, so that a former driver that resumes can only write the same one.
             try await run.change { job, _ in (job.checkpoint, job.isCommitting) = (manifest.json, true) }
         }
@@ -68,8 +68,8 @@ struct BackupDriver {
             id: run.id, clusterID: metadata.clusterID, clusterName: metadata.clusterName, scope: run.request.scope,
             schedule: run.request.schedule, scheduleCreatedMicroseconds: run.request.scheduleCreatedMicroseconds,
             epoch: metadata.epoch,
-            beganMicroseconds: parts.map(\.beganMicroseconds).reduce(plan.beganMicroseconds, min),
-            capturedMicroseconds: parts.map(\.capturedMicroseconds).reduce(plan.beganMicroseconds, max),
+            startedMicroseconds: parts.map(\.startedMicroseconds).reduce(plan.startedMicroseconds, min),
+            capturedMicroseconds: parts.map(\.capturedMicroseconds).reduce(plan.startedMicroseconds, max),
             endedMicroseconds: context.now, byteCount: parts.flatMap(\.files).reduce(0) { $0 + $1.object.byteCount },
             sentByteCount: parts.reduce(0) { $0 + $1.sentByteCount }, warnings: plan.warnings(after: failures),
             contents: plan.catalog.contents, catalogs: catalogs, coverage: plan.coverage, parts: entries)

@@ -8,7 +8,7 @@ import Primitives
 /// Determines what a backup must contain at one epoch, and whether the nodes' parts cover it.
 struct BackupPlan {
     let metadata: ClusterMetadata
-    let beganMicroseconds: Int64
+    let startedMicroseconds: Int64
     let catalog: BackupCatalog
     let coverage: [BackupCoverage]
     /// For each node that is a replica of any table, its tokens by keyspace.
@@ -17,10 +17,10 @@ struct BackupPlan {
     /// How long a truncation may take to reach all nodes.
     static let truncationMicroseconds: Int64 = 60_000_000
 
-    init(_ scope: BackupScope, in metadata: ClusterMetadata, beganMicroseconds: Int64) throws {
+    init(_ scope: BackupScope, in metadata: ClusterMetadata, startedMicroseconds: Int64) throws {
         let topology: Topology = Topology(metadata, local: .none)
         self.metadata = metadata
-        self.beganMicroseconds = beganMicroseconds
+        self.startedMicroseconds = startedMicroseconds
         self.catalog = BackupCatalog(of: metadata, scope: scope)
         self.coverage = try catalog.schema.sortedKeyspaces.map { try BackupCoverage(of: $0, in: topology) }
         try catalog.require(scope)
@@ -101,7 +101,7 @@ struct BackupPlan {
     func requireNoTruncation(between parts: [BackupPart]) throws(BackupError) {
         for table in catalog.tables {
             let stamps: Set<Int64> = Set(parts.compactMap { $0.table(table.id)?.truncation })
-            if stamps.count > 1, stamps.contains(where: { $0 > beganMicroseconds - BackupPlan.truncationMicroseconds })
+            if stamps.count > 1, stamps.contains(where: { $0 > startedMicroseconds - BackupPlan.truncationMicroseconds })
             {
                 throw .unavailable("The table \(table.keyspace).\(table.name) is being truncated.")
             }

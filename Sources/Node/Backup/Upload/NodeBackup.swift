@@ -32,7 +32,7 @@ struct NodeBackup {
     func perform() async throws -> JSONValue {
         let order: BackupOrder = try BackupOrder(json: task.input)
         let catalog: BackupCatalog = try await readCatalog(order.catalog)
-        let beganMicroseconds: Int64 = context.now
+        let startedMicroseconds: Int64 = context.now
         var waiting: [Captured] = try await capture(catalog, order).reversed()
         task.hold?.release()
         // A cancellation releases the hold early.
@@ -63,7 +63,7 @@ struct NodeBackup {
                     + "\(captured.table.name) for \(captured.owned.subtracting(complete).summary).")
         }
         let part: BackupPart = BackupPart(
-            node: context.local, beganMicroseconds: beganMicroseconds, capturedMicroseconds: ended, sentByteCount: sent,
+            node: context.local, startedMicroseconds: startedMicroseconds, capturedMicroseconds: ended, sentByteCount: sent,
             warnings: warnings, tables: tables)
         let key: String = uploader.layout.part(of: task.job.id, unique: context.newID())
         return try await task.repository.put(key, document: part).json
@@ -95,11 +95,11 @@ struct NodeBackup {
     }
 
     private func capture(_ table: TableDefinition, _ owned: TokenRanges, missed: TokenRanges) async throws -> Captured {
-        let truncations: TruncationTimes = context.coordination.parts.truncations
-        let stamp: Int64 = truncations.begun(table.id)
+        let truncations: TruncationTimes = context.coordination.services.truncations
+        let stamp: Int64 = truncations.started(table.id)
         guard truncations.finished(table.id) >= stamp || stamp < context.now - BackupPlan.truncationMicroseconds,
             let capture = try await context.engine.captureForBackup(table: table.id),
-            truncations.begun(table.id) == stamp
+            truncations.started(table.id) == stamp
         else {
             throw BackupError.unavailable("The table \(table.keyspace).\(table.name) is being truncated or dropped.")
         }

@@ -75,7 +75,7 @@ struct SSTableUploader: Sendable {
             return Upload(
                 file: entry(BackupObject(key: key, byteCount: byteCount, crc32c: checksum)),
                 sentByteCount: isStored ? 0 : byteCount)
-        } catch StorageError.damaged {
+        } catch StorageError.corrupt {
             return nil
         }
     }

@@ -131,10 +131,10 @@ extension Session: DurabilityWaiter, FastObserver {
             if replica.wait(for: position, self, tag: tag.bits) { return true }
             replyVoid(tag.stream)
             recordResponse(.write, tag)
-        case .elsewhere(let shard):
+        case .otherShard(let shard):
             executor.requests.forwardedCount &+= 1
             forward(statement, request, to: shard)
-        case .noRoom: forward(statement, request, to: executor.index)
+        case .backpressured: forward(statement, request, to: executor.index)
         case .notFast:
             inFlight.end()
             return false
@@ -251,7 +251,7 @@ extension Session: DurabilityWaiter, FastObserver {
     }
 
     private func recordFailure(_ failure: CQLError, _ kind: RequestKind) {
-        if let failureKind = RequestStatistics.Mishap(failure) { executor.requests.note(failureKind, kind) }
+        if let failureKind = RequestStatistics.FailureKind(failure) { executor.requests.record(failureKind, kind) }
     }
 
     /// Counts a completed hot path request and records its latency.
@@ -264,8 +264,8 @@ extension Session: DurabilityWaiter, FastObserver {
 
     private func recordResponse(_ kind: RequestKind, _ tag: RequestTag, now: UInt64) {
         let duration: UInt64 = tag.elapsedNanoseconds(now)
-        executor.requests.noteStatement(isPrepared: !tag.isText)
-        executor.requests.note(
+        executor.requests.recordStatement(isPrepared: !tag.isText)
+        executor.requests.record(
             kind, level: tag.level, slot: tag.slot, nanoseconds: duration)
         clockNanoseconds = now
         if !payloads.isEmpty { payloads.remove(for: tag.stream) }

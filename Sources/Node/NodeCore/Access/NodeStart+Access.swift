@@ -6,11 +6,11 @@ import Query
 
 extension NodeStart {
     /// Creates the initial superuser if needed, and warns about ports that allow unauthenticated access.
-    func beginAccess(_ parts: Node.Parts) async throws {
+    func beginAccess(_ services: Node.Services) async throws {
         try await InitialSuperuser(
-            configuration: configuration, metadata: parts.metadata, host: host, log: logs.logger("access")
+            configuration: configuration, metadata: services.metadata, host: host, log: logs.logger("access")
         ).begin()
-        let reasons: [String] = parts.unprotectedPorts.messages
+        let reasons: [String] = services.unprotectedPorts.messages
         if reasons.isEmpty { return }
         log.warning(
             "This node accepts unauthenticated access",

@@ -49,7 +49,7 @@ extension SocketAddress {
     }
 }
 
-extension Node.Parts {
+extension Node.Services {
     package var unprotectedPorts: UnprotectedPorts {
         UnprotectedPorts(configuration, clients: clientListener.address, nodes: messages.service.address)
     }

@@ -36,7 +36,7 @@ extension BackupPlan {
             throw BackupError.invalid("A schedule requires the option every, with a duration such as '24h'.")
         }
         var schedule: BackupSchedule = BackupSchedule(
-            name: name, scope: BackupScope(scope), destination: try BackupURL(url), everyMicroseconds: every)
+            name: name, scope: BackupScope(scope), destination: try BackupURL(url), intervalMicroseconds: every)
         schedule.retentionMicroseconds = try microseconds(.retention)
         schedule.bytesPerSecond = try bytesPerSecond()
         schedule.isContinuous = try flag(.continuous) ?? false

@@ -43,7 +43,7 @@ package struct BackupRows: Sendable {
             rows.append([
                 "id": .uuid(backup.id), "kind": .text("backup"), "cluster": .text(backup.clusterName),
                 "scope": .text(backup.scope.description), "schedule": backup.schedule.map(VirtualTableValue.text),
-                "started": Self.time(backup.beganMicroseconds), "ended": Self.time(backup.endedMicroseconds),
+                "started": Self.time(backup.startedMicroseconds), "ended": Self.time(backup.endedMicroseconds),
                 "transferred_bytes": .bigint(backup.sentByteCount), "total_bytes": .bigint(backup.byteCount),
                 "message": .text(backup.warnings.joined(separator: " ")),
             ])
@@ -70,7 +70,7 @@ package struct BackupRows: Sendable {
             rows.append([
                 "name": .text(schedule.name), "scope": .text(schedule.scope.description),
                 "destination": .text(schedule.destination.description),
-                "every": Self.duration(schedule.everyMicroseconds),
+                "every": Self.duration(schedule.intervalMicroseconds),
                 "retention": schedule.retentionMicroseconds.map(Self.duration),
                 "continuous": .boolean(schedule.isContinuous),
                 "archive_interval": schedule.isContinuous ? Self.duration(schedule.archiveIntervalMicroseconds) : nil,

@@ -2,14 +2,14 @@ import Environment
 import NodeRuntime
 import Query
 
-extension Node.Parts {
+extension Node.Services {
     /// How long to wait for in-flight client requests.
     private static let finishTimeout: Duration = .milliseconds(500)
 
     /// Stops reading requests, waits for those in flight, and closes all client connections.
     package func drainClients() async {
         onSessions { $0.pauseAll() }
-        let deadline = Deadline(Node.Parts.finishTimeout, host.time)
+        let deadline = Deadline(Node.Services.finishTimeout, host.time)
         while !deadline.hasPassed(host.time) {
             var busyCount = 0
             for (index, shard) in sessions.enumerated() {

@@ -18,9 +18,9 @@ extension NodeConfiguration {
     func schemaChanges(log: MetadataLog, coordination: NodeCoordination, applied: AppliedEpoch) throws -> SchemaChanges
     {
         SchemaChanges(
-            log: log, host: coordination.parts.host, timeout: execution.timeouts.other,
+            log: log, host: coordination.services.host, timeout: execution.timeouts.other,
             areViewsEnabled: areViewsEnabled, defaultCompaction: try defaultCompaction,
             dataCenterAlias: self[.dataCenterAlias], applied: applied, areFunctionsEnabled: areFunctionsEnabled,
-            recreationStamp: coordination.truncation.recreationStamp, liveness: coordination.parts.liveness)
+            recreationStamp: coordination.truncation.recreationStamp, liveness: coordination.services.liveness)
     }
 }

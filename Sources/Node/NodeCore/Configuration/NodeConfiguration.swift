@@ -136,6 +136,6 @@ package struct NodeConfiguration: Sendable {
 
     /// - Throws: an error that names the invalid part of `log_level_overrides`.
     package func logLevels() throws(ConfigurationError) -> LogLevels {
-        try LogLevels(usual: self[.logLevel], overrides: self[.logLevelOverrides])
+        try LogLevels(defaultLevel: self[.logLevel], overrides: self[.logLevelOverrides])
     }
 }

@@ -10,26 +10,26 @@ struct DiskUsageWatch: Sendable {
 
     private static let interval: Duration = .seconds(10)
 
-    let parts: Node.Parts
+    let services: Node.Services
     let log: Logger
 
     func begin() -> any BackgroundWork {
-        parts.host.background.run("watch disk usage", on: parts.host.loops[0]) {
+        services.host.background.run("watch disk usage", on: services.host.loops[0]) {
             var own: State = .spacious
             var published: [NodeID: State] = [:]
             repeat {
                 own = await measure(after: own)
                 let states: [NodeID: State] = await states(own: own)
                 // Publishing fails only when the node stops.
-                if states != published, (try? await parts.group.publish(diskUsage: states)) != nil {
+                if states != published, (try? await services.group.publish(diskUsage: states)) != nil {
                     published = states
                 }
-            } while (try? await parts.host.time.sleep(for: DiskUsageWatch.interval)) != nil
+            } while (try? await services.host.time.sleep(for: DiskUsageWatch.interval)) != nil
         }
     }
 
     private func measure(after before: State) async -> State {
-        let settings: GuardrailSettings = parts.group.guardrails.settings
+        let settings: GuardrailSettings = services.group.guardrails.settings
         var violation: GuardrailViolation?
         if settings.isSet(.diskUsage) {
             do {
@@ -41,9 +41,9 @@ struct DiskUsageWatch: Sendable {
         }
         let state: State = violation.map { $0.isFailure ? .full : .stuffed } ?? .spacious
         guard state != before else { return state }
-        parts.gossip.publish(.diskUsage, state.rawValue)
+        services.gossip.publish(.diskUsage, state.rawValue)
         if let violation {
-            parts.group.guardrails.record(violation)
+            services.group.guardrails.record(violation)
         } else {
             log.notice("Disk usage is within its guardrail again")
         }
@@ -52,18 +52,18 @@ struct DiskUsageWatch: Sendable {
 
     /// The share of the space available to tables that they use, rounded up.
     private func percentage(of diskByteCount: Int?) async throws -> Int {
-        let used: Int = await NodeLoad.byteCount(of: parts.engine, parts.metadata.current?.schema ?? Schema())
-        let free: Int = try await parts.host.disk.freeByteCount(parts.configuration.dataDirectory)
+        let used: Int = await NodeLoad.byteCount(of: services.engine, services.metadata.current?.schema ?? Schema())
+        let free: Int = try await services.host.disk.freeByteCount(services.configuration.dataDirectory)
         let total: Double = min(Double(used) + Double(free), Double(diskByteCount ?? .max))
         return Int(min(1_000, (100 * Double(used) / max(1, total)).rounded(.up)))
     }
 
     private func states(own: State) async -> [NodeID: State] {
         var states: [NodeID: State] = [:]
-        for endpoint in await parts.gossip.endpoints() {
+        for endpoint in await services.gossip.endpoints() {
             states[endpoint.id] = endpoint[.diskUsage].flatMap { State(rawValue: $0) }
         }
-        states[NodeID(parts.local.hostID)] = own
+        states[NodeID(services.local.hostID)] = own
         return states.filter { $0.value != .spacious }
     }
 }

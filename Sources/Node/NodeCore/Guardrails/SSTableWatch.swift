@@ -17,17 +17,17 @@ struct SSTableWatch: Sendable {
         .partitionSize, .partitionTombstones, .collectionSize, .itemsPerCollection,
     ]
 
-    let parts: Node.Parts
+    let services: Node.Services
     let log: Logger
 
     func begin() -> any BackgroundWork {
-        let time: any TimeSource = parts.host.time
-        return parts.host.background.run("check SSTables against guardrails", on: parts.host.loops[0]) {
+        let time: any TimeSource = services.host.time
+        return services.host.background.run("check SSTables against guardrails", on: services.host.loops[0]) {
             var sinceSeconds: Int64 = time.wallSeconds
             var checked: Set<String> = []
             // These calls fail only when the node stops.
             while (try? await time.sleep(for: SSTableWatch.interval)) != nil {
-                if SSTableWatch.guardrails.contains(where: parts.group.guardrails.settings.isSet) {
+                if SSTableWatch.guardrails.contains(where: services.group.guardrails.settings.isSet) {
                     checked = (try? await checkAll(since: sinceSeconds, except: checked)) ?? checked
                 } else {
                     (sinceSeconds, checked) = (time.wallSeconds, [])
@@ -39,9 +39,9 @@ struct SSTableWatch: Sendable {
     /// - Returns: the paths of the live SSTables that have been checked.
     private func checkAll(since seconds: Int64, except checked: Set<String>) async throws -> Set<String> {
         var live: Set<String> = []
-        let keyspaces: [KeyspaceDefinition] = parts.metadata.current?.schema.sortedKeyspaces ?? []
+        let keyspaces: [KeyspaceDefinition] = services.metadata.current?.schema.sortedKeyspaces ?? []
         for table in keyspaces.filter({ !SystemKeyspaceNames.isSystem($0.name) }).flatMap(\.visibleTables) {
-            for shard in parts.group.executors.indices {
+            for shard in services.group.executors.indices {
                 let paths: [String] = try await sstables(of: table, shard).filter {
                     $0.statistics.createdSeconds >= seconds
                 }.map(\.path)
@@ -59,13 +59,13 @@ struct SSTableWatch: Sendable {
     }
 
     private func sstables(of table: TableDefinition, _ shard: Int) async throws -> [SSTable] {
-        try await parts.group.run(on: shard) { $0.store.table(table.id)?.liveSSTables ?? [] }
+        try await services.group.run(on: shard) { $0.store.table(table.id)?.liveSSTables ?? [] }
     }
 
     private func check(_ sstable: SSTable, of table: TableDefinition) async throws {
         do {
-            var scan: SSTableScan = SSTableScan(sstable, of: table, parts.group.guardrails)
-            if scan.mayFindViolations { try await scan.run(parts.host.time) }
+            var scan: SSTableScan = SSTableScan(sstable, of: table, services.group.guardrails)
+            if scan.mayFindViolations { try await scan.run(services.host.time) }
         } catch let error as CancellationError { throw error } catch {
             log.warning(
                 "Cannot check an SSTable against guardrails",

@@ -21,7 +21,7 @@ import Views
 /// succeeds.
 actor MetadataFollower {
     /// The components that exist once the node has started.
-    struct Parts: Sendable {
+    struct Services: Sendable {
         var coordination: NodeCoordination
         var gossip: GossipLoop
         var hints: HintStore
@@ -47,7 +47,7 @@ actor MetadataFollower {
     /// The epoch that the node has applied.
     nonisolated let applied = AppliedEpoch()
     nonisolated let departed: DepartedPeers
-    private var parts: Parts?
+    private var services: Services?
     private var latest: ClusterMetadata?
     private var members: [Member]?
     private var placementEpoch: UInt64 = 0
@@ -81,71 +81,71 @@ actor MetadataFollower {
                 "The cluster upgraded its formats: nodes can no longer be downgraded to a release that does not support them",
                 metadata: ["formats": "\(metadata.formats)"])
         }
-        await parts?.backups.archiver.follow(metadata)
+        await services?.backups.archiver.follow(metadata)
         latest = metadata
         messages.identify(local, at: address, clusterID: metadata.clusterID, written: metadata.formats)
-        await departed.setMembers(metadata.members, liveness: parts?.gossip.liveness)
+        await departed.setMembers(metadata.members, liveness: services?.gossip.liveness)
         messages.service.setEpoch(metadata.epoch)
         await apply(metadata)
     }
 
     /// Attaches the node's components once they all exist, and applies the latest metadata to them.
-    func attach(_ parts: Parts) async {
+    func attach(_ services: Services) async {
         await enter()
         defer { leave() }
-        self.parts = parts
-        if let latest { await parts.backups.archiver.follow(latest) }
+        self.services = services
+        if let latest { await services.backups.archiver.follow(latest) }
         if let latest { await apply(latest) }
     }
 
     private func apply(_ metadata: ClusterMetadata) async {
-        guard let parts else { return }
+        guard let services else { return }
         // Access rules go first, so that a later failure cannot delay them.
         if access != metadata.access {
-            await parts.access.follow(metadata.access)
+            await services.access.follow(metadata.access)
             access = metadata.access
         }
         do {
             if formats != metadata.formats {
-                try await parts.storage.setSSTableFormat(SSTableFormat(metadata.formats))
-                try await parts.storage.setWritesRecords(metadata.formats >= .storageRecords)
-                if metadata.formats >= .deferredCleanup { try await parts.storage.allowDeferredCleanup() }
+                try await services.storage.setSSTableFormat(SSTableFormat(metadata.formats))
+                try await services.storage.setWritesRecords(metadata.formats >= .storageRecords)
+                if metadata.formats >= .deferredCleanup { try await services.storage.allowDeferredCleanup() }
                 formats = metadata.formats
             }
-            await parts.ring.prepare(for: metadata)
-            if let schema { try await parts.missed.mark(metadata, in: schema) }
-            parts.repair.followPlacement()
+            await services.ring.prepare(for: metadata)
+            if let schema { try await services.missed.mark(metadata, in: schema) }
+            services.repair.followPlacement()
             let effective: [String: [String: String]] = metadata.effectiveReplications
             if members != metadata.members || placementEpoch != metadata.placementEpoch || replications != effective {
-                try await parts.coordination.update(Topology(metadata, local: NodeID(local.hostID)))
-                if members != metadata.members { await followMembers(metadata, parts) }
+                try await services.coordination.update(Topology(metadata, local: NodeID(local.hostID)))
+                if members != metadata.members { await followMembers(metadata, services) }
                 members = metadata.members
                 placementEpoch = metadata.placementEpoch
                 replications = effective
             }
-            try await parts.backups.staging.follow(metadata)
+            try await services.backups.staging.follow(metadata)
             if schema != metadata.schema {
-                try await parts.schema.apply(metadata.schema)
+                try await services.schema.apply(metadata.schema)
                 warnOfIgnoredOptions(in: metadata.schema)
                 schema = metadata.schema
-                parts.watch.schemaChanged(metadata.epoch)
+                services.watch.schemaChanged(metadata.epoch)
             }
-            try await parts.missed.finish(metadata)
+            try await services.missed.finish(metadata)
         } catch {
             let reason: String = StorageFailure.message(error)
             log.error(
                 "Cannot apply a cluster metadata change on this node; retrying",
                 metadata: ["epoch": "\(metadata.epoch)", "reason": "\(reason)"])
             applied.failed(reason)
-            return tryAgainLater(parts)
+            return tryAgainLater(services)
         }
-        await parts.views.follow(metadata)
-        parts.changes.follow(metadata.schema)
+        await services.views.follow(metadata)
+        services.changes.follow(metadata.schema)
         applied.reached(metadata.epoch)
-        parts.gossip.publish(.schema, metadata.schema.version.description)
-        parts.gossip.publish(.metadataEpoch, String(metadata.epoch))
-        await parts.ring.follow(metadata)
-        if await parts.schema.hasDroppedTables { tryAgainLater(parts) }
+        services.gossip.publish(.schema, metadata.schema.version.description)
+        services.gossip.publish(.metadataEpoch, String(metadata.epoch))
+        await services.ring.follow(metadata)
+        if await services.schema.hasDroppedTables { tryAgainLater(services) }
     }
 
     /// Another release may have accepted compaction options that this one cannot use.
@@ -165,13 +165,13 @@ actor MetadataFollower {
 
     // MARK: Retries
 
-    private func tryAgainLater(_ parts: Parts) {
+    private func tryAgainLater(_ services: Services) {
         if isRetrying { return }
         isRetrying = true
-        host.background.run("apply metadata again", on: host.loops[0]) { await self.tryAgain(parts) }
+        host.background.run("apply metadata again", on: host.loops[0]) { await self.tryAgain(services) }
     }
 
-    private func tryAgain(_ parts: Parts) async {
+    private func tryAgain(_ services: Services) async {
         defer { isRetrying = false }
         var pause: Duration = MetadataFollower.initialBackoff
         while true {
@@ -181,7 +181,7 @@ actor MetadataFollower {
             pause = min(pause * 2, MetadataFollower.maximumBackoff)
             await enter()
             if let latest, applied.epoch < latest.epoch { await apply(latest) }
-            let failure: (any Error)? = await parts.schema.removeDroppedTables()
+            let failure: (any Error)? = await services.schema.removeDroppedTables()
             let isBehind: Bool = applied.epoch < latest?.epoch ?? 0
             leave()
             if let failure {
@@ -195,16 +195,16 @@ actor MetadataFollower {
         }
     }
 
-    private func followMembers(_ metadata: ClusterMetadata, _ parts: Parts) async {
+    private func followMembers(_ metadata: ClusterMetadata, _ services: Services) async {
         let members: [Member] = metadata.members
         let local = NodeID(self.local.hostID)
-        let liveness: Liveness = parts.gossip.liveness
-        parts.gossip.setMembers(members, seeds: parts.seeds.latest)
-        await parts.hints.setMembers(members) { liveness.isAlive($0) }
+        let liveness: Liveness = services.gossip.liveness
+        services.gossip.setMembers(members, seeds: services.seeds.latest)
+        await services.hints.setMembers(members) { liveness.isAlive($0) }
         let otherCount: Int = members.count { $0.state != .left && $0.id != local }
-        await parts.delivery.setOtherNodeCount(otherCount)
-        parts.coordination.batchLog.setOtherNodeCount(otherCount)
-        parts.watch.membersChanged(members)
+        await services.delivery.setOtherNodeCount(otherCount)
+        services.coordination.batchLog.setOtherNodeCount(otherCount)
+        services.watch.membersChanged(members)
         log.info(
             "The members of the cluster are known",
             metadata: ["members": "\(members.count { $0.state != .left })"])

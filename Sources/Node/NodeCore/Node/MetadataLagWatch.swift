@@ -14,10 +14,10 @@ struct MetadataLagWatch: Sendable {
 
     func begin() -> any BackgroundWork {
         host.background.run("watch metadata lag", on: host.loops[0]) {
-            defer { lag.beat(goesOn: false) }
+            defer { lag.recordHeartbeat(expectsAnother: false) }
             while true {
                 let hasOthers: Bool = (metadata.current?.members.count ?? 0) > 1
-                lag.beat(goesOn: hasOthers)
+                lag.recordHeartbeat(expectsAnother: hasOthers)
                 do throws(CancellationError) {
                     try await host.time.sleep(for: hasOthers ? MetadataLag.heartbeat : MetadataLagWatch.idleInterval)
                 } catch { return }

@@ -83,7 +83,7 @@ actor MissedRangeMarker {
     ) async throws {
         let tables: Set<UUID> = Set(schema.keyspace(keyspace)?.sortedTables.map(\.id) ?? [])
         let past: TokenTimeRecord = try await openPastGains()
-        let filling: [ClosedRange<Token>] = engine.health.setAside
+        let filling: [ClosedRange<Token>] = engine.health.quarantinedSSTables
             .filter { $0.gainedSeconds != nil && tables.contains($0.table) }
             .flatMap { (past[$0.table] ?? TokenTimeMap()).seconds(in: $0.tokens) }
             .filter { $0.seconds == TokenTimeMap.never }.map(\.tokens)
@@ -110,7 +110,7 @@ actor MissedRangeMarker {
 
     private func savePastGains(_ metadata: ClusterMetadata, _ schema: Schema) async throws {
         let marks: [UUID: [QuarantinedSSTable]] = Dictionary(
-            grouping: engine.health.setAside.filter { $0.gainedSeconds != nil }, by: \.table)
+            grouping: engine.health.quarantinedSSTables.filter { $0.gainedSeconds != nil }, by: \.table)
         if marks.isEmpty { return }
         let record: TokenTimeRecord = try await openPastGains()
         record.keep(only: Set(marks.keys))

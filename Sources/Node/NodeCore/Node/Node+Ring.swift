@@ -10,44 +10,44 @@ extension Node {
     ///
     /// - Returns: false if the decommission was aborted.
     package func decommission(isForced: Bool = false) async throws -> Bool {
-        let id: UUID = try await parts.ring.decommission(isForced: isForced)
-        return try await parts.ring.end(of: id) == .done
+        let id: UUID = try await services.ring.decommission(isForced: isForced)
+        return try await services.ring.end(of: id) == .done
     }
 
     /// Removes a dead node from the ring.
     package func remove(_ node: UUID, isForced: Bool = false) async throws -> Bool {
-        let id: UUID = try await parts.ring.remove(NodeID(node), isForced: isForced)
-        return try await parts.ring.end(of: id) == .done
+        let id: UUID = try await services.ring.remove(NodeID(node), isForced: isForced)
+        return try await services.ring.end(of: id) == .done
     }
 
     /// Moves this node to new tokens.
     package func move(to tokens: [Token]) async throws -> Bool {
-        let id: UUID = try await parts.ring.move(to: tokens)
-        return try await parts.ring.end(of: id) == .done
+        let id: UUID = try await services.ring.move(to: tokens)
+        return try await services.ring.end(of: id) == .done
     }
 
     /// Aborts the ring change in progress. Returns false if there is none.
     package func abortRingChange() async throws -> Bool {
-        guard let change = parts.metadata.current?.changes.first else { return false }
-        try await parts.ring.abort(change.id)
+        guard let change = services.metadata.current?.changes.first else { return false }
+        try await services.ring.abort(change.id)
         return true
     }
 
-    package var hostID: UUID { parts.local.hostID }
+    package var hostID: UUID { services.local.hostID }
 
     /// The epoch of this node's cluster metadata; 0 before it has any.
-    package var metadataEpoch: UInt64 { parts.metadata.epoch }
+    package var metadataEpoch: UInt64 { services.metadata.epoch }
 
     /// The IDs of the nodes that own tokens, according to this node's metadata.
     package var owners: [UUID] {
-        parts.metadata.current?.members.filter(\.state.isOwner).map(\.id.uuid) ?? []
+        services.metadata.current?.members.filter(\.state.isOwner).map(\.id.uuid) ?? []
     }
 
     /// Whether a dead node is being removed, according to this node's metadata.
-    package var isRemoving: Bool { parts.metadata.current?.changes.contains { $0.kind == .remove } == true }
+    package var isRemoving: Bool { services.metadata.current?.changes.contains { $0.kind == .remove } == true }
 
     /// Whether a ring or replication change is in progress, according to this node's metadata.
     package var isRingChanging: Bool {
-        parts.metadata.current.map { !$0.changes.isEmpty || !$0.formerReplications.isEmpty } ?? false
+        services.metadata.current.map { !$0.changes.isEmpty || !$0.formerReplications.isEmpty } ?? false
     }
 }

@@ -15,7 +15,7 @@ package import Views
 ///            ─▶ gossip and hints ─▶ statements ─▶ clients
 package final class Node: Sendable {
     /// The components of a started node.
-    package struct Parts: Sendable {
+    package struct Services: Sendable {
         package var host: Host
         package var configuration: NodeConfiguration
         package var local: LocalNode
@@ -44,29 +44,29 @@ package final class Node: Sendable {
         package var log: Logger
     }
 
-    package let parts: Parts
+    package let services: Services
     private let admin: any NodeManagement
     private let open: ShutdownSequence
 
-    init(_ parts: Parts, _ admin: any NodeManagement, _ open: ShutdownSequence) {
-        self.parts = parts
+    init(_ services: Services, _ admin: any NodeManagement, _ open: ShutdownSequence) {
+        self.services = services
         self.admin = admin
         self.open = open
     }
 
-    package var engine: StorageEngine { parts.engine }
+    package var engine: StorageEngine { services.engine }
 
-    package var clientAddress: SocketAddress { parts.clientListener.address }
+    package var clientAddress: SocketAddress { services.clientListener.address }
 
-    package var internodeAddress: SocketAddress? { parts.messages.service.address }
+    package var internodeAddress: SocketAddress? { services.messages.service.address }
 
     /// Nil if the admin port is disabled.
     package var adminAddress: SocketAddress? { admin.address }
 
     /// The probability, from 0 to 1, of tracing a request whose client did not ask for it. 0 at startup.
     package var traceProbability: Double {
-        get { parts.group.traceProbability }
-        set { parts.group.traceProbability = newValue }
+        get { services.group.traceProbability }
+        set { services.group.traceProbability = newValue }
     }
 
     /// Starts a node with the given admin service and client transport. Returns once clients can connect.
@@ -85,24 +85,24 @@ package final class Node: Sendable {
     package func reloadCertificates() async {
         do {
             let hasAny: Bool = try await admin.certificates.reload()
-            parts.log.notice("Reloaded files", metadata: ["certificates": "\(hasAny)"])
+            services.log.notice("Reloaded files", metadata: ["certificates": "\(hasAny)"])
         } catch {
-            parts.log.error(
+            services.log.error(
                 "Cannot reload certificates; the previous ones remain in use", metadata: ["reason": "\(error)"])
         }
     }
 
     /// Announces the shutdown to peers and clients, waits for work in flight, and flushes the memtables.
     package func stop() async {
-        parts.log.info("Stopping")
+        services.log.info("Stopping")
         admin.nodeWillStop()
         await open.close()
         await admin.close()
-        parts.log.info("Stopped")
+        services.log.info("Stopped")
     }
 
     /// Frees the block caches of a stopped node, for a process that keeps running.
     package func releaseCaches() async {
-        await parts.engine.releaseCaches()
+        await services.engine.releaseCaches()
     }
 }

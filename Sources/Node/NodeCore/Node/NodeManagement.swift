@@ -23,9 +23,9 @@ package protocol NodeManagement: Sendable {
     ///   arrive.
     func attach(_ authenticator: Authenticator, catchUp: @escaping @Sendable () async -> StaleMetadata?)
     /// Called once all components exist, before the node accepts clients.
-    func started(_ parts: Node.Parts, _ logs: NodeLog) async throws
+    func started(_ services: Node.Services, _ logs: NodeLog) async throws
     /// Starts recording the metric history, before the node joins the ring. The node cancels the work when it stops.
-    func beginHistory(of parts: Node.Parts) -> any BackgroundWork
+    func beginHistory(of services: Node.Services) -> any BackgroundWork
     func schemaChanged(_ change: SchemaChange)
     /// Starts periodic work, which the node cancels when it stops.
     func beginMaintenance(on host: Host) -> any BackgroundWork

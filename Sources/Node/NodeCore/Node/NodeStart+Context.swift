@@ -21,7 +21,7 @@ extension NodeStart {
             listen: NodeAddresses.endpoint(membership.listen), native: NodeAddresses.endpoint(membership.native))
         let metadata: MetadataLog = membership.metadata
         let sources = NodeContext.Sources(
-            present: { [truncations = data.coordination.parts.truncations] schema in
+            present: { [truncations = data.coordination.services.truncations] schema in
                 var own: LocalNodeDescription = description
                 own.truncations = truncations.all
                 if let member = metadata.current?.member(NodeID(local.hostID)) {
@@ -39,7 +39,7 @@ extension NodeStart {
         let tombstones = TombstoneLog(logs.logger("storage"), host.time)
         return NodeContext(
             local: description, host: host, sources: sources, schemaChanges: schemaChanges, roleChanges: roleChanges,
-            limits: limits, noteTombstones: { tombstones.note($0) },
+            limits: limits, reportTombstones: { tombstones.note($0) },
             exportTrace: try await makeTraceExport(hostID: local.hostID))
     }
 }

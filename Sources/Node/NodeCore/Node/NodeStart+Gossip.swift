@@ -20,7 +20,7 @@ extension NodeStart {
             watch.gossipReceived(node, key, value)
             guard key == .condition else { return }
             let condition: NodeHealth = NodeHealth(value)
-            gossip.liveness.set(node, takesWrites: condition[.writes] == nil)
+            gossip.liveness.set(node, acceptsWrites: condition[.writes] == nil)
             if !condition.isServing {
                 clusterLog.warning(
                     "A node is degraded", metadata: ["host.id": "\(node)", "reason": "\(condition)"])

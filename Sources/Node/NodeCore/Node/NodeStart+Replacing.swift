@@ -21,7 +21,7 @@ extension NodeStart {
         }
         guard configuration[.replaceAddressFirstBoot].isEmpty else { return { _ in false } }
         return { present in
-            !present.hasUserKeyspaces && present.changes.isEmpty && present.namesake(of: node, called: name) == nil
+            !present.hasUserKeyspaces && present.changes.isEmpty && present.nameConflict(of: node, called: name) == nil
         }
     }
 
@@ -32,7 +32,7 @@ extension NodeStart {
         let text: String = configuration[.replaceAddressFirstBoot]
         guard text.isEmpty else { return try await addressedNode(text, known, membership) }
         let name: String = configuration[.nodeName]
-        guard let member = known.namesake(of: node, called: name) else { return nil }
+        guard let member = known.nameConflict(of: node, called: name) else { return nil }
         try check(member, called: name)
         log.notice(
             "A node with this name is already a member; it will be replaced if it is dead",
@@ -62,7 +62,7 @@ extension NodeStart {
             log.warning(
                 "node_name has no effect until all nodes run this release (see nodetool upgrade)",
                 metadata: ["node.name": "\(name)"])
-        } else if found.member(node) != nil, let other = found.namesake(of: node, called: name) {
+        } else if found.member(node) != nil, let other = found.nameConflict(of: node, called: name) {
             log.warning(
                 "Another node has the same name as this one: node_name must be unique",
                 metadata: ["node.name": "\(name)", "internode.address": "\(other.internode)"])

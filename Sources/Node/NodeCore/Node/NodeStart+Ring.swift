@@ -23,30 +23,30 @@ extension NodeStart {
         let leave = DecommissionDrain(
             local: NodeID(local.hostID), metadata: membership.metadata, hints: hints, delivery: data.delivery,
             batches: data.coordination.batchLog, liveness: data.gossip.liveness, host: host, log: self.log)
-        var parts = RingOperations.Parts(
+        var services = RingOperations.Services(
             host: host, local: NodeID(local.hostID), log: membership.metadata, messenger: membership.messages.service,
-            liveness: data.gossip.liveness, keeper: data.coordination, receiver: streams, ranges: streams,
+            liveness: data.gossip.liveness, placementControl: data.coordination, receiver: streams, ranges: streams,
             takeLeave: { await leave.drainBeforeLeaving() }, stay: { await leave.cancelLeave() },
             forget: { [delivery = data.delivery, id = NodeID(local.hostID)] in await delivery.redirect($0, to: id) })
         let log: Logger = self.log
-        parts.waits = { change, reason in
+        services.waits = { change, reason in
             log.info(
                 "A topology change is waiting",
-                metadata: ["change": "\(change.words)", "reason": "\(reason)"])
+                metadata: ["change": "\(change.nounPhrase)", "reason": "\(reason)"])
         }
-        parts.keepsRegained = { keyspace, reason in
+        services.keepsRegained = { keyspace, reason in
             log.warning(
                 "Could not repair regained ranges; retrying",
                 metadata: ["keyspace.name": "\(keyspace)", "reason": "\(reason)"])
         }
-        parts.commonFormats = { [metadata = membership.metadata, gossip = data.gossip] nodes in
+        services.commonFormats = { [metadata = membership.metadata, gossip = data.gossip] nodes in
             guard let present = metadata.current else { return .first }
-            let status = UpgradeStatus(present, told: await gossip.endpoints()) { _ in true }
+            let status = UpgradeStatus(present, endpoints: await gossip.endpoints()) { _ in true }
             // A node without gossip state is rejected for being unreachable, not for its release.
             return status.nodes.filter { nodes.contains($0.member.id) }.compactMap(\.formats).min() ?? present.formats
         }
-        parts.repairTables = { repair.tables() }
-        let ring = RingOperations(parts)
+        services.repairTables = { repair.tables() }
+        let ring = RingOperations(services)
         ring.register()
         return ring
     }
@@ -60,7 +60,7 @@ extension NodeStart {
         let datacenter: String = configuration[.dataCenter]
         let truncation: TruncationCoordinator = data.coordination.truncation
         let settings: StreamSettings = configuration.streams
-        let truncations: TruncationTimes? = data.coordination.parts.truncations
+        let truncations: TruncationTimes? = data.coordination.services.truncations
         let source = StreamSource(
             engine: engine, host: host, messenger: membership.messages.service, settings: settings,
             appliedEpoch: { applied.epoch },
@@ -139,7 +139,7 @@ extension NodeStart {
                 if isByName { try NodeStart.checkReplicas(of: replaced, called: entry.name, in: before) }
                 return before.member(replaced.id)?.tokens ?? []
             }
-            if let other = before.namesake(of: entry.id, called: entry.name) {
+            if let other = before.nameConflict(of: entry.id, called: entry.name) {
                 throw ConfigurationError(
                     "The name \(entry.name) belongs to the node at \(other.internode): node_name must be unique or "
                         + "unset.")

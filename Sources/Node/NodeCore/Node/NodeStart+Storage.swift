@@ -46,7 +46,7 @@ extension NodeStart {
             }
         }
         var options: StorageOptions = configuration.storage
-        options.fileForm = SSTableFormat(formats)
+        options.sstableFormat = SSTableFormat(formats)
         options.writesRecords = formats >= .storageRecords
         options.hasIncrementalBackups = configuration[.incrementalBackups]
         options.truncationTimes = try await openTruncations().all
@@ -124,13 +124,13 @@ extension NodeStart {
         storage.whenCorruptionChanges { [weak health, weak views] in
             // Shards report from their own threads, so repeat until the published reason reflects the latest change.
             func reason(_ health: StorageHealth) -> String? {
-                let isFilling: Bool = health.setAside.allSatisfy {
+                let isFilling: Bool = health.quarantinedSSTables.allSatisfy {
                     $0.gainedSeconds != nil || $0.incompleteRanges.isEmpty
                 }
                 return NodeHealth.reason(incomplete: health.incompleteTables, isFilling: isFilling)
             }
             guard let health else { return }
-            views?.noteCorrupt(tables: health.setAside.map(\.table))
+            views?.noteCorrupt(tables: health.quarantinedSSTables.map(\.table))
             var noted: String?
             repeat {
                 noted = reason(health)
@@ -138,10 +138,10 @@ extension NodeStart {
             } while reason(health) != noted
         }
         return RangeHealer(
-            RangeHealer.Parts(
+            RangeHealer.Services(
                 host: host, local: streams.local, engine: streams.engine, receiver: streams.receiver, repair: repair,
                 changes: data.changes, gossip: data.gossip,
-                declaredDead: { [metadata = streams.metadata] in metadata.current?.givenUpNodes ?? [] },
+                declaredDead: { [metadata = streams.metadata] in metadata.current?.abandonedNodes ?? [] },
                 isLivenessKnown: { [metadata = streams.metadata] in confidence.update(metadata.current) },
                 formerOwners: { [metadata = streams.metadata] keyspace in
                     guard let current = metadata.current else { return [] }
@@ -159,35 +159,35 @@ extension NodeStart {
 
     /// Keeps clients out while stale rows of regained ranges cannot be discarded: their reads would be served from those rows.
     /// The follower logs the obstacle and retries; self-healing may be what removes it.
-    func waitUntilStaleRowsAreGone(_ parts: Node.Parts) async throws {
-        while parts.staleRowsWait != nil {
-            storage.whenLost { parts.healer.begin($0) }
+    func waitUntilStaleRowsAreGone(_ services: Node.Services) async throws {
+        while services.staleRowsWait != nil {
+            storage.whenLost { services.healer.begin($0) }
             try await host.time.sleep(for: NodeStart.fillingTimeout)
         }
     }
 
     /// A range that is to have a single replica is handed over only when that replica is complete.
-    func healWhileJoining(_ parts: Node.Parts) {
-        guard parts.metadata.current?.member(NodeID(parts.local.hostID))?.state.isOwner != true else { return }
-        storage.whenLost { parts.healer.begin($0) }
+    func healWhileJoining(_ services: Node.Services) {
+        guard services.metadata.current?.member(NodeID(services.local.hostID))?.state.isOwner != true else { return }
+        storage.whenLost { services.healer.begin($0) }
     }
 
     /// Briefly waits for self-healing to fill the ranges that this node gained without streaming. A small keyspace is
     /// then complete before clients connect, and a large one does not delay startup further.
-    func fillGainedRanges(_ parts: Node.Parts) async throws {
-        func isFilling() -> Bool { parts.engine.health.setAside.contains { $0.gainedSeconds != nil } }
+    func fillGainedRanges(_ services: Node.Services) async throws {
+        func isFilling() -> Bool { services.engine.health.quarantinedSSTables.contains { $0.gainedSeconds != nil } }
         guard isFilling() else { return }
-        storage.whenLost { parts.healer.begin($0) }
+        storage.whenLost { services.healer.begin($0) }
         for _ in 0..<Int(NodeStart.fillingTimeout / NodeStart.fillingPollInterval) where isFilling() {
             try await host.time.sleep(for: NodeStart.fillingPollInterval)
         }
     }
 
     /// Starts healing corrupt files, and applies `commit_failure_policy` if the commit log fails permanently.
-    func watchStorage(_ parts: Node.Parts) {
-        watchGuardrails(parts)
-        storage.whenLost { parts.healer.begin($0) }
-        storage.whenRefusing(parts.engine.health) { [condition = parts.condition] reason in
+    func watchStorage(_ services: Node.Services) {
+        watchGuardrails(services)
+        storage.whenLost { services.healer.begin($0) }
+        storage.whenRefusing(services.engine.health) { [condition = services.condition] reason in
             condition.note(.writes, reason.map { "rejects writes: \(StorageFailure.message($0))" })
         }
         let (host, die): (Host, (@Sendable () -> Void)?) = (self.host, self.die)
@@ -196,16 +196,16 @@ extension NodeStart {
         case .die where die != nil: storage.whenLogFails { die?() }
         case .stop, .die:
             storage.whenLogFails {
-                host.background.run("leave service", on: host.loops[0]) { await parts.leaveService() }
+                host.background.run("leave service", on: host.loops[0]) { await services.leaveService() }
             }
         }
     }
 }
 
-extension Node.Parts {
+extension Node.Services {
     /// The reason why a starting node must not accept clients yet, if stale rows are the cause.
     package var staleRowsWait: String? {
-        let applied: AppliedEpoch = coordination.parts.applied
+        let applied: AppliedEpoch = coordination.services.applied
         guard applied.epoch == 0, metadata.current?.missed.of(NodeID(local.hostID)).isEmpty == false else { return nil }
         return "The node accepts no clients until it has deleted the stale rows of ranges that it has regained"
             + (applied.failure.map { "; it retries after this failure: \($0)" } ?? ".")

@@ -17,8 +17,8 @@ extension NodeStart {
         return views
     }
 
-    func beginViews(_ parts: Node.Parts) async throws {
-        try await parts.views.begin { [group = parts.group, hostID = parts.local.hostID] keyspace, view, status in
+    func beginViews(_ services: Node.Services) async throws {
+        try await services.views.begin { [group = services.group, hostID = services.local.hostID] keyspace, view, status in
             let table: String = "system_distributed.view_build_status"
             let text: String =
                 status == nil

@@ -90,7 +90,7 @@ struct NodeStart {
             tellClients: schemaChangeBroadcaster(sessions, admin))
         let backups: BackupService = try await openBackups(membership, data, engine, repair, staging)
         await membership.follower.attach(
-            MetadataFollower.Parts(
+            MetadataFollower.Services(
                 coordination: data.coordination, gossip: data.gossip, hints: data.hints, delivery: data.delivery,
                 schema: live, storage: engine, watch: watch, ring: ring, seeds: membership.seeds, views: views,
                 changes: data.changes,
@@ -100,7 +100,7 @@ struct NodeStart {
         let healer: RangeHealer = makeHealer(streams, data, repair, views, ring.confidence)
         await beginGossip(data, membership, watch)
         let clocks = try await watchClocks(local, membership, data.condition)
-        let parts = Node.Parts(
+        let services = Node.Services(
             host: host, configuration: configuration, local: local, messages: membership.messages,
             metadata: membership.metadata, engine: engine, coordination: data.coordination, gossip: data.gossip,
             hints: data.hints, delivery: data.delivery, repair: repair, clocks: clocks, watch: watch,
@@ -109,7 +109,7 @@ struct NodeStart {
             clientListener: transport.makeListener(at: membership.configuredNative, security: security, statements: statements),
             audit: AuditSwitch(statements, sessions, at: membership.internode, on: host, logs),
             backups: startJobs(of: backups), log: log)
-        return try await serve(parts, membership, admin, context, data.changes)
+        return try await serve(services, membership, admin, context, data.changes)
     }
 
     private func startFeeds(_ changes: NodeChanges, _ schema: Schema) async throws {
@@ -119,20 +119,20 @@ struct NodeStart {
 
     /// Acquires the node's token ranges, and starts accepting clients.
     private func serve(
-        _ parts: Node.Parts, _ membership: ClusterMembership, _ admin: any NodeManagement, _ context: NodeContext,
+        _ services: Node.Services, _ membership: ClusterMembership, _ admin: any NodeManagement, _ context: NodeContext,
         _ changes: NodeChanges
     )
         async throws -> Node
     {
-        addShutdownSteps(of: parts)
-        let clock: DataClock = parts.coordination.parts.clock.data
-        try await parts.engine.setAgreedSeconds { clock.replacement.map { $0 / 1_000_000 } }
-        try await parts.audit.configure(configuration)
-        try await connectAdmin(admin, parts, context)
-        try await acquireRanges(membership, parts, changes)
-        try await openClientPort(parts, membership)
-        watchStorage(parts)
-        return begin(parts, membership, admin)
+        addShutdownSteps(of: services)
+        let clock: DataClock = services.coordination.services.clock.data
+        try await services.engine.setAgreedSeconds { clock.replacement.map { $0 / 1_000_000 } }
+        try await services.audit.configure(configuration)
+        try await connectAdmin(admin, services, context)
+        try await acquireRanges(membership, services, changes)
+        try await openClientPort(services, membership)
+        watchStorage(services)
+        return begin(services, membership, admin)
     }
 
     private func announce(_ folder: String) {
@@ -159,66 +159,66 @@ struct NodeStart {
         }
     }
 
-    private func addShutdownSteps(of parts: Node.Parts) {
+    private func addShutdownSteps(of services: Node.Services) {
         open.add(.clients) {
-            await parts.clientListener.close()
-            await parts.drainClients()
+            await services.clientListener.close()
+            await services.drainClients()
         }
-        open.add(.audit) { await parts.audit.close() }
-        open.add(.repair) { await parts.repair.stop() }
-        open.add(.ring) { await parts.ring.stop() }
-        open.add(.healer) { await parts.healer.stop() }
-        open.add(.streams) { await parts.streams.stop() }
+        open.add(.audit) { await services.audit.close() }
+        open.add(.repair) { await services.repair.stop() }
+        open.add(.ring) { await services.ring.stop() }
+        open.add(.healer) { await services.healer.stop() }
+        open.add(.streams) { await services.streams.stop() }
     }
 
-    private func acquireRanges(_ membership: ClusterMembership, _ parts: Node.Parts, _ changes: NodeChanges) async throws {
-        try await waitUntilStaleRowsAreGone(parts)
-        healWhileJoining(parts)
-        try await acquireTokens(parts.local, membership, parts.ring, changes)
-        try await fillGainedRanges(parts)
-        try await beginViews(parts)
+    private func acquireRanges(_ membership: ClusterMembership, _ services: Node.Services, _ changes: NodeChanges) async throws {
+        try await waitUntilStaleRowsAreGone(services)
+        healWhileJoining(services)
+        try await acquireTokens(services.local, membership, services.ring, changes)
+        try await fillGainedRanges(services)
+        try await beginViews(services)
     }
 
     /// Starts the background tasks that run for the life of the node.
-    private func begin(_ parts: Node.Parts, _ membership: ClusterMembership, _ admin: any NodeManagement) -> Node {
-        parts.repair.begin(membership.messages.service, parts.gossip.liveness, host, configuration.continuousRepair)
-        let load = NodeLoad(of: parts.engine, membership.metadata, through: parts.gossip, on: host)
+    private func begin(_ services: Node.Services, _ membership: ClusterMembership, _ admin: any NodeManagement) -> Node {
+        services.repair.begin(membership.messages.service, services.gossip.liveness, host, configuration.continuousRepair)
+        let load = NodeLoad(of: services.engine, membership.metadata, through: services.gossip, on: host)
         open.add(.load) { await load.stop() }
         let seedWatch = SeedWatch(
-            metadata: membership.metadata, liveness: parts.gossip.liveness, seeds: membership.seeds, host: host,
-            condition: parts.condition, log: logs.logger("cluster"), startAgain: startAgain)
+            metadata: membership.metadata, liveness: services.gossip.liveness, seeds: membership.seeds, host: host,
+            condition: services.condition, log: logs.logger("cluster"), startAgain: startAgain)
         log.info(
             "Startup complete",
-            metadata: ["cluster.name": "\(parts.local.clusterName)", "host.id": "\(parts.local.hostID)"])
-        let keyMigration = LegacyKeyMigration(group: parts.group, host: host, log: log).start()
-        let upgrades = UpgradeWatch(parts, logs.logger("cluster")).begin()
+            metadata: ["cluster.name": "\(services.local.clusterName)", "host.id": "\(services.local.hostID)"])
+        let keyMigration = LegacyKeyMigration(group: services.group, host: host, log: log).start()
+        let upgrades = UpgradeWatch(services, logs.logger("cluster")).begin()
         let certificates = CertificateWatch(admin.certificates, host, log).begin()
         let backgroundTasks: [any BackgroundWork] = [
             admin.beginMaintenance(on: host), seedWatch.begin(), keyMigration, upgrades, certificates,
             MetadataLagWatch(
-                lag: parts.coordination.lag, metadata: membership.metadata, condition: parts.condition, host: host
+                lag: services.coordination.lag, metadata: membership.metadata, condition: services.condition, host: host
             ).begin(),
         ].compactMap(\.self)
         open.add(.backgroundTasks) {
             for work in backgroundTasks { work.cancel() }
             for work in backgroundTasks { await work.wait() }
         }
-        return Node(parts, admin, open)
+        return Node(services, admin, open)
     }
 
     /// Connects the admin service, so that operators can observe the node before it accepts clients.
-    private func connectAdmin(_ admin: any NodeManagement, _ parts: Node.Parts, _ context: NodeContext) async throws {
-        context.runBackup.bind { [backups = parts.backups] plan, request in
+    private func connectAdmin(_ admin: any NodeManagement, _ services: Node.Services, _ context: NodeContext) async throws {
+        context.runBackup.bind { [backups = services.backups] plan, request in
             try await BackupCommands(backups, request.login?.principal).execute(plan, request.cancellation)
         }
-        try await admin.started(parts, logs)
-        let history: any BackgroundWork = admin.beginHistory(of: parts)
+        try await admin.started(services, logs)
+        let history: any BackgroundWork = admin.beginHistory(of: services)
         open.add(.history) {
             history.cancel()
             await history.wait()
         }
         admin.slowRequests.setLogger(logs.logger("sessions"))
-        parts.keepSlowRequests(admin.slowRequests, from: configuration)
+        services.keepSlowRequests(admin.slowRequests, from: configuration)
     }
 
     private func identity(_ folder: String) async throws -> LocalNode {
@@ -294,7 +294,7 @@ struct NodeStart {
         let follower = MetadataFollower(local, at: internode, messages, host, logs.logger("cluster"))
         await metadata.listen { await follower.follow($0) }
         messages.listen(metadata)
-        await metadata.whenMoved { messages.service.found($0, at: $1) }
+        await metadata.onAddressChanged { messages.service.found($0, at: $1) }
         let seeds = try SeedDirectory(configuration, host, logs.logger("cluster"))
         let skipsBootstrap: @Sendable (ClusterMetadata) -> Bool = try mayJoinWithoutBootstrap(NodeID(local.hostID))
         let hasData: Bool = try await StorageEngine.hasData(configuration.storage, on: host.disk)
@@ -353,7 +353,7 @@ struct NodeStart {
         }
         let truncations: TruncationTimes = try await openTruncations()
         let coordination = NodeCoordination(
-            NodeCoordination.Parts(
+            NodeCoordination.Services(
                 host: host, local: id, liveness: liveness, messages: membership.messages.service,
                 clock: membership.messages.clock, hints: hints, truncations: truncations, batches: SystemTables.batches,
                 missed: repair.missed,
@@ -435,25 +435,25 @@ struct NodeStart {
     }
 
     /// Opens the client port and gossips readiness. Closes the port again once the node has left the ring.
-    private func openClientPort(_ parts: Node.Parts, _ membership: ClusterMembership) async throws {
+    private func openClientPort(_ services: Node.Services, _ membership: ClusterMembership) async throws {
         do {
-            try await parts.group.run(on: 0) { executor in try await executor.restoreStatements() }
+            try await services.group.run(on: 0) { executor in try await executor.restoreStatements() }
         } catch {
             log.warning(
                 "Prepared statements were invalidated; drivers prepare them again automatically",
                 metadata: ["reason": "\(StorageFailure.message(error))"])
         }
-        try await beginAccess(parts)
+        try await beginAccess(services)
         let log: Logger = self.log
-        parts.ring.whenGone {
+        services.ring.whenGone {
             log.warning("The node has left the ring and no longer accepts clients")
-            await parts.clientListener.close()
-            await parts.drainClients()
+            await services.clientListener.close()
+            await services.drainClients()
         }
-        try await parts.clientListener.open()
-        log.info("Starting listening for CQL clients", metadata: ["client.address": "\(parts.clientListener.address)"])
-        try await membership.metadata.setNativeAddress(at: try await native(parts.clientListener.address))
+        try await services.clientListener.open()
+        log.info("Starting listening for CQL clients", metadata: ["client.address": "\(services.clientListener.address)"])
+        try await membership.metadata.setNativeAddress(at: try await native(services.clientListener.address))
         // An operator may have closed the port meanwhile.
-        if await parts.clientListener.isOpen { parts.gossip.publish(.nativeReady, "true") }
+        if await services.clientListener.isOpen { services.gossip.publish(.nativeReady, "true") }
     }
 }

@@ -7,7 +7,7 @@ import Primitives
 package import Storage
 
 /// Streams ranges to and from this node for ring changes, resolving each keyspace to the tables that it currently has.
-package struct NodeStreams: RangeReceiver, RangeKeeper {
+package struct NodeStreams: RangeReceiver, RangeStorage {
     package let source: StreamSource
     package let receiver: StreamReceiver
     package let engine: StorageEngine

@@ -16,7 +16,7 @@ import Synchronization
 ///     lost tokens ─▶ HealingPlan ─▶ a stream from each live replica ─▶ enough? ─▶ storage: complete again
 ///                                                                        └─▶ waits, and reports the reason
 package final class RangeHealer: Sendable {
-    struct Parts: Sendable {
+    struct Services: Sendable {
         let host: Host
         let local: NodeID
         let engine: StorageEngine
@@ -96,18 +96,18 @@ package final class RangeHealer: Sendable {
     /// An attempt may stream a lot, so while the cluster is unchanged the backoff grows to this multiple of `retryInterval`.
     private static let maximumBackoffFactor = 120
 
-    private let parts: Parts
+    private let services: Services
     private let state = Mutex(State())
 
-    init(_ parts: Parts) {
-        self.parts = parts
+    init(_ services: Services) {
+        self.services = services
     }
 
     /// Starts healing a file in the background, unless that is already in progress.
     package func begin(_ file: QuarantinedSSTable) {
         state.withLock { state in
             guard state.tasks[file.path] == nil else { return }
-            state.tasks[file.path] = parts.host.background.run("fix a file", on: parts.host.loops[0]) { [self] in
+            state.tasks[file.path] = services.host.background.run("fix a file", on: services.host.loops[0]) { [self] in
                 await healWithRetries(file)
                 self.state.withLock { $0.tasks[file.path] = nil }
             }
@@ -119,8 +119,8 @@ package final class RangeHealer: Sendable {
         for work in running { work.cancel() }
         // Streams run in tasks of the shards, which that cancellation does not reach.
         state.withLock { $0.isStopped = true }
-        for stream in parts.receiver.progress() where stream.title == RangeHealer.streamTitle {
-            parts.receiver.cancel(stream.id)
+        for stream in services.receiver.progress() where stream.title == RangeHealer.streamTitle {
+            services.receiver.cancel(stream.id)
         }
         for work in running { await work.wait() }
     }
@@ -156,14 +156,14 @@ package final class RangeHealer: Sendable {
                 let reason: String = message(error)
                 if reason != loggedReason, !Task.isCancelled {
                     let isFinal: Bool = error as? HealingPlan.Obstacle == .onlyReplica
-                    parts.log.log(
+                    services.log.log(
                         level: isFinal ? .error : .warning, "Lost data cannot be restored from other replicas yet",
                         metadata: RangeHealer.metadata(file).merging(["reason": "\(reason)"]) { $1 })
                 }
                 loggedReason = reason
             }
             for _ in 0..<pauseCount {
-                do { try await parts.host.time.sleep(for: RangeHealer.retryInterval) } catch { return }
+                do { try await services.host.time.sleep(for: RangeHealer.retryInterval) } catch { return }
                 guard isSetAside(file), await clusterSnapshot() == before else { break }
             }
             pauseCount = min(pauseCount * 2, RangeHealer.maximumBackoffFactor)
@@ -174,23 +174,23 @@ package final class RangeHealer: Sendable {
     /// nodes declared dead. This node's entry also has the placement epoch and `isLivenessKnown`.
     private func clusterSnapshot() async -> [NodeID: String] {
         var found: [NodeID: String] = [:]
-        for node in parts.declaredDead() { found[node] = "given up" }
-        for endpoint in await parts.gossip.endpoints() where parts.gossip.liveness.isAlive(endpoint.id) {
+        for node in services.declaredDead() { found[node] = "given up" }
+        for endpoint in await services.gossip.endpoints() where services.gossip.liveness.isAlive(endpoint.id) {
             found[endpoint.id] = endpoint[.condition].flatMap { NodeHealth($0)[.data] } ?? ""
         }
-        found[parts.local, default: ""] += "\(parts.repair.topology()?.epoch ?? 0) \(parts.isLivenessKnown())"
+        found[services.local, default: ""] += "\(services.repair.topology()?.epoch ?? 0) \(services.isLivenessKnown())"
         return found
     }
 
     private func isSetAside(_ file: QuarantinedSSTable) -> Bool {
-        parts.engine.health.setAside.contains { $0.path == file.path }
+        services.engine.health.quarantinedSSTables.contains { $0.path == file.path }
     }
 
     // MARK: One attempt
 
     private func attempt(_ file: QuarantinedSSTable, _ mode: Mode) async throws -> LossOutcome {
         let site = Site(file)
-        while !state.withLock({ $0.busy.insert(site).inserted }) { try await parts.host.time.sleep(for: .seconds(1)) }
+        while !state.withLock({ $0.busy.insert(site).inserted }) { try await services.host.time.sleep(for: .seconds(1)) }
         defer { state.withLock { _ = $0.busy.remove(site) } }
         do {
             let lossOutcome: LossOutcome = isSetAside(file) ? try await heal(file, mode) : .healed
@@ -210,8 +210,8 @@ package final class RangeHealer: Sendable {
         let metadata: Logger.Metadata = RangeHealer.metadata(file)
         if SystemTables.isNodeLocal(file.table) {
             // The node works without this data, and no other node has it, so waiting would never end.
-            try await parts.engine.acceptLoss(file)
-            parts.log.warning(
+            try await services.engine.acceptLoss(file)
+            services.log.warning(
                 "A corrupt SSTable of a node-local table lost some data; the readable rows were written to a new SSTable",
                 metadata: metadata)
             return .lost
@@ -220,7 +220,7 @@ package final class RangeHealer: Sendable {
         if mode != .acceptingLoss {
             // Fail early, before any preparation, if an obstacle is already known.
             let plan: HealingPlan = try plan(file.table, file.incompleteRanges)
-            let alive: [NodeID] = plan.sources.map(\.node).filter { parts.gossip.liveness.isAlive($0) }
+            let alive: [NodeID] = plan.sources.map(\.node).filter { services.gossip.liveness.isAlive($0) }
             let expected: [NodeID: TokenRanges] = Dictionary(uniqueKeysWithValues: alive.map { ($0, TokenRanges.none) })
             if let found = obstacle(plan, expected, file.table), mode == .background || found != .onlyReplica {
                 throw found
@@ -228,7 +228,7 @@ package final class RangeHealer: Sendable {
         }
         let attempt = Mutex(Attempt(mode: mode))
         do {
-            try await parts.engine.heal(file) { [self] (lost, sources) throws(StorageError) in
+            try await services.engine.heal(file) { [self] (lost, sources) throws(StorageError) in
                 var progress: Attempt = attempt.withLock { $0 }
                 let proof: HealingProof? = await fetch(lost, of: file, from: sources, &progress)
                 attempt.withLock { [progress] in $0 = progress }
@@ -250,35 +250,35 @@ package final class RangeHealer: Sendable {
         }
         let outcome: Attempt = attempt.withLock { $0 }
         // Mark the ranges for repair, so that any remaining differences are found soon.
-        for tokens in outcome.lost.runs { parts.repair.missed.note(file.table, tokens.lowerBound) }
-        for tokens in outcome.tokensToRepair { parts.repair.missed.note(file.table, tokens: tokens) }
+        for tokens in outcome.lost.runs { services.repair.missed.note(file.table, tokens.lowerBound) }
+        for tokens in outcome.tokensToRepair { services.repair.missed.note(file.table, tokens: tokens) }
         if mode != .acceptingLoss, !outcome.unstreamed.isEmpty {
-            parts.log.warning(
+            services.log.warning(
                 "Restored the owned ranges of a corrupt SSTable; ranges that were never streamed stay incomplete",
                 metadata: metadata)
             return .pending(message(HealingPlan.Obstacle.onlyReplica))
         }
         guard outcome.obstacle == nil, outcome.unstreamed.isEmpty else {
-            parts.log.warning(
+            services.log.warning(
                 "An operator has accepted the loss of data that no replica could supply", metadata: metadata)
             return .accepted
         }
-        parts.log.notice("Restored the data of a corrupt SSTable from other replicas", metadata: metadata)
+        services.log.notice("Restored the data of a corrupt SSTable from other replicas", metadata: metadata)
         return .healed
     }
 
     /// Marks the tokens that healing skips as incomplete, before the SSTable that records their loss is replaced.
     private func keepIncomplete(_ tokens: TokenRanges, of file: QuarantinedSSTable) async throws(StorageError) {
         if tokens.isEmpty { return }
-        try await parts.engine.markIncomplete(
+        try await services.engine.markIncomplete(
             tokens, tables: [file.table], isGained: false,
             reason: "data was lost in a token range that this node has not streamed to its new owners")
     }
 
     private func waitUntilGainIsRecorded() async throws {
         for _ in 0..<Int(RangeHealer.retryInterval / RangeHealer.pollInterval) {
-            guard parts.hasMissedRanges() else { return }
-            try await parts.host.time.sleep(for: RangeHealer.pollInterval)
+            guard services.hasMissedRanges() else { return }
+            try await services.host.time.sleep(for: RangeHealer.pollInterval)
         }
         throw Interruption(description: "the cluster metadata cannot be changed; start a majority of its voters")
     }
@@ -286,10 +286,10 @@ package final class RangeHealer: Sendable {
     /// Withdraws this node's claim to have every old write in these tokens. Otherwise other replicas would rely on it
     /// to drop their own rows, and change feed readers would skip over the gap.
     private func recordLoss(of table: UUID, in tokens: TokenRanges) async throws {
-        try await parts.changes.recordLoss(in: table)
-        let watermarks: RepairWatermarks = parts.repair.watermarks
+        try await services.changes.recordLoss(in: table)
+        let watermarks: RepairWatermarks = services.repair.watermarks
         watermarks.forget(table, tokens)
-        try await LoopWork("save watermarks", on: parts.host.loops[0], of: parts.host) {
+        try await LoopWork("save watermarks", on: services.host.loops[0], of: services.host) {
             try await watermarks.save()
         }.value()
     }
@@ -346,8 +346,8 @@ package final class RangeHealer: Sendable {
         }
         let runs: [HealingProof.Run]? = table(file.table).map {
             plan.proof(
-                fetched, of: $0, parts.repair.watermarks,
-                nowSeconds: parts.host.time.wallSeconds)
+                fetched, of: $0, services.repair.watermarks,
+                nowSeconds: services.host.time.wallSeconds)
         }
         return HealingProof(runs: runs ?? [], hadIncompleteSource: state.withLock { $0.tainted.contains(Site(file)) })
     }
@@ -361,16 +361,16 @@ package final class RangeHealer: Sendable {
     ) async -> Bool {
         let taint: IncompleteSourceHook = { [self] in
             state.withLock { _ = $0.tainted.insert(Site(file)) }
-            try await parts.engine.noteIncompleteSource(for: file)
+            try await services.engine.noteIncompleteSource(for: file)
         }
         for (node, tokens) in requests where !tokens.isEmpty {
             streams.fetched[node] = nil
-            guard parts.gossip.liveness.isAlive(node) else { continue }
+            guard services.gossip.liveness.isAlive(node) else { continue }
             if state.withLock({ $0.isStopped }) { return false }
             do {
-                streams.fetched[node] = try await parts.receiver.salvage(
+                streams.fetched[node] = try await services.receiver.salvage(
                     file.table, tokens, from: node, title: RangeHealer.streamTitle,
-                    willTakeIncomplete: acceptsIncomplete ? taint : nil)
+                    willAcceptIncomplete: acceptsIncomplete ? taint : nil)
             } catch {
                 if Task.isCancelled || error as? StreamFailure == .cancelled { return false }
                 streams.failure = streams.failure ?? error
@@ -381,41 +381,41 @@ package final class RangeHealer: Sendable {
 
     // MARK: Sources
 
-    private func table(_ id: UUID) -> RepairTable? { parts.repair.tables().first { $0.id == id } }
+    private func table(_ id: UUID) -> RepairTable? { services.repair.tables().first { $0.id == id } }
 
     private func plan(_ id: UUID, _ lost: TokenRanges) throws -> HealingPlan {
-        guard let topology = parts.repair.topology() else { throw HealingPlan.Obstacle.onlyReplica }
+        guard let topology = services.repair.topology() else { throw HealingPlan.Obstacle.onlyReplica }
         // No placement lists this node in that case, so nothing would appear to be missing.
-        if topology.changes.contains(where: { $0.dead == parts.local }) {
+        if topology.changes.contains(where: { $0.dead == services.local }) {
             throw Interruption(
                 description: "this node is being removed or replaced, and heals only if that is aborted; "
                     + "see nodetool ringchanges")
         }
         // Paxos state covers the keys of all keyspaces.
-        let tables: [RepairTable] = parts.repair.tables().filter { id == SystemTables.paxos.id || $0.id == id }
+        let tables: [RepairTable] = services.repair.tables().filter { id == SystemTables.paxos.id || $0.id == id }
         guard !tables.isEmpty || id == SystemTables.paxos.id else { throw HealingPlan.Obstacle.onlyReplica }
         var keyspaces: Set<String> = []
         let placements: [Placement] = try tables.filter { keyspaces.insert($0.keyspace).inserted }.map {
             try topology.placement(forKeyspace: $0.keyspace, replication: $0.replication)
         }
         var gained = TokenTimeMap()
-        for file in parts.engine.health.setAside where file.table == id {
+        for file in services.engine.health.quarantinedSSTables where file.table == id {
             if let seconds = file.gainedSeconds { gained.raise(file.tokens, to: seconds) }
         }
         let own: [RepairTable] = tables.filter { $0.id == id && !SystemKeyspaceNames.isSystem($0.keyspace) }
-        let formerOwners: [HealingPlan.Holder] = own.flatMap { parts.formerOwners($0.keyspace) }
-        let isLivenessKnown: Bool = parts.isLivenessKnown()
+        let formerOwners: [HealingPlan.Holder] = own.flatMap { services.formerOwners($0.keyspace) }
+        let isLivenessKnown: Bool = services.isLivenessKnown()
         return HealingPlan(
-            lost, placements, local: parts.local, declaredDead: parts.declaredDead(), formerOwners: formerOwners, gained: gained,
-            in: topology, isAlive: { !isLivenessKnown || parts.gossip.liveness.isAlive($0) })
+            lost, placements, local: services.local, declaredDead: services.declaredDead(), formerOwners: formerOwners, gained: gained,
+            in: topology, isAlive: { !isLivenessKnown || services.gossip.liveness.isAlive($0) })
     }
 
     /// Returns the tokens that this node or a source lacks, except those known to be merely gained without streaming.
     private func destroyedTokens(of table: UUID, _ fetched: [NodeID: SalvagedRanges]) async -> TokenRanges {
         if fetched.values.allSatisfy(\.lacking.isEmpty) { return .none }
-        let filling: [NodeID] = await parts.gossip.endpoints()
+        let filling: [NodeID] = await services.gossip.endpoints()
             .filter { NodeHealth($0[.condition] ?? "").isFilling }.map(\.id)
-        let own: [QuarantinedSSTable] = parts.engine.health.setAside.filter {
+        let own: [QuarantinedSSTable] = services.engine.health.quarantinedSSTables.filter {
             $0.table == table && $0.gainedSeconds == nil
         }
         let remote: [ClosedRange<Token>] = fetched.filter { !filling.contains($0.key) }.flatMap(\.value.lacking.runs)
@@ -442,7 +442,7 @@ package final class RangeHealer: Sendable {
     private func message(_ error: any Error) -> String {
         switch error as? HealingPlan.Obstacle {
         case .unavailable(let nodes)?:
-            "replicas are down: \(nodes.map(parts.name).joined(separator: ", ")); start or replace them, or continue "
+            "replicas are down: \(nodes.map(services.name).joined(separator: ", ")); start or replace them, or continue "
                 + "without their data with nodetool scrub --accept-loss"
         case .noCompleteReplica?:
             "all replicas have lost data in the same token range; keep what is left with nodetool scrub --accept-loss"

@@ -46,12 +46,12 @@ package final class RepairHistory: Sendable {
     private let state = Mutex(State())
 
     /// Preview repairs are not recorded.
-    package init(_ parts: Node.Parts, _ options: RepairOptions) {
-        self.group = parts.group
-        self.metadata = parts.metadata
-        self.host = parts.host
-        self.local = NodeID(parts.local.hostID)
-        self.placementEpoch = parts.metadata.current?.placementEpoch
+    package init(_ services: Node.Services, _ options: RepairOptions) {
+        self.group = services.group
+        self.metadata = services.metadata
+        self.host = services.host
+        self.local = NodeID(services.local.hostID)
+        self.placementEpoch = services.metadata.current?.placementEpoch
         self.isKept = !options.repairStrategy.isPreview
     }
 
@@ -98,7 +98,7 @@ package final class RepairHistory: Sendable {
         }
         let message: String =
             report.state == .cancelled
-            ? "The repair was cancelled" : report.obstacles.map(\.message).joined(separator: "; ")
+            ? "The repair was cancelled" : report.failureGroups.map(\.message).joined(separator: "; ")
         let failures: String = report.failures.joined(separator: "\n")
         await write(
             RepairHistory.failure, common + [RepairHistory.text(message), RepairHistory.text(failures), id])

@@ -138,7 +138,7 @@ final class StorageWatch: Sendable {
                 "Ranges were gained without streaming; they are incomplete until self-healing has fetched them",
                 key: "gained \(file.name)", ["table.name": "\(file.name)"])
         }
-        if case .damaged(_, _, RestoreStaging.missedReason) = file.reason {
+        if case .corrupt(_, _, RestoreStaging.missedReason) = file.reason {
             return logLimited(
                 .warning,
                 "A table was restored while this node was down; it is incomplete until self-healing has fetched it",
@@ -197,7 +197,7 @@ final class StorageWatch: Sendable {
     }
 }
 
-extension Node.Parts {
+extension Node.Services {
     /// Permanently stops the native transport and gossip. The admin port stays available.
     func leaveService() async {
         gossip.publish(.nativeReady, "false")

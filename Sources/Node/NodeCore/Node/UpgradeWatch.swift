@@ -6,19 +6,19 @@ import Primitives
 
 /// Upgrades the cluster's format version once all nodes support it, and announces this irreversible step in advance.
 struct UpgradeWatch {
-    private let parts: Node.Parts
+    private let services: Node.Services
     private let log: Logger
 
     private static let period: Duration = .seconds(5)
     private static let changeTimeout: Duration = .seconds(5)
 
-    init(_ parts: Node.Parts, _ log: Logger) {
-        self.parts = parts
+    init(_ services: Node.Services, _ log: Logger) {
+        self.services = services
         self.log = log
     }
 
     func begin() -> any BackgroundWork {
-        parts.host.background.run("watch upgrades", on: parts.host.loops[0]) { await run() }
+        services.host.background.run("watch upgrades", on: services.host.loops[0]) { await run() }
     }
 
     /// `upgrade_delay` runs on this node's monotonic clock, from when it saw the last node start. A wall clock that
@@ -27,21 +27,21 @@ struct UpgradeWatch {
         var seen: (due: Int64, at: UInt64)?
         while true {
             do throws(CancellationError) {
-                try await parts.host.time.sleep(for: UpgradeWatch.period)
+                try await services.host.time.sleep(for: UpgradeWatch.period)
             } catch { return }
-            guard let present = parts.metadata.current, present.formats < parts.configuration.formats else { continue }
-            let status: UpgradeStatus = await parts.upgradeStatus(present)
-            guard let next = status.next, let due = status.dueSeconds(after: parts.upgradeDelay) else {
+            guard let present = services.metadata.current, present.formats < services.configuration.formats else { continue }
+            let status: UpgradeStatus = await services.upgradeStatus(present)
+            guard let next = status.next, let due = status.dueSeconds(after: services.upgradeDelay) else {
                 seen = nil
                 continue
             }
-            let now: UInt64 = parts.host.time.monotonicNanoseconds
+            let now: UInt64 = services.host.time.monotonicNanoseconds
             if seen?.due != due {
                 seen = (due, now)
                 announce(next, due)
             }
             let waited: Duration = .nanoseconds(Int64(clamping: now &- (seen?.at ?? now)))
-            if waited >= parts.upgradeDelay, status.proposer == NodeID(parts.local.hostID) {
+            if waited >= services.upgradeDelay, status.proposer == NodeID(services.local.hostID) {
                 await upgradeFormats(status)
             }
         }
@@ -55,20 +55,20 @@ struct UpgradeWatch {
 
     private func upgradeFormats(_ status: UpgradeStatus) async {
         do {
-            _ = try await parts.metadata.change(timeout: UpgradeWatch.changeTimeout) { status.upgrading(from: $0) }
+            _ = try await services.metadata.change(timeout: UpgradeWatch.changeTimeout) { status.upgrading(from: $0) }
         } catch {
             // There may be no majority. The next iteration retries.
         }
     }
 }
 
-extension Node.Parts {
+extension Node.Services {
     package var upgradeDelay: Duration { configuration[.upgradeDelay] }
 
     /// Returns the cluster's upgrade status as this node sees it.
     package func upgradeStatus(_ metadata: ClusterMetadata) async -> UpgradeStatus {
         let liveness: Liveness = gossip.liveness
-        return UpgradeStatus(metadata, told: await gossip.endpoints()) {
+        return UpgradeStatus(metadata, endpoints: await gossip.endpoints()) {
             $0 == NodeID(local.hostID) || liveness.isAlive($0)
         }
     }

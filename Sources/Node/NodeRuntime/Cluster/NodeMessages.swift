@@ -18,18 +18,18 @@ package final class NodeMessages: Sendable {
 
     /// The recipients of connection events; unset until those components exist.
     private final class Listeners: Sendable {
-        struct Parts {
+        struct Services {
             var log: MetadataLog?
             var gossip: GossipLoop?
         }
 
-        let parts = Mutex(Parts())
+        let services = Mutex(Services())
         /// Rate-limits security warnings, which repeat with every connection attempt and which unknown peers can cause.
         let securityWarnings = Mutex(LogLimiter())
         let tlsMismatches = Mutex(TLSMismatchDetector())
 
-        var log: MetadataLog? { parts.withLock(\.log) }
-        var gossip: GossipLoop? { parts.withLock(\.gossip) }
+        var log: MetadataLog? { services.withLock(\.log) }
+        var gossip: GossipLoop? { services.withLock(\.gossip) }
     }
 
     /// - Parameter address: the listen address; port 0 chooses a free port.
@@ -80,11 +80,11 @@ package final class NodeMessages: Sendable {
     }
 
     package func listen(_ log: MetadataLog) {
-        listeners.parts.withLock { $0.log = log }
+        listeners.services.withLock { $0.log = log }
     }
 
     package func listen(_ gossip: GossipLoop) {
-        listeners.parts.withLock { $0.gossip = gossip }
+        listeners.services.withLock { $0.gossip = gossip }
     }
 
     private static func note(

@@ -232,11 +232,11 @@ package final class NodeRepair: Sendable {
     ) {
         let metadata: MetadataLog = self.metadata
         let coordinator = RepairCoordinator(
-            RepairCoordinator.Parts(
+            RepairCoordinator.Services(
                 host: host, local: local, messenger: messages, liveness: liveness, missed: missed,
                 name: { NodeRepair.name(of: $0, in: metadata.current) }))
         let continuous = ContinuousRepair(
-            ContinuousRepair.Parts(
+            ContinuousRepair.Services(
                 host: host, local: local, messenger: messages, liveness: liveness, watermarks: watermarks,
                 missed: missed, tables: { [weak self] in self?.tables() ?? [] },
                 topology: { [weak self] in self?.topology() }), options)

@@ -19,7 +19,7 @@ package struct NodeLog: Sendable {
 
     /// Returns a log that discards everything.
     package static func silent(_ time: any TimeSource) -> NodeLog {
-        NodeLog(levels: LogLevels(usual: .critical), time: time) { _ in }
+        NodeLog(levels: LogLevels(defaultLevel: .critical), time: time) { _ in }
     }
 
     /// Returns the logger of a component, such as `node` or `sessions`.
@@ -72,16 +72,16 @@ package struct LogLevels: Sendable, Equatable {
     package var defaultLevel: Logger.Level
     private var byPart: [String: Logger.Level] = [:]
 
-    package init(usual: Logger.Level) {
-        self.defaultLevel = usual
+    package init(defaultLevel: Logger.Level) {
+        self.defaultLevel = defaultLevel
     }
 
     /// - Parameters:
     ///   - defaultLevel: the setting `log_level`.
     ///   - overrides: the setting `log_level_overrides`, as comma-separated `component=level` pairs.
     /// - Throws: an error that names the invalid entry.
-    package init(usual: String, overrides: String) throws(ConfigurationError) {
-        self.defaultLevel = try LogLevels.level(named: usual)
+    package init(defaultLevel: String, overrides: String) throws(ConfigurationError) {
+        self.defaultLevel = try LogLevels.level(named: defaultLevel)
         for entry in overrides.split(separator: ",") {
             let sides = entry.split(separator: "=", omittingEmptySubsequences: false).map { LogLevels.trimmed($0) }
             guard sides.count == 2, !sides[0].isEmpty else {

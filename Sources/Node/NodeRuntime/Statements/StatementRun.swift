@@ -81,7 +81,7 @@ package struct StatementRun {
         running.statements = [statement]
         trace?.add("Preparing statement")
         let bound: [TermValue] = try values(statement)
-        executor.requests.noteStatement(isPrepared: false)
+        executor.requests.recordStatement(isPrepared: false)
         return try await perform(statement, bound, context)
     }
 
@@ -109,7 +109,7 @@ package struct StatementRun {
         let context: RequestContext = self.context(try options())
         describe("Execute CQL3 prepared query", statement.text, context)
         let bound: [TermValue] = try values()
-        executor.requests.noteStatement(isPrepared: true)
+        executor.requests.recordStatement(isPrepared: true)
         return try await perform(statement, bound, context)
     }
 

@@ -132,7 +132,7 @@ package final class StatementService: @unchecked Sendable {
             try client.confirmLogin()
             request.login = client.login
             try await body(&run)
-        } catch { failure = executor.advising(StorageFailure.cqlError(error), for: client.login) }
+        } catch { failure = executor.adjustingAdvice(StorageFailure.cqlError(error), for: client.login) }
         // The read may have been cancelled after its last check. From here on its outcome is fixed.
         if request.cancellation.take()?.isCancelled == true, !request.awaitsJob { failure = ReadCancellation.error }
         run.endTrace(failure)

@@ -36,7 +36,7 @@ package struct ObservedChange: Sendable, CustomStringConvertible {
             position: text(5) ?? "", data: text(6), before: text(7), after: text(8))
     }
 
-    var isOfSnapshot: Bool { operation == "snapshot" || details["snapshot"].isTrue }
+    var isFromSnapshot: Bool { operation == "snapshot" || details["snapshot"].isTrue }
     package var isCaughtUp: Bool { details["caught_up"].isTrue }
 }
 

@@ -115,7 +115,7 @@ package struct FeedChecker: Sendable {
             report(.feedResumes, cursor.name, "it is outside the token range", lines)
         }
         if cursor.table == .counters { mergeShards(row, of: entry, &cursor) }
-        if row.isOfSnapshot {
+        if row.isFromSnapshot {
             if cursor.snapshot.insert(number).inserted { return }
             return report(.feedResumes, cursor.name, "the snapshot repeats a row", lines)
         }

@@ -24,9 +24,9 @@ package enum ObjectStoreFault: Sendable, Equatable {
         case .unreachableFrom(let machine):
             if isActive { faults.unreachableFrom.insert(machine) } else { faults.unreachableFrom.remove(machine) }
         case .failing(let probability):
-            faults.failureBeforeEffect = isActive ? probability / 2 : 0
-            faults.failureAfterEffect = faults.failureBeforeEffect
-        case .truncatedReads(let probability): faults.truncatedRead = isActive ? probability : 0
+            faults.failureBeforeEffectProbability = isActive ? probability / 2 : 0
+            faults.failureAfterEffectProbability = faults.failureBeforeEffectProbability
+        case .truncatedReads(let probability): faults.truncatedReadProbability = isActive ? probability : 0
         }
     }
 }

@@ -74,7 +74,7 @@ private final class AdminCall: @unchecked Sendable {
             case .post: answer = try await admin.post(path, query)
             case .work:
                 let report: OperationReport = try await admin.operate(
-                    path, query, hear: { [self] in activity = $0.activity })
+                    path, query, onProgress: { [self] in activity = $0.activity })
                 if report.state == .done { answer = report.result } else { failure = report.reason ?? "stopped" }
             }
         } catch { failure = "\(error)" }

@@ -190,7 +190,7 @@ package struct BenchPlan: Sendable {
     /// The upper bound of the partition numbers in a profile's requests.
     var highestPartitionNumber: Int64 {
         switch population {
-        case .drawn(let numbers): numbers.most
+        case .drawn(let numbers): numbers.maximum
         case .sequential(let range, _): range.upperBound
         case nil: Int64(rowCount)
         }

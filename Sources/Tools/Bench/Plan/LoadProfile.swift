@@ -106,7 +106,7 @@ package struct LoadProfile: Sendable {
             }
         }
         guard let name else { throw BenchError("A column of the profile has no name.") }
-        guard column.size.most <= Int64(BenchPlan.largestRowByteCount) else {
+        guard column.size.maximum <= Int64(BenchPlan.largestRowByteCount) else {
             throw BenchError("The column \(name) has values of more than \(BenchPlan.largestRowByteCount >> 20) MiB.")
         }
         columns[name] = column

@@ -99,16 +99,16 @@ package struct BenchReport: Sendable, Equatable {
         package var target: String
         /// A description of the load generator's machine.
         package var machine: String
-        package var processorCount: Int
+        package var cpuCount: Int
         package var threadCount: Int
 
         package init(
-            startedMilliseconds: Int64, target: String, machine: String, processorCount: Int, threadCount: Int
+            startedMilliseconds: Int64, target: String, machine: String, cpuCount: Int, threadCount: Int
         ) {
             self.startedMilliseconds = startedMilliseconds
             self.target = target
             self.machine = machine
-            self.processorCount = processorCount
+            self.cpuCount = cpuCount
             self.threadCount = threadCount
         }
     }
@@ -357,7 +357,7 @@ extension BenchReport.RunEnvironment {
     fileprivate var fields: [String] {
         [
             "\"started_ms\":\(startedMilliseconds)", "\"target\":\(JSONText.string(target))",
-            "\"machine\":\(JSONText.string(machine))", "\"processors\":\(processorCount)",
+            "\"machine\":\(JSONText.string(machine))", "\"processors\":\(cpuCount)",
             "\"threads\":\(threadCount)",
         ]
     }

@@ -127,11 +127,11 @@ package enum BenchWarnings {
     }
 
     /// The saturated resources of the load generator's machine.
-    package static func bottlenecks(_ used: ResourceUsage, threadCount: Int, processorCount: Int) -> [String] {
+    package static func bottlenecks(_ used: ResourceUsage, threadCount: Int, cpuCount: Int) -> [String] {
         func percent(_ share: Double) -> String { DecimalText.of(min(1, share) * 100, places: 0) + "%" }
         let elapsed: Double = Double(max(1, used.elapsedNanoseconds))
         let client: Double = Double(used.clientNanoseconds ?? 0) / elapsed
-        let machine: Double = (client + Double(used.serverNanoseconds ?? 0) / elapsed) / Double(processorCount)
+        let machine: Double = (client + Double(used.serverNanoseconds ?? 0) / elapsed) / Double(cpuCount)
         var warnings: [String] = []
         if client > cpuLimit * Double(threadCount) {
             warnings.append(

@@ -76,14 +76,14 @@ struct RowLayoutProbe {
         let isAnyAffected: Bool = current.workload.hasConsecutiveValues
         func affected(from start: Int64, count: Int) -> [UInt64] {
             var found: [UInt64] = []
-            for signed in start...start + min(population.most - start, Int64(count * Self.searchLimit)) {
+            for signed in start...start + min(population.maximum - start, Int64(count * Self.searchLimit)) {
                 let number: UInt64 = UInt64(bitPattern: signed)
                 if isAnyAffected || current.workload.shape.origin(of: number) != number { found.append(number) }
                 if found.count == count { break }
             }
             return found
         }
-        return affected(from: population.least, count: Self.leadingSampleCount)
+        return affected(from: population.minimum, count: Self.leadingSampleCount)
             + (0..<Self.randomSampleCount).flatMap { affected(from: population.value(scattered(UInt64($0))), count: 1) }
     }
 

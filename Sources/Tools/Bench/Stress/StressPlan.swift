@@ -193,8 +193,8 @@ package struct StressPlan: Sendable {
             // The column count may be a distribution. Every row gets its maximum.
             let counts: ValueDistribution =
                 count.contains("(") ? try ValueDistribution(count) : .fixed(try Self.number(count, "-col n"))
-            table.columns = (0..<max(1, min(1_000, counts.most))).map { "C\($0)" }
-            if counts.least != table.columns.count {
+            table.columns = (0..<max(1, min(1_000, counts.maximum))).map { "C\($0)" }
+            if counts.minimum != table.columns.count {
                 notes.append("-col n= is limited: every row has \(table.columns.count) columns.")
             }
         }
@@ -211,7 +211,7 @@ package struct StressPlan: Sendable {
         if let text = parser.consume("compaction", of: "schema") { table.compaction = StressTable.options(text) }
         if let name = parser.consume("compression", of: "schema") { table.compression = name }
         guard table.keySize <= UInt16.max else { throw BenchError("keysize must be at most \(UInt16.max).") }
-        guard table.valueSize.most <= Self.largestRowByteCount / max(1, table.columns.count) else {
+        guard table.valueSize.maximum <= Self.largestRowByteCount / max(1, table.columns.count) else {
             throw BenchError("-col describes rows of more than \(Self.largestRowByteCount >> 20) MiB.")
         }
         return table
@@ -244,12 +244,12 @@ package struct StressPlan: Sendable {
         } else if let text = parser.consume("dist", of: "pop") {
             if plan.lookback != nil { throw BenchError("-pop read-lookback= requires seq=, not dist=.") }
             let numbers: ValueDistribution = try ValueDistribution(text)
-            if numbers.isSequence, numbers.least < 0 { throw BenchError("-pop dist=seq() must not start below 0.") }
+            if numbers.isSequence, numbers.minimum < 0 { throw BenchError("-pop dist=seq() must not start below 0.") }
             if numbers.isSequence, numbers.isInverted {
                 notes.append("~ has no effect on -pop dist=seq(): the order is ascending.")
             }
             plan.population =
-                numbers.isSequence ? .sequential(numbers.least...numbers.most, wraps: !isOnce) : .drawn(numbers)
+                numbers.isSequence ? .sequential(numbers.minimum...numbers.maximum, wraps: !isOnce) : .drawn(numbers)
         } else if isInsertOnly || plan.lookback != nil {
             plan.population = .sequential(1...size, wraps: !isOnce)
         } else {
@@ -264,7 +264,7 @@ package struct StressPlan: Sendable {
             throw BenchError("-pop read-lookback= requires a run that writes and uses one table, such as mixed.")
         }
         let distances: ValueDistribution = try ValueDistribution(text)
-        guard distances.least >= 0, distances.most <= ReadLookback.distanceLimit else {
+        guard distances.minimum >= 0, distances.maximum <= ReadLookback.distanceLimit else {
             throw BenchError("-pop read-lookback= must be from 0 to \(ReadLookback.distanceLimit).")
         }
         plan.lookback = distances
@@ -276,7 +276,7 @@ package struct StressPlan: Sendable {
         }
         if let text = parser.consume("revisit", of: "insert") {
             let range: ValueDistribution = try ValueDistribution(text)
-            plan.revisitCount = range.most - range.least + 1
+            plan.revisitCount = range.maximum - range.minimum + 1
             notes.append(
                 "revisit only changes the keys, which match those of cassandra-stress if its range is a power of ten.")
         }

@@ -99,7 +99,7 @@ struct ProfileWorkload {
                 profile.columns[$0.name]?.population ?? ColumnValues.defaultPopulation
             }
         }
-        let keyCount: Double = populations("partition_key").reduce(1) { $0 * Double($1.most - $1.least + 1) }
+        let keyCount: Double = populations("partition_key").reduce(1) { $0 * Double($1.maximum - $1.minimum + 1) }
         let clustering: [ValueDistribution] = populations("clustering")
         let (highest, limit): (Double, Double) = (Double(plan.highestPartitionNumber), Double(SharedKeys.numberLimit))
         if plan.generator != .martlet, !clustering.isEmpty, highest > limit,

@@ -39,7 +39,7 @@ package struct ColumnValues: Sendable {
     }
 
     /// Whether about 1% or more of `count` uniform draws from the population repeat an earlier one.
-    func repeatsOften(inDraws count: Int64) -> Bool { count - 1 > (population.most - population.least) / 50 }
+    func repeatsOften(inDraws count: Int64) -> Bool { count - 1 > (population.maximum - population.minimum) / 50 }
 
     /// Appends the [value] of a clustering column. With `seq`, consecutive positions get consecutive values.
     func write(_ number: UInt64, position: UInt64?, to writer: inout ByteWriter) {

@@ -35,13 +35,13 @@ struct JavaRandom {
         while share < 0.5 { (whole, share) = (whole + logarithmOfTwo, share * 2) }
         share += share - 1
         if share <= logarithmOfTwo { return whole + share }
-        var (least, term, sum): (Double, Double, Double) = (nextDouble(), logarithmOfTwo, logarithmOfTwo)
+        var (minimum, term, sum): (Double, Double, Double) = (nextDouble(), logarithmOfTwo, logarithmOfTwo)
         for index in 2...20 where share > sum {
-            least = min(least, nextDouble())
+            minimum = min(minimum, nextDouble())
             term *= logarithmOfTwo / Double(index)
             sum += term
         }
-        return whole + least * logarithmOfTwo
+        return whole + minimum * logarithmOfTwo
     }
 
     private mutating func next(bitCount: Int64) -> Int64 {

@@ -40,7 +40,7 @@ package struct PartitionShape: Sendable {
     /// Whether all partitions have one row.
     package var isSingle: Bool { levels.isEmpty }
     package var hasSharedKeys: Bool { sharedKeys != nil }
-    var greatestRowCount: Double { levels.reduce(1) { $0 * Double($1.most) } }
+    var greatestRowCount: Double { levels.reduce(1) { $0 * Double($1.maximum) } }
 
     /// Returns how many partitions of the greatest size `rowCount` rows fill, and at least 1.
     package func partitionCount(forRows rowCount: Int) -> Int {
@@ -84,7 +84,7 @@ package struct PartitionShape: Sendable {
 
     /// Whether a clustering column takes consecutive values, provided that its population is a `seq`.
     package func isConsecutive(_ values: ColumnValues, level: Int) -> Bool {
-        usesSequences && !isSingle && values.repeatsOften(inDraws: levels[level].most)
+        usesSequences && !isSingle && values.repeatsOften(inDraws: levels[level].maximum)
     }
 }
 

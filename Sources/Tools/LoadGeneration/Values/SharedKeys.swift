@@ -17,7 +17,7 @@ package final class SharedKeys: Sendable {
     /// - Parameter highestNumber: the run's highest partition number. It saves work and does not affect any result.
     package init?(_ columns: [StressValues], highestNumber: Int64) {
         let keyCount: Double = columns.reduce(1) { $0 * $1.populationSize }
-        guard !columns.isEmpty, keyCount < Double(ColumnValues.defaultPopulation.most) else { return nil }
+        guard !columns.isEmpty, keyCount < Double(ColumnValues.defaultPopulation.maximum) else { return nil }
         var numbers: [UInt64: Int32] = [:]
         for number in (1...min(Self.numberLimit, max(Self.alwaysKnown, highestNumber))).reversed() {
             numbers[Self.hash(columns, UInt64(number))] = Int32(number)

@@ -40,7 +40,7 @@ package final class StressValues: Sendable {
         }
     }
 
-    var populationSize: Double { Double(population.most - population.least + 1) }
+    var populationSize: Double { Double(population.maximum - population.minimum + 1) }
 
     static func salt(_ text: String) -> Int64 {
         let bytes: [UInt8] = Array(text.utf8)

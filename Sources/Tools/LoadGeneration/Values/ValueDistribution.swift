@@ -17,14 +17,14 @@ package struct ValueDistribution: Sendable, Equatable {
         case quantizedExtreme(shape: Double, scale: Double, partCount: Double)
     }
 
-    package let least: Int64
-    package let most: Int64
+    package let minimum: Int64
+    package let maximum: Int64
     private let shape: Shape
     package let isInverted: Bool
 
     private init(_ range: ClosedRange<Int64>, _ shape: Shape, isInverted: Bool = false) {
-        least = range.lowerBound
-        most = range.upperBound
+        minimum = range.lowerBound
+        maximum = range.upperBound
         self.shape = shape
         self.isInverted = isInverted
     }
@@ -33,61 +33,61 @@ package struct ValueDistribution: Sendable, Equatable {
     package static func uniform(_ range: ClosedRange<Int64>) -> ValueDistribution { ValueDistribution(range, .uniform) }
 
     /// Whether all bits give the same number.
-    package var isFixed: Bool { least == most }
+    package var isFixed: Bool { minimum == maximum }
 
-    package var rangeText: String { isFixed ? "\(least)" : "\(least)..\(most)" }
+    package var rangeText: String { isFixed ? "\(minimum)" : "\(minimum)..\(maximum)" }
     package var isSequence: Bool { shape == .sequence }
 
     /// Maps random bits to a value.
     ///
     /// Hot: one multiplication for a uniform distribution.
     package func value(_ bits: UInt64) -> Int64 {
-        if isFixed { return least }
+        if isFixed { return minimum }
         let found: Int64 = uninvertedValue(bits)
-        return isInverted ? least + (most - found) : found
+        return isInverted ? minimum + (maximum - found) : found
     }
 
     /// Returns the number that cassandra-stress draws first from a seeded generator; if uniform, also the later ones.
     func value(drawnBy random: inout JavaRandom) -> Int64 {
-        if isFixed { return least }
+        if isFixed { return minimum }
         let found: Int64
         switch shape {
         case .uniform:
             let share: Double = random.nextDouble()
-            found = clamped(share * Double(most + 1) + (1 - share) * Double(least))
+            found = clamped(share * Double(maximum + 1) + (1 - share) * Double(minimum))
         // A negative seed gives a number below the range, in cassandra-stress too.
-        case .sequence: found = least + random.seed % (most - least + 1)
+        case .sequence: found = minimum + random.seed % (maximum - minimum + 1)
         case .gaussian(let mean, let deviation): found = clamped(deviation * random.firstGaussian() + mean)
-        case .exponential(let mean): found = clamped(Double(least) + (mean * random.nextExponential()).rounded(.down))
+        case .exponential(let mean): found = clamped(Double(minimum) + (mean * random.nextExponential()).rounded(.down))
         case .extreme, .quantizedExtreme: found = uninvertedValue(UInt64(random.nextDouble() * 0x1p53) << 11)
         }
-        return isInverted ? least + (most - found) : found
+        return isInverted ? minimum + (maximum - found) : found
     }
 
     private func uninvertedValue(_ bits: UInt64) -> Int64 {
         // The parser guarantees that ranges are shorter than 2^63.
-        let count = UInt64(most - least) + 1
+        let count = UInt64(maximum - minimum) + 1
         switch shape {
-        case .uniform: return least + Int64(bits.multipliedFullWidth(by: count).high)
-        case .sequence: return least + Int64(bits % count)
+        case .uniform: return minimum + Int64(bits.multipliedFullWidth(by: count).high)
+        case .sequence: return minimum + Int64(bits % count)
         case .gaussian(let mean, let deviation):
             return clamped(mean + deviation * Self.standardNormal(Self.share(bits)))
-        case .exponential(let mean): return clamped(Double(least) + Self.extreme(Self.share(bits), 1, mean))
+        case .exponential(let mean): return clamped(Double(minimum) + Self.extreme(Self.share(bits), 1, mean))
         case .extreme(let form, let scale):
-            return clamped(Double(least) + Self.extreme(Self.share(bits), form, scale))
+            return clamped(Double(minimum) + Self.extreme(Self.share(bits), form, scale))
         case .quantizedExtreme(let form, let scale, let partCount):
             let scaled: Double = Self.share(bits) * partCount
             let part: Double = scaled.rounded(.down)
             let start: Double = Self.extreme(part / partCount, form, scale)
             let end: Double =
-                part + 1 >= partCount ? Double(most - least) + 1 : Self.extreme((part + 1) / partCount, form, scale)
-            return clamped(Double(least) + start + (scaled - part) * max(0, end - start))
+                part + 1 >= partCount ? Double(maximum - minimum) + 1 : Self.extreme((part + 1) / partCount, form, scale)
+            return clamped(Double(minimum) + start + (scaled - part) * max(0, end - start))
         }
     }
 
     private func clamped(_ value: Double) -> Int64 {
-        if value.isNaN || value <= Double(least) { return least }
-        return value >= Double(most) ? most : Int64(value)
+        if value.isNaN || value <= Double(minimum) { return minimum }
+        return value >= Double(maximum) ? maximum : Int64(value)
     }
 
     /// Converts bits to a number in `0..<1`.
@@ -190,9 +190,9 @@ extension ValueDistribution {
     package static func range(_ text: String) -> ClosedRange<Int64>? {
         guard let points = text.firstRange(of: "..") else { return nil }
         let end: Substring = text[points.upperBound...].drop { $0 == "." }
-        guard let least = number(String(text[..<points.lowerBound])), let most = number(String(end)), least <= most
+        guard let minimum = number(String(text[..<points.lowerBound])), let maximum = number(String(end)), minimum <= maximum
         else { return nil }
-        return least...most
+        return minimum...maximum
     }
 
     /// Parses an integer with an optional suffix K, M or B (billions). Returns nil above 10^18.

@@ -21,7 +21,7 @@ package final class ReadLookback {
 
     func succeeded(_ operation: Int, row: UInt64) {
         guard operation == insert else { return }
-        if rows.count < max(1, distances.most) { rows.append(row) } else { rows[writtenCount % rows.count] = row }
+        if rows.count < max(1, distances.maximum) { rows.append(row) } else { rows[writtenCount % rows.count] = row }
         writtenCount += 1
     }
 

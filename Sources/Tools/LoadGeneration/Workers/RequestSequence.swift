@@ -102,13 +102,13 @@ package struct RequestSequence: Sendable {
 
     /// Returns the row `distance` after `row` among those that the sequence can return, wrapping at the end.
     func row(_ distance: UInt64, after row: UInt64) -> UInt64 {
-        var (least, count): (UInt64, UInt64) = (0, rows)
+        var (minimum, count): (UInt64, UInt64) = (0, rows)
         switch order {
         case .random: break
-        case .drawn(let range): (least, count) = (UInt64(bitPattern: range.least), UInt64(range.most - range.least) + 1)
-        case .sequential(_, let end): (least, count) = (first, max(1, (end ?? rows) &- first))
+        case .drawn(let range): (minimum, count) = (UInt64(bitPattern: range.minimum), UInt64(range.maximum - range.minimum) + 1)
+        case .sequential(_, let end): (minimum, count) = (first, max(1, (end ?? rows) &- first))
         }
-        return least &+ (row &- least &+ distance) % count
+        return minimum &+ (row &- minimum &+ distance) % count
     }
 
     /// Makes a sequential order continue after the `count` rows of a batch, and returns whether it has wrapped.

@@ -109,7 +109,7 @@ enum MembershipCommands {
         NodetoolCommand("ringchanges", "List the ring changes in progress") {
             (call) throws(AdminClientError) in
             let json: JSONValue = try await call.get("/ring/changes")
-            return NodetoolOutput(json, MembershipText.changes(json) + MembershipText.givenUpNodes(json))
+            return NodetoolOutput(json, MembershipText.changes(json) + MembershipText.abandonedNodes(json))
         },
     ]
 
@@ -176,7 +176,7 @@ enum MembershipText {
         }.joined()
     }
 
-    static func givenUpNodes(_ json: JSONValue) -> String {
+    static func abandonedNodes(_ json: JSONValue) -> String {
         json["given_up"].elements.map { node in
             "\(node["address"].plainText) (\(node["node"].plainText)) is given up: self-healing and ring changes do not "
                 + "wait for it. Start, replace or remove it.\n"

@@ -31,17 +31,17 @@ package struct NodetoolProgram: Sendable {
     /// - Parameters:
     ///   - nearby: the nodes of a local cluster in the working directory. They supply the default port, and the first
     ///     is the default node.
-    ///   - person: provides credentials that the command line lacks.
+    ///   - credentialSource: provides credentials that the command line lacks.
     ///   - isErrorTerminal: whether `writeError` writes to a terminal rather than a file.
     package init(
-        host: Host, nearby: [LocalAdminEndpoint] = [], person: NodetoolCredentials = NodetoolCredentials(),
+        host: Host, nearby: [LocalAdminEndpoint] = [], credentialSource: NodetoolCredentials = NodetoolCredentials(),
         isErrorTerminal: Bool = true,
         write: @escaping @Sendable (String) -> Void, writeError: @escaping @Sendable (String) -> Void
     ) {
         self.host = host
         self.isErrorTerminal = isErrorTerminal
         self.localNodes = nearby
-        self.credentialSource = person
+        self.credentialSource = credentialSource
         self.write = write
         self.writeError = writeError
     }

@@ -56,7 +56,7 @@ extension CopySession {
             case .to:
                 // Do not reopen standard output: if it is redirected, the summary would overwrite the rows.
                 let isOutput: Bool = ["/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"].contains(command.path)
-                let path: String? = isOutput ? nil : command.path.map { expanded($0) }
+                let path: String? = isOutput ? nil : command.path.map { expandingTilde($0) }
                 try await CopyExport(client: client, table: table, path: path, options: command.options).run(in: self)
             case .from:
                 table.isSerial = try await SerialTables.read(client).mayContain(table.name, in: keyspace)
@@ -94,7 +94,7 @@ extension CopySession {
         return columns.sorted()
     }
 
-    package func expanded(_ path: String) -> String {
+    package func expandingTilde(_ path: String) -> String {
         guard path == "~" || path.hasPrefix("~/"), let home = terminal.environmentVariable("HOME") else { return path }
         return home + path.dropFirst()
     }

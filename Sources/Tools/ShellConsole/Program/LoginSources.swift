@@ -44,7 +44,7 @@ package struct LoginSources {
         settings: ShellConfiguration? = nil, at path: String = ""
     ) throws(ShellOptions.ConfigurationFault) -> Login {
         var login: Login = given
-        if let credentialsFile { add(try credentials(expanded(credentialsFile)), credentialsFile, to: &login) }
+        if let credentialsFile { add(try credentials(expandingTilde(credentialsFile)), credentialsFile, to: &login) }
         login.add(
             user: variable(LoginSources.userVariable), password: variable(LoginSources.passwordVariable),
             from: "the environment")
@@ -66,10 +66,10 @@ package struct LoginSources {
         guard let path = settings?["authentication", "credentials"] ?? home.map({ $0 + "/.cassandra/credentials" })
         else { return }
         do throws(ShellOptions.ConfigurationFault) {
-            add(try credentials(expanded(path)), path, to: &login)
+            add(try credentials(expandingTilde(path)), path, to: &login)
         } catch {
             // Only the default file is optional.
-            if settings?["authentication", "credentials"] != nil || files.isOpenToOthers(expanded(path)) {
+            if settings?["authentication", "credentials"] != nil || files.isOpenToOthers(expandingTilde(path)) {
                 warnings.append("\(error.message); it is not used.")
             }
         }
@@ -101,7 +101,7 @@ package struct LoginSources {
         }
     }
 
-    private func expanded(_ path: String) -> String {
+    private func expandingTilde(_ path: String) -> String {
         path.hasPrefix("~/") ? (home ?? "~") + path.dropFirst() : path
     }
 }

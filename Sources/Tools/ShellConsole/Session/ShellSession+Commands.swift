@@ -114,7 +114,7 @@ extension ShellSession {
             if let capturePath {
                 return reportError("Already capturing output to \(capturePath). Use CAPTURE OFF to disable.")
             }
-            let full: String = expanded(path)
+            let full: String = expandingTilde(path)
             do {
                 try files.append([], to: full)
             } catch {
@@ -133,7 +133,7 @@ extension ShellSession {
     }
 
     private func runFile(_ path: String) async {
-        let full: String = expanded(path)
+        let full: String = expandingTilde(path)
         guard sourceDepth < ShellSession.sourceLimit else {
             return reportError("Could not open '\(full)': more than \(ShellSession.sourceLimit) nested SOURCE files")
         }

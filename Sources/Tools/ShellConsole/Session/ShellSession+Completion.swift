@@ -12,7 +12,7 @@ extension ShellSession {
     /// Lists the entries of a path's directory. Directories end with a slash.
     private func filePaths(_ prefix: String) async -> [String] {
         let folder = String(prefix.reversed().drop { $0 != "/" }.reversed())
-        let directory: String = folder.isEmpty ? "." : expanded(folder)
+        let directory: String = folder.isEmpty ? "." : expandingTilde(folder)
         guard let names = try? await host.disk.list(directory) else { return [] }
         var paths: [String] = []
         for name in names where (folder + name).hasPrefix(prefix) && (!name.hasPrefix(".") || prefix.hasSuffix(".")) {

@@ -135,9 +135,9 @@ extension ShellSession {
     }
 
     func table(of rows: ResultRows) async -> ResultTable {
-        let painter: ValueFormatter = self.formatter
-        let kinds: [String: String] = painter.isColored ? await columnKinds(rows.columns) : [:]
-        return ResultTable(rows, kinds: kinds, painter: painter)
+        let formatter: ValueFormatter = self.formatter
+        let kinds: [String: String] = formatter.isColored ? await columnKinds(rows.columns) : [:]
+        return ResultTable(rows, kinds: kinds, formatter: formatter)
     }
 
     /// Shows one page of a result; false if the user quit the pager.

@@ -129,13 +129,13 @@ import Testing
             let node: CoordinatedNode = try #require(test.nodes[0])
             let table: RepairTable = CoordinatedNode.repairTable(ReplicaWorld.table)
             let target: RepairTarget = try #require(try node.plan(RepairOptions(keyspace: "ks"), [table]).targets.first)
-            let place = RepairScope(table: table.id, tokens: try #require(target.range.tokens))
+            let scope = RepairScope(table: table.id, tokens: try #require(target.range.tokens))
             let answer: [UInt8] = try await LoopWork<[UInt8], any Error>("mark", on: node.host.loops[0], of: node.host)
             {
                 func ask(_ verb: Verb, _ body: [UInt8]) async throws -> [UInt8] {
                     try await node.messages.request(verb, body, to: node.id, timeout: .seconds(5))
                 }
-                _ = try await ask(.repairCut, CutRequest(place: place, extent: .range).encoded())
+                _ = try await ask(.repairCut, CutRequest(scope: scope, extent: .range).encoded())
                 if hasStreamed {
                     node.watermarks.holds.begin(table.id)
                     node.watermarks.holds.end(table.id)
@@ -145,7 +145,7 @@ import Testing
                 try await RepairSession(
                     target, strategy, local: node.id, messenger: node.messages, host: node.host, loop: node.host.loops[0]
                 ).run()
-                let mark = RepairMark(place: place, watermarkSeconds: 1, cutSeconds: 2, owners: target.replicas)
+                let mark = RepairMark(scope: scope, watermarkSeconds: 1, cutSeconds: 2, owners: target.replicas)
                 return try await ask(.repairMark, mark.encoded())
             }.value()
             #expect(answer == [hasStreamed ? 2 : 1])
@@ -170,14 +170,14 @@ import Testing
         try CoordinatedWorld(seed: 3).run { test in
             let (node, other) = (try #require(test.nodes[0]), try #require(test.nodes[1]))
             let mark = RepairMark(
-                place: RepairScope(table: ReplicaWorld.table, tokens: Token(1)...Token(2)), watermarkSeconds: 1,
+                scope: RepairScope(table: ReplicaWorld.table, tokens: Token(1)...Token(2)), watermarkSeconds: 1,
                 cutSeconds: 2, owners: test.members.map(\.id))
             let answer: [UInt8] = try await LoopWork("mark", on: node.host.loops[0], of: node.host) {
                 try await node.messages.request(.repairMark, mark.encoded(), to: other.id, timeout: .seconds(5))
             }.value()
             #expect(answer == [2])
             #expect(
-                other.watermarks.watermark(table: ReplicaWorld.table, tokens: mark.place.tokens) == TokenTimeMap.never)
+                other.watermarks.watermark(table: ReplicaWorld.table, tokens: mark.scope.tokens) == TokenTimeMap.never)
         }
     }
 

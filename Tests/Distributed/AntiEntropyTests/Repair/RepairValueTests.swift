@@ -173,10 +173,10 @@ import Testing
     }
 
     @Test func aMarkSurvivesItsEncoding() throws {
-        let place = RepairScope(table: UUID(high: 1, low: 2), tokens: Token(-5)...Token(9))
+        let scope = RepairScope(table: UUID(high: 1, low: 2), tokens: Token(-5)...Token(9))
         for isFinal in [true, false] {
             let mark = RepairMark(
-                place: place, watermarkSeconds: 6_400, cutSeconds: 10_000,
+                scope: scope, watermarkSeconds: 6_400, cutSeconds: 10_000,
                 owners: [ReplicaWorld.id(0), ReplicaWorld.id(2)], isFinal: isFinal)
             let bytes: [UInt8] = mark.encoded()
             #expect(try RepairMark(decoding: bytes.span.bytes) == mark)
@@ -206,12 +206,12 @@ import Testing
     // MARK: What other nodes say
 
     @Test func aMarkOfAClockThatIsAheadVouchesForNothingLater() {
-        let place = RepairScope(table: UUID(high: 1, low: 2), tokens: .minimum ... .maximum)
-        let right = RepairMark(place: place, watermarkSeconds: 6_400, cutSeconds: 10_000)
+        let scope = RepairScope(table: UUID(high: 1, low: 2), tokens: .minimum ... .maximum)
+        let right = RepairMark(scope: scope, watermarkSeconds: 6_400, cutSeconds: 10_000)
         #expect(right.bounded(nowSeconds: 10_000) == right)
-        let ahead = RepairMark(place: place, watermarkSeconds: 96_400, cutSeconds: 100_000)
+        let ahead = RepairMark(scope: scope, watermarkSeconds: 96_400, cutSeconds: 100_000)
         #expect(ahead.bounded(nowSeconds: 10_000) == right)
-        let absurd = RepairMark(place: place, watermarkSeconds: .min, cutSeconds: .max)
+        let absurd = RepairMark(scope: scope, watermarkSeconds: .min, cutSeconds: .max)
         #expect(absurd.bounded(nowSeconds: -5).watermarkSeconds == TokenTimeMap.never)
         #expect(absurd.bounded(nowSeconds: -5).cutSeconds == -5)
         #expect(TombstonePurge(mode: .repair, graceSeconds: 1).cut(ofWatermark: .max) == .max)

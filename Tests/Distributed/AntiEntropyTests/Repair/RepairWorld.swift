@@ -56,7 +56,7 @@ extension CoordinatedNode {
         let topology: Topology = self.topology
         let tables: [RepairTable] = others + [CoordinatedNode.repairTable(ReplicaWorld.table)]
         let made = ContinuousRepair(
-            ContinuousRepair.Parts(
+            ContinuousRepair.Services(
                 host: host, local: id, messenger: messages, liveness: liveness, watermarks: watermarks, missed: missed,
                 tables: { tables }, topology: { topology }), options)
         made.start()

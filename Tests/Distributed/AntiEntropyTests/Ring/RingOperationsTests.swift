@@ -206,7 +206,7 @@ import Testing
             while !node.leave.hasBegun { await world.pause(50) }
             // One edit stands for a snapshot that skips the steps of the abort.
             _ = try await other.log.change(timeout: .seconds(10)) { before in
-                try before.aborting(id)?.givingBack(id, after: before.changes[0].stepEpoch)
+                try before.aborting(id)?.revertingHandover(id, after: before.changes[0].stepEpoch)
                     .dropping(id, after: before.epoch + 1)
             }
             try await expect(.aborted, of: { try await end.value() })

@@ -187,7 +187,7 @@ enum RingWorldFailure: Error {
 }
 
 /// One node of a `RingWorld`.
-final class RingNodeUnderTest: PlacementControl, RangeReceiver, RangeKeeper, @unchecked Sendable {
+final class RingNodeUnderTest: PlacementControl, RangeReceiver, RangeStorage, @unchecked Sendable {
     let index: Int
     let id: NodeID
     let host: Host
@@ -238,8 +238,8 @@ final class RingNodeUnderTest: PlacementControl, RangeReceiver, RangeKeeper, @un
         options.cleanupDelay = .seconds(5)
         options.pendingWritesTimeout = .seconds(8)
         self.operations = RingOperations(
-            RingOperations.Parts(
-                host: host, local: id, log: log, messenger: messages, liveness: liveness, keeper: self,
+            RingOperations.Services(
+                host: host, local: id, log: log, messenger: messages, liveness: liveness, placementControl: self,
                 receiver: self, ranges: self, takeLeave: { [leave] in leave.take() },
                 stay: { [leave] in leave.stay() }, forget: { _ in }),
             settings: options)

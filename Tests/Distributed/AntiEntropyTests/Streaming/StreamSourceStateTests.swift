@@ -105,7 +105,7 @@ import Testing
             let pull = test.pull([.wholeRing])
             let times: TruncationTimes = test.nodes[1].truncations
             try await test.nodes[1].receiver.pull(pull, held: StreamSourceStateTests.silent)
-            return [times.begun(StreamWorld.table), times.finished(StreamWorld.table)]
+            return [times.started(StreamWorld.table), times.finished(StreamWorld.table)]
         }
         #expect(stamps == [42, 42])
     }

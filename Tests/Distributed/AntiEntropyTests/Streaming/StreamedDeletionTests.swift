@@ -179,7 +179,7 @@ import Testing
             let file: any DiskFile = try await source.host.disk.open(path, .update)
             try await file.write([UInt8](repeating: 0x55, count: 8), at: file.byteCount / 3)
             await file.close()
-            #expect(try await source.engine.verify(table: StreamWorld.table).damages.count == 1)
+            #expect(try await source.engine.verify(table: StreamWorld.table).corruptions.count == 1)
             let failure = await #expect(throws: StreamFailure.self) {
                 try await target.receiver.pull(test.pull([.wholeRing]), held: StreamedDeletionTests.silent)
             }

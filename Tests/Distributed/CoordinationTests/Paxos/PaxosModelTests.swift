@@ -140,8 +140,8 @@ private final class PaxosModel {
         let ballot = Ballot(
             microseconds: max(Int64(time / 4), proposers[index].highest.microseconds) + 1, tie: random.next())
         proposers[index].highest = ballot
-        let everybody: UInt64 = 1 << UInt64(replicas.count) - 1
-        proposers[index].phase = .preparing(PrepareRound(ballot, rule, asked: everybody), seen: nil)
+        let allPositions: UInt64 = 1 << UInt64(replicas.count) - 1
+        proposers[index].phase = .preparing(PrepareRound(ballot, rule, asked: allPositions), seen: nil)
         send(index) { _ in .prepare(ballot) }
     }
 
@@ -226,8 +226,8 @@ private final class PaxosModel {
     private func propose(
         _ index: Int, _ proposal: PaxosProposal, _ round: PrepareRound, outcome: CasHistory.Outcome?
     ) {
-        let everybody: UInt64 = 1 << UInt64(replicas.count) - 1
-        proposers[index].phase = .proposing(ProposeRound(rule, asked: everybody), proposal, outcome: outcome)
+        let allPositions: UInt64 = 1 << UInt64(replicas.count) - 1
+        proposers[index].phase = .proposing(ProposeRound(rule, asked: allPositions), proposal, outcome: outcome)
         send(index) { replica in
             let isMissing: Bool = self.bringsDecisionsAlong && round.lacksLatestCommit(replica)
             return .propose(proposal, decision: isMissing ? round.latestCommit : nil)

@@ -5,10 +5,10 @@ import Testing
 /// When a write may be acknowledged, and when it has failed.
 @Suite struct WriteQuorumTests {
     private static func quorum(_ needed: Int, of count: Int, countsHints: Bool = false) -> WriteQuorum {
-        let everybody: UInt64 = (1 << UInt64(count)) - 1
+        let allPositions: UInt64 = (1 << UInt64(count)) - 1
         return WriteQuorum(
-            ConsistencyRequirement([ConsistencyRequirement.Group(members: everybody, needed: needed)]),
-            sentTo: everybody,
+            ConsistencyRequirement([ConsistencyRequirement.Group(members: allPositions, needed: needed)]),
+            sentTo: allPositions,
             countsHints: countsHints)
     }
 

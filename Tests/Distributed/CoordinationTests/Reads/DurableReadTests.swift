@@ -184,13 +184,13 @@ extension ReplicaNode {
             if case .row(let row) = answer { found = row }
             let read: RowRead = try #require(rowReads[index].take())
             let observer = AwaitedRow()
-            let question = RowReads.Question(
+            let parameters = RowReads.Parameters(
                 table: ReplicaWorld.table, token: token, group: plan.readGroup(level), speculation: .never,
                 slot: 1, timeoutMilliseconds: 2_000)
             let frame = RowDigest.Frame(
                 columns: [ReplicaWorld.column], nowSeconds: host.time.wallSeconds, graceStart: 0)
             try rowReads[index].begin(
-                read, question, plan, row: found, shadow: shard.store.lastShadow,
+                read, parameters, plan, row: found, shadow: shard.store.lastShadow,
                 position: shard.store.lastReadPosition,
                 key: bytes.span.bytes, clustering: none.span.bytes, frame,
                 alive: plan.alive(views[index].liveness) & plan.readers, observer: observer, tag: 7)

@@ -259,7 +259,7 @@ import Testing
                 _ = try await old.begin(table, stamp: 9, at: 50)
                 let refused: Int64? = try await old.begin(table, stamp: 9, at: 99)
                 let new = try await TruncationTimes.open(directory: "/old", disk: host.disk)
-                return [refused, new.time(of: table), new.begun(table), new.finished(table)]
+                return [refused, new.time(of: table), new.started(table), new.finished(table)]
             }.value()
             #expect(times == [9, 77, 9, 9])
         }

@@ -347,10 +347,10 @@ final class KeptHints: HintSink, @unchecked Sendable {
 
     func missedHere(_ mutation: RawSpan) { missedHereCount += 1 }
 
-    func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64) { kept[node, default: 0] += 1 }
+    func keep(_ mutation: RawSpan, for node: NodeID, createdAtMicroseconds: Int64) { kept[node, default: 0] += 1 }
 
     func keepDurably(
-        _ mutation: RawSpan, for node: NodeID, madeAt: Int64, _ stored: @escaping @Sendable () -> Void
+        _ mutation: RawSpan, for node: NodeID, createdAtMicroseconds: Int64, _ stored: @escaping @Sendable () -> Void
     ) {
         kept[node, default: 0] += 1
         stored()

@@ -39,9 +39,9 @@ import Testing
         let hints = HintBatch(
             target: NodeID(UUID(high: 1, low: 2)),
             hints: [Hint(createdMicroseconds: 5, graceSeconds: 6, mutation: mutation)])
-        let place = RepairScope(table: ReplicaWorld.table, tokens: Token(-5)...Token(9))
+        let scope = RepairScope(table: ReplicaWorld.table, tokens: Token(-5)...Token(9))
         let mark = RepairMark(
-            place: place, watermarkSeconds: 6, cutSeconds: 7, owners: [NodeID(UUID(high: 1, low: 2))], isFinal: true)
+            scope: scope, watermarkSeconds: 6, cutSeconds: 7, owners: [NodeID(UUID(high: 1, low: 2))], isFinal: true)
         let open = StreamMessages.Open(
             session: UUID(high: 1, low: 2), epoch: 7, table: ReplicaWorld.table, pull: UUID(high: 5, low: 6),
             title: "Bootstrap", ranges: TokenRanges([Token(-5)...Token(9)]))
@@ -50,9 +50,9 @@ import Testing
             command: IndexCommand(
                 index: 7, terms: [.one([1]), .range(start: [2], end: [3], IndexPattern(bytes: [2], isEnd: true))],
                 partitions: .one(token: token, key: key), after: IndexedRowKey(token: token, key: key, clustering: [1]),
-                placeLimit: 5, entryLimit: 6))
+                rowKeyLimit: 5, entryLimit: 6))
         search.command.nearestTo = [0, 0, 0, 1]
-        let found = IndexResponse.places([IndexedRowKey(token: token, key: key, clustering: [2])], isComplete: true)
+        let found = IndexResponse.rowKeys([IndexedRowKey(token: token, key: key, clustering: [2])], isComplete: true)
         return [
             ("a mutation", "48ee488d", mutation),
             ("a prepare with a read", "53674eb0", bytes { prepare.write(to: &$0) }),

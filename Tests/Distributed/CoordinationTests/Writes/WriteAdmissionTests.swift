@@ -63,7 +63,7 @@ import Testing
         try test.run { test in
             let replica = try #require(test.nodes[2])
             try await Self.truncate(test, from: 1)
-            let stamp: Int64 = replica.truncationTimes.begun(ReplicaWorld.table)
+            let stamp: Int64 = replica.truncationTimes.started(ReplicaWorld.table)
             await #expect(throws: ReplicaError.truncated(stamp)) {
                 try await replica.replica.apply(Self.hint("a", at: stamp + 1, sent: WriteTicket(.hint, truncation: 0)))
             }

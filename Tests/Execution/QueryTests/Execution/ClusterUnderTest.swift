@@ -199,7 +199,7 @@ final class ClusterNode: @unchecked Sendable {
             identity: MessageIdentity(
                 node: member.id, address: member.internode, datacenter: member.datacenter, clusterName: "test",
                 clusterID: UUID(high: 5, low: 5), written: formats), callbacks: MessageCallbacks { clock.current })
-        let parts = NodeCoordination.Parts(
+        let parts = NodeCoordination.Services(
             host: host, local: member.id, liveness: liveness, messages: messages, clock: clock,
             hints: try await HintStore.open(host: host, options: HintOptions(directory: "data/hints")),
             truncations: try await TruncationTimes.open(directory: "data/metadata", disk: host.disk),

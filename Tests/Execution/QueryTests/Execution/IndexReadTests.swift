@@ -136,7 +136,7 @@ import Testing
         let group: ShardGroup = node.group
         let table = try #require(group.executors[0].catalog.schema.table("ks", "t"))
         let states = try node.world.run { try await group.engine.indexStates(table: table.id) }
-        #expect(states["i"]?.missingFileCount == 0 && states["i"]?.entryCount == 50)
+        #expect(states["i"]?.unindexedSSTableCount == 0 && states["i"]?.entryCount == 50)
     }
 
     /// Files get their part of the index, and are merged, between searches.

@@ -18,7 +18,7 @@ extension NodeContext {
         let context = NodeContext(
             local: local, host: host, sources: sources,
             schemaChanges: SchemaChanges(log: log, host: host, timeout: .seconds(10)), roleChanges: nil, limits: limits,
-            noteTombstones: { _ in }, exportTrace: nil)
+            reportTombstones: { _ in }, exportTrace: nil)
         context.runBackup.bind { _, _ in throw CQLError.invalid(message: "This node has no backups.") }
         return context
     }

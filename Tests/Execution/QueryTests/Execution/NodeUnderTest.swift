@@ -72,7 +72,7 @@ final class NodeUnderTest: Sendable {
             id: local, internode: address, native: address, datacenter: "dc1", rack: "rack1", tokens: [Token(0)],
             state: .normal, releaseVersion: ServerVersions.release)
         return NodeCoordination(
-            NodeCoordination.Parts(
+            NodeCoordination.Services(
                 host: host, local: local, liveness: Liveness(local: local), messages: messages, clock: clock,
                 hints: hints,
                 truncations: try await TruncationTimes.open(directory: "data/metadata", disk: host.disk),
@@ -87,7 +87,7 @@ final class NodeUnderTest: Sendable {
         local.hostID = description.hostID
         let address = SocketAddress.loopback(port: 7000)
         return MetadataLog(
-            host: host, messenger: coordination.parts.messages, directory: "data/metadata",
+            host: host, messenger: coordination.services.messages, directory: "data/metadata",
             identity: MetadataLog.Identity(
                 local, internode: address, native: address, releaseVersion: ServerVersions.release))
     }

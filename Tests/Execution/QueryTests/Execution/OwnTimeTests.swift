@@ -75,7 +75,7 @@ import Testing
     @Test func aNodeWhoseClockMostOthersKnowToBeWrongGivesNoTimes() throws {
         let node = try NodeUnderTest(Self.table, "CREATE TABLE counts (k int PRIMARY KEY, n counter)")
         var skew = ClockSkew()
-        skew.isFarOff = true
+        skew.isOutvoted = true
         skew.aheadMicroseconds = 600_000_000
         node.group.executors[0].coordination.view.clock.data.apply(skew)
         let insert = "INSERT INTO t (k, c, v) VALUES (1, 1, 'x')"

@@ -1,3 +1,4 @@
+@testable import NodeRuntime
 import Driver
 import Environment
 import Glibc

@@ -15,13 +15,13 @@ extension FormatVersion {
     ) -> UpgradeStatus {
         var value: ClusterMetadata = metadata(3)
         value.formats = written
-        let told: [EndpointState] = known.map { number, formats in
+        let endpoints: [EndpointState] = known.map { number, formats in
             var state = GossipState(local: node(number), generation: started[number] ?? 1_000)
             state.set(.releaseVersion, "5.0.2")
             if let formats { state.set(.formats, "\(formats)") }
             return state.own
         }
-        return UpgradeStatus(value, told: told) { id in !down.contains { node($0) == id } }
+        return UpgradeStatus(value, endpoints: endpoints) { id in !down.contains { node($0) == id } }
     }
 
     @Test func itWaitsForNodesOfAnEarlierRelease() {

@@ -25,16 +25,16 @@ import Testing
         let nodes: [NodeID] = (1...200).map { NodeID(UUID(high: 0, low: $0)) }
         let liveness = Liveness(local: nodes[0])
         // It may say so before this node has seen it up.
-        liveness.set(nodes[1], takesWrites: false)
+        liveness.set(nodes[1], acceptsWrites: false)
         // The table grows meanwhile.
         for node in nodes { liveness.set(node, alive: true) }
-        #expect(liveness.isAlive(nodes[1]) && !liveness.takesWrites(nodes[1]))
-        #expect(liveness.takesWrites(nodes[2]) && liveness.alive.count == 200)
+        #expect(liveness.isAlive(nodes[1]) && !liveness.acceptsWrites(nodes[1]))
+        #expect(liveness.acceptsWrites(nodes[2]) && liveness.alive.count == 200)
         liveness.set(nodes[1], alive: false)
         #expect(!liveness.isAlive(nodes[1]))
         liveness.set(nodes[1], alive: true)
-        #expect(!liveness.takesWrites(nodes[1]))
-        liveness.set(nodes[1], takesWrites: true)
-        #expect(liveness.takesWrites(nodes[1]))
+        #expect(!liveness.acceptsWrites(nodes[1]))
+        liveness.set(nodes[1], acceptsWrites: true)
+        #expect(liveness.acceptsWrites(nodes[1]))
     }
 }

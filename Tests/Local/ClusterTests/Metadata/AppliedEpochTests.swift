@@ -9,8 +9,8 @@ import Testing
         let world = SimulatedWorld(seed: 1)
         let host: Host = world.makeHost(name: "a").host
         let applied = AppliedEpoch()
-        #expect(applied.obstacle(to: 0) == nil)
-        #expect(applied.obstacle(to: 1) != nil)
+        #expect(applied.pendingReason(to: 0) == nil)
+        #expect(applied.pendingReason(to: 1) != nil)
         let loop: any Loop = host.loops[0]
         let outcome: [Bool] = try world.run(on: loop) {
             host.background.run("reach", on: loop) {
@@ -31,11 +31,11 @@ import Testing
         let applied = AppliedEpoch()
         applied.reached(3)
         applied.failed("no space is left")
-        #expect(applied.obstacle(to: 3) == nil)
-        #expect(applied.obstacle(to: 4) == "no space is left")
+        #expect(applied.pendingReason(to: 3) == nil)
+        #expect(applied.pendingReason(to: 4) == "no space is left")
         applied.reached(4)
         applied.reached(2)
         #expect(applied.epoch == 4)
-        #expect(applied.obstacle(to: 4) == nil)
+        #expect(applied.pendingReason(to: 4) == nil)
     }
 }

@@ -210,7 +210,7 @@ struct ChangingRing {
         #expect(throws: RingChangeRefused.superseded) {
             _ = try present.ending(id, after: present.changes[0].stepEpoch)
         }
-        present = try stepped(present) { try $0.givingBack(id, after: $0.changes[0].stepEpoch) }
+        present = try stepped(present) { try $0.revertingHandover(id, after: $0.changes[0].stepEpoch) }
         present = try stepped(present) { try $0.dropping(id, after: $0.changes[0].stepEpoch) }
         #expect(present.changes.isEmpty)
         #expect(present.member(node(9))?.state == .left)

@@ -24,7 +24,7 @@ import Testing
 
     @Test func aNodeThatMostOthersAreFarFromIsWrong() {
         let skew = Self.skew([-600_000, -600_000])
-        #expect(skew.isFarOff)
+        #expect(skew.isOutvoted)
         #expect(skew.fault == "clock is 9 minutes ahead")
         #expect(skew.skewedPeers.count == 2)
     }
@@ -32,14 +32,14 @@ import Testing
     @Test(arguments: [[600_000], [600_000, 0], [600_000, -600_000]])
     func aNodeThatNoMajorityIsFarFromIsNot(ahead: [Int]) {
         let skew = Self.skew(ahead)
-        #expect(!skew.isFarOff)
+        #expect(!skew.isOutvoted)
         #expect(skew.fault == nil)
         #expect(!skew.skewedPeers.isEmpty)
         #expect(skew.correctionMicroseconds == 0)
     }
 
     @Test func membersThatNobodyHeardCountAsRight() {
-        #expect(!Self.skew([-600_000, -600_000], unheard: 2).isFarOff)
+        #expect(!Self.skew([-600_000, -600_000], unheard: 2).isOutvoted)
     }
 
     @Test func smallDifferencesAreEvenedOutTowardsTheMiddle() {
@@ -54,8 +54,8 @@ import Testing
         var differences = ClockDifferences()
         differences.setPeers([Self.node(1), Self.node(2)])
         for number in 1...2 { differences.record(Self.node(number), clock: Self.now, asked: 0, answered: 100) }
-        #expect(!differences.skew(wall: Self.now, monotonic: 50).isFarOff)
-        #expect(differences.skew(wall: Self.now + 5_000_000, monotonic: 50).isFarOff)
+        #expect(!differences.skew(wall: Self.now, monotonic: 50).isOutvoted)
+        #expect(differences.skew(wall: Self.now + 5_000_000, monotonic: 50).isOutvoted)
     }
 
     @Test func aClockThatWasSetElsewhereIsBelievedWithItsNextAnswer() {

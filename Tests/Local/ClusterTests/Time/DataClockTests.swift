@@ -30,7 +30,7 @@ import Testing
         machine.time.jump(byMicroseconds: jump)
         #expect(clock.agreed == before)
         var skew: ClockSkew = ClockSkew()
-        (skew.isFarOff, skew.aheadMicroseconds) = (true, jump)
+        (skew.isOutvoted, skew.aheadMicroseconds) = (true, jump)
         clock.apply(skew)
         #expect(clock.agreed == before)
         clock.apply(ClockSkew())
@@ -68,7 +68,7 @@ import Testing
         let wrong = clock.next(atWall: now, after: &one)
         machine.time.jump(byMicroseconds: -3_600_000_000)
         #expect(clock.next(atWall: now, after: &other) == now)
-        #expect(try #require(clock.givenAhead) >= wrong)
+        #expect(try #require(clock.latestFutureTimestamp) >= wrong)
         #expect(clock.next(atWall: now, after: &one) == now + 1)
     }
 
@@ -88,23 +88,23 @@ import Testing
         let wrong: Int64 = clock.next()
         machine.time.jump(byMicroseconds: -3_600_000_000)
         #expect(clock.next() == now)
-        #expect(clock.givenAhead == wrong)
-        #expect(clock.needsCare)
+        #expect(clock.latestFutureTimestamp == wrong)
+        #expect(clock.needsSlowPath)
         machine.time.jump(byMicroseconds: 3_600_000_001)
-        #expect(clock.givenAhead == nil)
-        #expect(!clock.needsCare)
+        #expect(clock.latestFutureTimestamp == nil)
+        #expect(!clock.needsSlowPath)
     }
 
     @Test func aClockThatIsPutBackALittleGoesOnFromWhereItWas() {
         let last: Int64 = clock.next()
         machine.time.jump(byMicroseconds: -400_000)
         #expect(clock.next() == last + 1)
-        #expect(clock.givenAhead == nil)
+        #expect(clock.latestFutureTimestamp == nil)
     }
 
     @Test func whatAFormerProcessGaveIsRemembered() {
         clock.resume(after: now + 5_000_000)
-        #expect(clock.givenAhead == now + 5_000_000)
+        #expect(clock.latestFutureTimestamp == now + 5_000_000)
         #expect(clock.next() == now)
     }
 }

@@ -70,7 +70,7 @@ import Testing
                 let row: String? = try await test.readRow(
                     key: insert(key).key, row: 1, now: test.host.time.wallSeconds)
                 if row != nil { found += 1 }
-            } catch StorageError.damaged { failed += 1 }
+            } catch StorageError.corrupt { failed += 1 }
         }
         return (found, failed)
     }
@@ -83,8 +83,8 @@ import Testing
             for round in 1...8 { try await CorruptSSTableTests.write(0..<20, to: test, at: Int64(round) * 100) }
             try await test.host.time.sleep(for: .seconds(5))
             #expect(table.sstables.count < 6)
-            #expect(table.rangeState.corruptSSTables.count == 1 && test.engine.health.setAside.count == 1)
-            let lost: TokenRanges = try #require(test.engine.health.setAside.first?.lost)
+            #expect(table.rangeState.corruptSSTables.count == 1 && test.engine.health.quarantinedSSTables.count == 1)
+            let lost: TokenRanges = try #require(test.engine.health.quarantinedSSTables.first?.lost)
             #expect(!lost.isEmpty && lost.share < 0.2)
             #expect(try await CorruptSSTableTests.count(test, 20..<300).1 > 0)
         }
@@ -94,7 +94,7 @@ import Testing
         try run(after: CorruptSSTableTests.spoilBlock) { test, table, _ in
             _ = try await CorruptSSTableTests.count(test)
             try await test.waitUntilCorruptionIsExamined()
-            let file: QuarantinedSSTable = try #require(test.engine.health.setAside.first)
+            let file: QuarantinedSSTable = try #require(test.engine.health.quarantinedSSTables.first)
             try await test.engine.heal(file) { (lost, _) throws(StorageError) in
                 for key in 0..<300 where lost.contains(CorruptSSTableTests.insert(key).token) {
                     try await test.write(CorruptSSTableTests.insert(key))
@@ -103,7 +103,7 @@ import Testing
             }
             let (found, failed) = try await CorruptSSTableTests.count(test)
             #expect(found == 300 && failed == 0)
-            #expect(table.rangeState.corruptSSTables.isEmpty && test.engine.health.setAside.isEmpty)
+            #expect(table.rangeState.corruptSSTables.isEmpty && test.engine.health.quarantinedSSTables.isEmpty)
         }
     }
 
@@ -129,7 +129,7 @@ import Testing
             machine.disk.flipBit(3, ofByte: 600, in: newer.table.path)
             _ = try? await test.visible(now: host.time.wallSeconds)
             try await host.time.sleep(for: .seconds(1))
-            let file: QuarantinedSSTable = try #require(test.engine.health.setAside.first)
+            let file: QuarantinedSSTable = try #require(test.engine.health.quarantinedSSTables.first)
             try await test.engine.heal(file) { (lost, _) throws(StorageError) in
                 let now: Int64 = host.time.wallSeconds
                 return HealingProof(runs: lost.runs.map { HealingProof.Run(tokens: $0, purgedBeforeSeconds: now) })
@@ -141,15 +141,15 @@ import Testing
     @Test func aFileThatIsMissingDoesNotKeepTheNodeFromStarting() throws {
         let corruption: Corruption = { disk, path in disk.deleteFile(path) }
         try run(after: corruption) { test, table, _ in
-            #expect(test.engine.health.setAside.count == 1 && table.rangeState.lostFiles.count == 1)
+            #expect(test.engine.health.quarantinedSSTables.count == 1 && table.rangeState.lostFiles.count == 1)
             let (found, failed) = try await CorruptSSTableTests.count(test)
             #expect(found == 0 && failed == 300)
             await #expect(throws: StorageError.self) { try await test.visible(now: test.host.time.wallSeconds) }
             try await test.waitUntilCorruptionIsExamined()
-            #expect(test.engine.health.setAside.first?.lost == TokenRanges([test.engine.shards[0].tokens]))
+            #expect(test.engine.health.quarantinedSSTables.first?.lost == TokenRanges([test.engine.shards[0].tokens]))
             try await CorruptSSTableTests.write(300..<310, to: test)
             let outcome: ScrubOutcome = try await test.engine.scrub(table: CorruptSSTableTests.table)
-            #expect(outcome.corrupt.map(\.fate) == [.lostWithDeletions])
+            #expect(outcome.corrupt.map(\.outcome) == [.lostWithDeletions])
             #expect(try await test.visible(now: test.host.time.wallSeconds).count == 10)
         }
     }
@@ -176,11 +176,11 @@ import Testing
             let shard: ShardStore = test.engine.shards[0]
             shard.maintenance.corruption.examineAgain(try #require(shard.table(CorruptSSTableTests.table)))
             try await test.wait(until: "the SSTable is readable again", within: .seconds(5)) {
-                test.engine.health.setAside.isEmpty
+                test.engine.health.quarantinedSSTables.isEmpty
             }
             let counted: (found: Int, failed: Int) = try await CorruptSSTableTests.count(test)
             #expect(counted == (300, 0))
-            #expect(test.engine.health.setAside.isEmpty && test.engine.health.healedCount == 1)
+            #expect(test.engine.health.quarantinedSSTables.isEmpty && test.engine.health.healedCount == 1)
             await test.engine.close()
         }
     }
@@ -193,7 +193,7 @@ import Testing
             for round in 1...8 { try await CorruptSSTableTests.write(0..<20, to: test, at: Int64(round) * 100) }
             try await test.host.time.sleep(for: .seconds(5))
             #expect(table.sstables.count < 6 && table.rangeState.corruptSSTables.count == 1)
-            let lost: TokenRanges = try #require(test.engine.health.setAside.first?.lost)
+            let lost: TokenRanges = try #require(test.engine.health.quarantinedSSTables.first?.lost)
             let missing: Int = (0..<300).count { lost.contains(CorruptSSTableTests.insert($0).token) }
             #expect(missing == failed)
         }
@@ -209,7 +209,7 @@ import Testing
                 #expect(counted == (300, 0), "offset \(offset)")
                 // It was written anew.
                 #expect(
-                    test.engine.health.setAside.isEmpty && table.rangeState.corruptSSTables.isEmpty, "offset \(offset)")
+                    test.engine.health.quarantinedSSTables.isEmpty && table.rangeState.corruptSSTables.isEmpty, "offset \(offset)")
                 #expect(test.engine.health.healedCount == 1, "offset \(offset)")
             }
         }

@@ -53,7 +53,7 @@ import Testing
                 let row: String? = try await test.readRow(
                     key: insert(key).key, row: 1, now: test.host.time.wallSeconds)
                 if row != nil { found += 1 }
-            } catch StorageError.damaged { failed += 1 }
+            } catch StorageError.corrupt { failed += 1 }
         }
         return (found, failed)
     }
@@ -78,7 +78,7 @@ import Testing
         try world.run(on: second.loops[0]) {
             let test = try await EngineUnderTest.open(DamagedLogTests.options, host: second)
             try await test.waitUntilCorruptionIsExamined()
-            let file: QuarantinedSSTable = try #require(test.engine.health.setAside.first)
+            let file: QuarantinedSSTable = try #require(test.engine.health.quarantinedSSTables.first)
             #expect(file.lost == TokenRanges([test.engine.shards[0].tokens]))
             try await test.engine.heal(file) { (_, _) throws(StorageError) in
                 for key in 0..<UInt8(50) { try await test.write(DamagedLogTests.insert(key)) }
@@ -87,7 +87,7 @@ import Testing
             // What was whole of the log is there too.
             let counted: (found: Int, failed: Int) = try await DamagedLogTests.count(test)
             #expect(counted.failed == 0 && counted.found >= 50)
-            #expect(test.engine.health.setAside.isEmpty)
+            #expect(test.engine.health.quarantinedSSTables.isEmpty)
             await test.engine.close()
         }
     }
@@ -97,7 +97,7 @@ import Testing
         try world.run(on: host.loops[0]) {
             let test = try await EngineUnderTest.open(DamagedLogTests.options, host: host, logLoss: .healable)
             try await host.time.sleep(for: .seconds(1))
-            #expect(Set(test.engine.health.setAside.map { $0.gainedSeconds == nil }) == [true, false])
+            #expect(Set(test.engine.health.quarantinedSSTables.map { $0.gainedSeconds == nil }) == [true, false])
         }
     }
 
@@ -134,7 +134,7 @@ import Testing
             do {
                 _ = try await EngineUnderTest.open(DamagedLogTests.options, host: host, logLoss: .final)
                 Issue.record("the node has started")
-            } catch StorageError.damaged(let path, _, _) {
+            } catch StorageError.corrupt(let path, _, _) {
                 #expect(path.hasPrefix("/var/log/"))
             }
         }

@@ -110,7 +110,7 @@ import Testing
         let records: [CompactionRecord] = try run(files: 2) { test, _ in
             let heard = Mutex<[CompactionRecord]>([])
             let box = Heard()
-            try await test.engine.watchCompactions { record in box.add(record) }
+            try await test.engine.observeCompactions { record in box.add(record) }
             _ = heard
             try await test.engine.collectGarbage(table: MaintenanceTests.table)
             return box.all
@@ -130,8 +130,8 @@ import Testing
     @Test func filesInThePresentFormNeedNoUpgrade() throws {
         let (upgraded, all) = try run(files: 2) { test, _ in
             (
-                try await test.engine.rewrite(table: MaintenanceTests.table, onlyOld: true, as: .upgrade),
-                try await test.engine.rewrite(table: MaintenanceTests.table, onlyOld: false, as: .upgrade)
+                try await test.engine.rewrite(table: MaintenanceTests.table, onlyOlderFormats: true, as: .upgrade),
+                try await test.engine.rewrite(table: MaintenanceTests.table, onlyOlderFormats: false, as: .upgrade)
             )
         }
         #expect(upgraded == 0 && all == 2)
@@ -144,8 +144,8 @@ import Testing
             for _ in 0..<3 { _ = machine.disk.flipRandomBit(in: files[0]) }
             return (good, try await test.engine.verify(table: MaintenanceTests.table))
         }
-        #expect(good.fileCount == 2 && good.damages.isEmpty)
-        #expect(bad.fileCount == 2 && bad.damages.count <= 1)
+        #expect(good.fileCount == 2 && good.corruptions.isEmpty)
+        #expect(bad.fileCount == 2 && bad.corruptions.count <= 1)
     }
 
     @Test func verifyingSeesWhatIsInMemoryAndNoLongerOnTheDisk() throws {
@@ -158,15 +158,15 @@ import Testing
             await end.close()
             return (missing, try await test.engine.verify(table: MaintenanceTests.table))
         }
-        #expect(missing.fileCount == 2 && missing.damages.count == 1)
-        #expect("\(missing.damages)".contains("it is missing"))
-        #expect(cut.damages.count == 2)
+        #expect(missing.fileCount == 2 && missing.corruptions.count == 1)
+        #expect("\(missing.corruptions)".contains("it is missing"))
+        #expect(cut.corruptions.count == 2)
     }
 
     @Test func aSnapshotSaysWhatIsInItAndGoesWhenItIsRemoved() throws {
         let (snapshots, files, left) = try run(files: 1) { test, machine in
             test.engine.describeTables { "CREATE TABLE \($0.name)" }
-            try await test.engine.snapshot(named: "one", lasting: 5_000)
+            try await test.engine.snapshot(named: "one", ttlMilliseconds: 5_000)
             try await test.engine.compact(table: MaintenanceTests.table)
             try await test.engine.snapshot(named: "two", tables: [MaintenanceTests.table], flushes: false)
             let all: [Snapshot] = try await test.engine.snapshots()
@@ -217,7 +217,7 @@ import Testing
                 return nil
             } catch { return error as? StorageError }
         }
-        guard case .damaged(_, _, let reason)? = failure else { return #expect(Bool(false), "\(failure as Any)") }
+        guard case .corrupt(_, _, let reason)? = failure else { return #expect(Bool(false), "\(failure as Any)") }
         #expect(reason.contains("\(other)"))
     }
 

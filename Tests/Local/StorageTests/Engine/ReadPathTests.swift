@@ -141,7 +141,7 @@ import Testing
             // What others write does not matter to a partition.
             #expect(try ReadPathTests.isDurable(1, table, shard))
             #expect(try !ReadPathTests.isDurable(2, table, shard))
-            #expect(!shard.isLastReadDoubtful)
+            #expect(!shard.isLastReadNeverDurable)
             try await test.waiters[0].wait(for: position, shard.log)
             #expect(try ReadPathTests.isDurable(2, table, shard))
             // A log that fails leaves what it did not take in doubt, and nothing else.
@@ -150,9 +150,9 @@ import Testing
             let lost: LogPosition = try apply(1, at: 30)
             await #expect(throws: StorageError.self) { try await test.waiters[0].wait(for: lost, shard.log) }
             #expect(try !ReadPathTests.isDurable(1, table, shard))
-            #expect(shard.isLastReadDoubtful)
+            #expect(shard.isLastReadNeverDurable)
             #expect(try ReadPathTests.isDurable(2, table, shard))
-            #expect(!shard.isLastReadDoubtful)
+            #expect(!shard.isLastReadNeverDurable)
         }
     }
 

@@ -76,7 +76,7 @@ import Testing
         let disk: SimulatedDisk = node.machine.disk
         try node.run { test in
             try await RecoverableDropTests.drop(test, .cleanup)
-            try await test.engine.snapshot(named: "cleanup-mine", lasting: 60_000)
+            try await test.engine.snapshot(named: "cleanup-mine", ttlMilliseconds: 60_000)
             try await test.engine.reclaimDiskSpace()
             #expect(try await test.engine.snapshots().count == 2)
             disk.faults.capacityByteCount = disk.usedByteCount + (1 << 20)

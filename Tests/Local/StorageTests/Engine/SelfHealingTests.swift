@@ -10,7 +10,7 @@ import Testing
 @Suite struct SelfHealingTests {
     /// Heals with replicas that have nothing, and that were last repaired at a given second.
     private static func heal(_ test: EngineUnderTest, repairedAt seconds: Int64?) async throws {
-        let file: QuarantinedSSTable = try #require(test.engine.health.setAside.first)
+        let file: QuarantinedSSTable = try #require(test.engine.health.quarantinedSSTables.first)
         try await test.engine.heal(file) { (lost, _) throws(StorageError) in
             guard let seconds else { return HealingProof() }
             return HealingProof(runs: lost.runs.map { HealingProof.Run(tokens: $0, purgedBeforeSeconds: seconds) })
@@ -144,7 +144,7 @@ import Testing
         try node.run { test in try await test.write(0..<10, at: 5) }
         node.machine.disk.deleteFile(node.sstables[0])
         try node.run { test in
-            let file: QuarantinedSSTable = try #require(test.engine.health.setAside.first)
+            let file: QuarantinedSSTable = try #require(test.engine.health.quarantinedSSTables.first)
             try await test.engine.heal(file) { (lost, sources) throws(StorageError) in
                 try await test.write(0..<10, at: 5)
                 // The incomplete replica has lost the tombstones of these, and the complete one has purged them.
@@ -167,7 +167,7 @@ import Testing
         let bytes: [UInt8] = try #require(disk.contents(of: path))
         disk.deleteFile(path)
         try node.run { test in
-            try await test.engine.noteIncompleteSource(for: try #require(test.engine.health.setAside.first))
+            try await test.engine.noteIncompleteSource(for: try #require(test.engine.health.quarantinedSSTables.first))
         }
         if !returnsWhileRunning { disk.putFile(bytes, at: path) }
         try node.run { test in
@@ -188,13 +188,13 @@ import Testing
         let bytes: [UInt8] = try #require(disk.contents(of: path))
         disk.deleteFile(path)
         try node.run { test in
-            try await test.engine.noteIncompleteSource(for: try #require(test.engine.health.setAside.first))
+            try await test.engine.noteIncompleteSource(for: try #require(test.engine.health.quarantinedSSTables.first))
         }
         disk.putFile(bytes, at: path)
         disk.flipBit(0, ofByte: bytes.count / 4, in: path)
         try node.run { test in
             try await test.host.time.sleep(for: .seconds(10))
-            let files: [QuarantinedSSTable] = test.engine.health.setAside
+            let files: [QuarantinedSSTable] = test.engine.health.quarantinedSSTables
             let returned: QuarantinedSSTable = try #require(files.first { $0.path == path })
             #expect(!returned.incompleteRanges.contains(returned.tokens))
             #expect(TokenRanges(files.flatMap(\.incompleteRanges.runs)).contains(returned.tokens))

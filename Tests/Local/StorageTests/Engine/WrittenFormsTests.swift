@@ -56,7 +56,7 @@ import Testing
         let found: [String: String] = try world.run(on: machine.host.loops[0]) {
             var options = StorageOptions(dataDirectory: "/data", commitLogDirectory: "/log")
             options.isCompactionEnabled = false
-            options.fileForm = form
+            options.sstableFormat = form
             options.segmentByteCount = 1 << 20
             let engine = try await StorageEngine.open(options, host: machine.host, tables: [Self.table])
             let table = try #require(engine.shards[0].table(EngineChange.table))

@@ -60,11 +60,11 @@ import Testing
         try onDisk { disk in
             let model = TableModel(FileSizeTests.partitions(0..<10_000))
             var sizes: [Int] = []
-            for form in SSTableFormat.allCases {
+            for format in SSTableFormat.allCases {
                 let options: SSTableWriter.Options = writerOptions(
-                    generation: UInt64(form.rawValue), compression: compression, blockByteCount: 16_384,
+                    generation: UInt64(format.rawValue), compression: compression, blockByteCount: 16_384,
                     expected: 10_000,
-                    form: form)
+                    format: format)
                 sizes.append(try #require(try await write(model, disk: disk, options: options)).byteCount)
             }
             #expect(sizes[1] * 3 < sizes[0] * 2, "\(sizes) bytes for 10,000 rows")

@@ -24,13 +24,13 @@ import Testing
             let read: [ModelPartition] = try await readAll(old.makeCursor(everything, cache: nil))
             #expect(read == model.answer(everything))
             var merged: [[ModelPartition]] = []
-            for (generation, form) in [(UInt64(2), SSTableFormat.first), (3, .packed)] {
+            for (generation, format) in [(UInt64(2), SSTableFormat.first), (3, .packed)] {
                 let job = CompactionJob(
                     purge: .nothing(nowSeconds: 0), directory: "/t", disk: disk, time: machine.host.time
-                ) { writerOptions(generation: generation, form: form) }
+                ) { writerOptions(generation: generation, format: format) }
                 _ = try await CompactionRun(inputs: [old]).run(job)
                 let new = try await SSTable.open(path: "/t/\(generation).sst", disk: disk)
-                #expect(new.format == form)
+                #expect(new.format == format)
                 try await new.verify()
                 merged.append(try await readAll(new.makeCursor(everything, cache: nil)))
             }

@@ -18,7 +18,7 @@ import Testing
         try world.run {
             try await disk.createDirectory("/t")
             _ = try await write(
-                model, disk: disk, options: writerOptions(compression: compression, form: seed < 3 ? .first : .packed))
+                model, disk: disk, options: writerOptions(compression: compression, format: seed < 3 ? .first : .packed))
         }
         let intact: [UInt8] = try #require(machine.disk.contents(of: "/t/1.sst"))
         var generator = SeededGenerator(seed: seed)
@@ -45,7 +45,7 @@ import Testing
             #expect(read == model.answer(command))
             try await table.verify()
             return false
-        } catch StorageError.damaged(let file, _, _) {
+        } catch StorageError.corrupt(let file, _, _) {
             #expect(file == "/t/2.sst")
             return true
         }
@@ -67,7 +67,7 @@ import Testing
                 do {
                     _ = try await SSTable.open(path: "/t/2.sst", disk: disk)
                     Issue.record("a file of \(count) bytes was opened")
-                } catch StorageError.damaged {
+                } catch StorageError.corrupt {
                     // Expected.
                 }
             }

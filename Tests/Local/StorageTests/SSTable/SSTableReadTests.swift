@@ -22,7 +22,7 @@ import Testing
                 partitionCount: 1 + Int(seed) * 3, rowLimit: seed % 2 == 0 ? 120 : 5, seed: seed)
             let options = writerOptions(
                 compression: compression, blockByteCount: seed % 4 == 0 ? 4_096 : 256,
-                form: seed % 3 == 1 ? .first : .packed)
+                format: seed % 3 == 1 ? .first : .packed)
             let description = try #require(try await write(model, disk: disk, options: options))
             let table = try await SSTable.open(path: description.path, disk: disk)
             #expect(table.statistics == description.statistics)

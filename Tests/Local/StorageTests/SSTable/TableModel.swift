@@ -194,12 +194,12 @@ func readAll(
 /// Options for small blocks, so that small tables have many of them and two levels of index.
 func writerOptions(
     generation: UInt64 = 1, compression: BlockCompression = .lz4, blockByteCount: Int = 256, expected: Int = 100,
-    filterChance: Double = 0.01, form: SSTableFormat = .newest
+    filterChance: Double = 0.01, format: SSTableFormat = .newest
 ) -> SSTableWriter.Options {
     let table = TableDefinition(
         keyspace: "k", name: "t", id: UUID(high: 1, low: 2), columns: [], nextColumnID: 10)
     var options = SSTableWriter.Options(
-        table: table, form: form, generation: generation, expectedPartitionCount: expected, logPosition: 7,
+        table: table, format: format, generation: generation, expectedPartitionCount: expected, logPosition: 7,
         createdSeconds: 500)
     options.compression = compression
     options.blockByteCount = blockByteCount

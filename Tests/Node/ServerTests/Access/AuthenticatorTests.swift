@@ -1,3 +1,4 @@
+@testable import NodeRuntime
 import AdminProtocol
 import CQL
 import Coordination
@@ -57,7 +58,7 @@ private final class CountingHashing: PasswordHashing {
         options.enforcesPermissions = true
         authenticator = Authenticator(
             options, datacenter: "dc1", on: host,
-            NodeLog(levels: LogLevels(usual: .info), time: plain.time) { _ in }.logger("access"))
+            NodeLog(levels: LogLevels(defaultLevel: .info), time: plain.time) { _ in }.logger("access"))
         authenticator.apply(Self.rules("one"))
     }
 

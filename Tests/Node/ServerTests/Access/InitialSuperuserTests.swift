@@ -1,3 +1,4 @@
+@testable import NodeRuntime
 import CQL
 import Cluster
 import Driver

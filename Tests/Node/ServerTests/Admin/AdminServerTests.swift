@@ -1,3 +1,4 @@
+@testable import NodeRuntime
 import AdminProtocol
 import DataModel
 import Environment
@@ -302,7 +303,7 @@ private final class ByteClient: ConnectionHandler, @unchecked Sendable {
         let host: Host = self.host
         let report: OperationReport = try world.run(on: host.loops[0]) {
             try await AdminClient("127.0.0.1", port: 7_199, host: host).operate(
-                "/work", [HTTPRequest.Parameter("fails", "true")], hear: { _ in })
+                "/work", [HTTPRequest.Parameter("fails", "true")], onProgress: { _ in })
         }
         #expect(report.state == .failed && report.reason == "It went wrong.")
     }

@@ -18,8 +18,8 @@ import Testing
     private func backUpAndTruncate(_ indexes: [Int], of nodes: OperatedCluster) async throws {
         try await nodes.fill(.all)
         for index in indexes {
-            let table = try #require(nodes[index].running?.parts.metadata.current?.schema.table("k", "t"))
-            try await nodes[index].perform { try await $0.parts.engine.snapshot(named: "s", tables: [table.id]) }
+            let table = try #require(nodes[index].running?.services.metadata.current?.schema.table("k", "t"))
+            try await nodes[index].perform { try await $0.services.engine.snapshot(named: "s", tables: [table.id]) }
             let disk = nodes[index].machine.disk
             for path in disk.files(under: "/data/snapshots/s") where path.hasSuffix(".sst") {
                 let name = try #require(path.split(separator: "/").last)
@@ -60,12 +60,12 @@ import Testing
                 try await nodes.query("CREATE TABLE k.fresh (id int PRIMARY KEY)")
             }
             try await nodes[0].perform { node in
-                let target = LiveImportTarget(node.parts)
+                let target = LiveImportTarget(node.services)
                 while try target.table("k", "fresh") == nil {
-                    try await node.parts.host.time.sleep(for: .milliseconds(1))
+                    try await node.services.host.time.sleep(for: .milliseconds(1))
                 }
                 let table = try #require(try target.table("k", "fresh")).id
-                let early = try await TableIngest.begin(table, in: node.parts.engine)
+                let early = try await TableIngest.begin(table, in: node.services.engine)
                 #expect(early == nil)
                 try await target.begin(table)
                 await target.end()
@@ -81,13 +81,13 @@ import Testing
             let bytes = try #require(disk.files(under: "/restore").first.flatMap(disk.contents))
             for number in 100..<300 { disk.putFile(bytes, at: "/restore/0/\(number).sst") }
             disk.faults.latency = SimulatedLatency(minimum: .milliseconds(10), maximum: .milliseconds(11))
-            let parts = try #require(nodes[0].running).parts
-            let table = try #require(parts.metadata.current?.schema.table("k", "t")).id
-            let tokens = try #require(parts.metadata.current?.member(nodes.id(1))).tokens
+            let services = try #require(nodes[0].running).services
+            let table = try #require(services.metadata.current?.schema.table("k", "t")).id
+            let tokens = try #require(services.metadata.current?.member(nodes.id(1))).tokens
             let host = nodes.cluster.clients.host
             let move = LoopWork<Bool, any Error>("move", on: host.loops[0], of: host) {
                 try await nodes.cluster.waitUntil("the import has begun", within: 60) {
-                    parts.repair.watermarks.holds.isHeld(table, nowSeconds: host.time.wallSeconds)
+                    services.repair.watermarks.holds.isHeld(table, nowSeconds: host.time.wallSeconds)
                 }
                 return try await nodes[1].perform { try await $0.move(to: tokens.map { Token($0.value + 1) }) }
             }
@@ -99,11 +99,11 @@ import Testing
     @Test func noFileIsLinkedWhenThePlacementCannotBeDetermined() throws {
         try OperatedCluster.run(["a"], replication: "1") { nodes in
             try await backUpAndTruncate([0], of: nodes)
-            let table = try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", "t"))
+            let table = try #require(nodes[0].running?.services.metadata.current?.schema.table("k", "t"))
             try await nodes.editKeyspace { $0.replication = ["class": "UnknownStrategy"] }
             _ = try await restore(nodes)
             #expect(
-                try await nodes[0].perform { try await $0.parts.engine.statistics(of: table.id).sstableCount } == 0)
+                try await nodes[0].perform { try await $0.services.engine.statistics(of: table.id).sstableCount } == 0)
         }
     }
 }

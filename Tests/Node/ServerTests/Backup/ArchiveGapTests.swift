@@ -88,10 +88,10 @@ import Testing
             #expect(cluster.nodes[0].logLines.count { $0.contains("Cannot upload to the archive") } == 1)
             let status = try await cluster.status()
             cluster.objects.faults.isUnreachable = false
-            cluster.objects.faults.failureAfterEffect = 0.5
+            cluster.objects.faults.failureAfterEffectProbability = 0.5
             // Several uploads take effect but report a failure.
             try await cluster.nodes.letTimePass(.seconds(20))
-            cluster.objects.faults.failureAfterEffect = 0
+            cluster.objects.faults.failureAfterEffectProbability = 0
 
             #expect(status.failure != nil && status.lagMicroseconds >= 30_000_000)
             #expect(try await cluster.values(asOf: time) == Array(0..<20))
@@ -166,7 +166,7 @@ import Testing
             let known = Set(disk.files())
             try await cluster.insert(10..<12)
             try await cluster.nodes[0].perform { node in
-                let id = try #require(node.parts.metadata.current?.schema.table("k", "t")?.id)
+                let id = try #require(node.services.metadata.current?.schema.table("k", "t")?.id)
                 try await node.engine.flush(tables: [id])
                 let paths = disk.files().filter { $0.hasSuffix(".sst") && !known.contains($0) }
                 _ = try await node.engine.importFiles(paths, into: id, verifies: true)

@@ -34,10 +34,10 @@ struct ArchivedCluster: Sendable {
             try await cluster.insert(0..<10)
             try await cluster.service { service in
                 var schedule = BackupSchedule(
-                    name: "s", scope: scope, destination: cluster.url, everyMicroseconds: everySeconds * 1_000_000)
+                    name: "s", scope: scope, destination: cluster.url, intervalMicroseconds: everySeconds * 1_000_000)
                 schedule.isContinuous = true
                 schedule.archiveIntervalMicroseconds = intervalSeconds * 1_000_000
-                schedule.retentionMicroseconds = schedule.everyMicroseconds
+                schedule.retentionMicroseconds = schedule.intervalMicroseconds
                 try await service.create(schedule, ifNotExists: false)
             }
             try await cluster.waitForScheduledBackup(after: 0)
@@ -53,7 +53,7 @@ struct ArchivedCluster: Sendable {
     func service<Value: Sendable>(_ body: @escaping @Sendable (BackupService) async throws -> Value) async throws
         -> Value
     {
-        try await nodes[0].perform { try await body($0.parts.backups) }
+        try await nodes[0].perform { try await body($0.services.backups) }
     }
 
     func insert(_ ids: Range<Int>, into table: String = "k.t") async throws {
@@ -121,7 +121,7 @@ struct ArchivedCluster: Sendable {
         try await nodes.cluster.waitUntil("all changes are archived", within: 60, sourceLocation: sourceLocation) {
             for node in nodes.cluster.nodes where node.isUp {
                 let elapsed = Int64(nodes.cluster.world.nowNanoseconds - start) / 1_000
-                let statuses = try await node.perform { await $0.parts.backups.archiveStatuses() }
+                let statuses = try await node.perform { await $0.services.backups.archiveStatuses() }
                 guard let status = statuses.first, status.lagMicroseconds < elapsed else { return false }
             }
             return true
@@ -144,7 +144,7 @@ struct ArchivedCluster: Sendable {
 
     func plan(_ scope: BackupScope, asOf time: Int64) async throws -> ArchivePlan {
         try await nodes[0].perform { node in
-            let repository = try await BackupDestinations(allowed: [url], s3Settings: [:], host: node.parts.host).open(
+            let repository = try await BackupDestinations(allowed: [url], s3Settings: [:], host: node.services.host).open(
                 url)
             return try await ArchivePlan.make(repository, scope: scope, asOfMicroseconds: time, backup: nil)
         }

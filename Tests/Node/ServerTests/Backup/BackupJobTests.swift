@@ -17,7 +17,7 @@ extension RestoringCluster {
     fileprivate func service<Value: Sendable>(
         _ body: @escaping @Sendable (BackupService) async throws -> Value
     ) async throws -> Value {
-        try await nodes[0].perform { try await body($0.parts.backups) }
+        try await nodes[0].perform { try await body($0.services.backups) }
     }
 
     fileprivate func done(_ kind: BackupRequest.Kind, _ backup: UUID? = nil) async throws -> BackupJob.Outcome {
@@ -132,7 +132,7 @@ extension RestoringCluster {
             let manual = try await test.done(.backup).backup
             try await test.service { service in
                 var schedule = BackupSchedule(
-                    name: "s", scope: .cluster, destination: try BackupURL("s3://bucket"), everyMicroseconds: 20_000_000
+                    name: "s", scope: .cluster, destination: try BackupURL("s3://bucket"), intervalMicroseconds: 20_000_000
                 )
                 schedule.retentionMicroseconds = 30_000_000
                 try await service.create(schedule, ifNotExists: false)
@@ -173,7 +173,7 @@ extension RestoringCluster {
             let members = backups[1].json.members.filter { $0.name != "warnings" }
             let old = try BackupManifest(json: .object(members + [.init(name: "warnings", value: .texts([warning]))]))
             _ = try await test.nodes[0].perform {
-                try await BackupDestinations(allowed: [cluster.url], s3Settings: [:], host: $0.parts.host)
+                try await BackupDestinations(allowed: [cluster.url], s3Settings: [:], host: $0.services.host)
                     .open(cluster.url).put(old.key, document: old)
             }
             #expect(schedule.expired(among: [backups[0], old], now: .max).isEmpty)
@@ -200,10 +200,10 @@ extension RestoringCluster {
             try test.nodes[1].configuration.set("auto_bootstrap", "false")
             let kind: BackupError.Kind? = try await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask { try await test.nodes[1].start() }
-                while !test.nodes[1].isUp, let metadata = test.nodes[0].running?.parts.metadata.current {
+                while !test.nodes[1].isUp, let metadata = test.nodes[0].running?.services.metadata.current {
                     if metadata.changes.contains(where: { !$0.handedOver.isEmpty }) {
                         do {
-                            let plan = try BackupPlan(.cluster, in: metadata, beganMicroseconds: 0)
+                            let plan = try BackupPlan(.cluster, in: metadata, startedMicroseconds: 0)
                             try plan.requireStreamedRanges { $0.description }
                         } catch { return BackupError(error).kind }
                     }
@@ -234,7 +234,7 @@ extension RestoringCluster {
     @Test func aRecreatedScheduleKeepsABackupThatWasUnderWay() throws {
         try RestoringCluster.run(1, factor: 1) { test in
             var schedule = BackupSchedule(
-                name: "s", scope: .cluster, destination: try BackupURL("s3://bucket"), everyMicroseconds: 20_000_000)
+                name: "s", scope: .cluster, destination: try BackupURL("s3://bucket"), intervalMicroseconds: 20_000_000)
             schedule.bytesPerSecond = 200
             try await test.service { [schedule] in try await $0.create(schedule, ifNotExists: false) }
             try await test.waitUntilUploading()
@@ -270,10 +270,10 @@ extension RestoringCluster {
     @Test func shortReadsAreRetriedAndShortObjectsAreCorrupt() throws {
         try RestoringCluster.run(1, factor: 1) { test in
             try await test.backUp()
-            test.objects.faults.truncatedRead = 1
+            test.objects.faults.truncatedReadProbability = 1
             let job = try await test.submit(.verify, .cluster)
             try await test.nodes.letTimePass(.seconds(5))
-            test.objects.faults.truncatedRead = 0
+            test.objects.faults.truncatedReadProbability = 0
             #expect(try await test.outcome(job).message == "The backup is intact.")
             let key = try test.files(of: 0)[0]
             test.bucket[key] = [0]
@@ -337,7 +337,7 @@ extension RestoringCluster {
             #expect(try await test.done(.backup).failure != nil)
             for _ in 0..<50 { _ = try await test.done(.verify) }
             #expect(try await test.done(.expire, first).warnings.isEmpty)
-            var metadata = try #require(test.nodes[0].running?.parts.metadata.current)
+            var metadata = try #require(test.nodes[0].running?.services.metadata.current)
             #expect(test.bucket.keys.isEmpty && metadata.discardedBackups.isEmpty)
             let ids = (0...ClusterMetadata.keptDiscardedCount).map { UUID(high: 0, low: UInt64($0)) }
             metadata.discard(ids.dropLast())

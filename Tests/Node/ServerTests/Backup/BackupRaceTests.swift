@@ -29,15 +29,15 @@ private struct StalledObjectService: ObjectService {
             let job = try await test.submit(.backup, .cluster) { $0.bytesPerSecond = 5 }
             try await test.waitUntilUploading()
             let held: [Bool] = try await test.nodes[0].perform { node in
-                let (parts, host) = (node.parts, node.parts.host)
+                let (services, host) = (node.services, node.services.host)
                 let stalled = Host(
                     time: host.time, entropy: host.entropy, disk: host.disk, network: host.network,
                     background: host.background, loops: host.loops, objects: StalledObjectService(time: host.time))
                 let context = BackupContext(
-                    metadata: parts.metadata, engine: parts.engine, coordination: parts.coordination,
-                    watermarks: parts.repair.watermarks,
+                    metadata: services.metadata, engine: services.engine, coordination: services.coordination,
+                    watermarks: services.repair.watermarks,
                     destinations: .init(allowed: [try BackupURL("s3://bucket")], s3Settings: [:], host: stalled),
-                    staging: parts.backups.staging, log: Logger(label: "backup"))
+                    staging: services.backups.staging, log: Logger(label: "backup"))
                 let table = try #require(try context.current().schema.table("k", "t")).id
                 let tasks = NodeTasks(context)
                 let request = TaskRequest(job: job, term: 1, serial: 1, epoch: 0, input: .boolean(true))
@@ -62,8 +62,8 @@ private struct StalledObjectService: ObjectService {
         try ArchivedCluster.run(nodeCount: 2) { cluster in
             try await cluster.nodes.query("ALTER TABLE k.t WITH comment = '\(String(repeating: "x", count: 200_000))'")
             try await cluster.nodes[1].perform { node in
-                let time = node.parts.host.time
-                node.parts.coordination.parts.messages.handle(.backupTask) { _ in
+                let time = node.services.host.time
+                node.services.coordination.services.messages.handle(.backupTask) { _ in
                     try await time.sleep(for: .milliseconds(5_500))
                     return TaskStatus(hasEnded: true, failure: .invalid("The task has arrived.")).bytes
                 }
@@ -81,7 +81,7 @@ private struct StalledObjectService: ObjectService {
             try #require(old.scheduleCreatedMicroseconds == nil)
             for key in cluster.bucket.keys where key.hasPrefix(ArchiveKeys.logs) { cluster.bucket[key] = nil }
             try await cluster.nodes[0].perform { node in
-                let destinations = BackupDestinations(allowed: [cluster.url], s3Settings: [:], host: node.parts.host)
+                let destinations = BackupDestinations(allowed: [cluster.url], s3Settings: [:], host: node.services.host)
                 let expiry = try await ArchiveExpiry(destinations.open(cluster.url), cluster: old.clusterID)
                 #expect(expiry.unused(by: [old], []).isEmpty)
                 #expect(!expiry.unused(by: [], []).isEmpty)
@@ -91,18 +91,18 @@ private struct StalledObjectService: ObjectService {
 
     @Test func noReplicaCapturesBeforeAllKeepTheirTombstones() throws {
         try RestoringCluster.run(3) { test in
-            let (network, parts) = (test.nodes.cluster.world.network, try #require(test.nodes[1].running).parts)
-            let table = try #require(parts.metadata.current?.schema.table("k", "t")).id
+            let (network, services) = (test.nodes.cluster.world.network, try #require(test.nodes[1].running).services)
+            let table = try #require(services.metadata.current?.schema.table("k", "t")).id
             network.cut(from: test.nodes[0].machine, to: test.nodes[2].machine)
             let job = try await test.submit(.backup, .cluster)
             // The nodes that are reachable could capture now.
             try await test.nodes.letTimePass(.seconds(2))
-            #expect(parts.repair.watermarks.holds.isHeld(table, nowSeconds: 0))
+            #expect(services.repair.watermarks.holds.isHeld(table, nowSeconds: 0))
             #expect(try test.files(of: 1).isEmpty)
             network.healAll()
             let outcome = try await test.outcome(job)
             #expect(outcome.failure == nil && outcome.warnings.isEmpty)
-            #expect(!parts.repair.watermarks.holds.isHeld(table, nowSeconds: 0))
+            #expect(!services.repair.watermarks.holds.isHeld(table, nowSeconds: 0))
         }
     }
 

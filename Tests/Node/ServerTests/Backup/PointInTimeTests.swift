@@ -69,7 +69,7 @@ import Testing
 
     @Test func aTableThatIsRecreatedWithItsIDBeginsEmpty() throws {
         try ArchivedCluster.run { cluster in
-            let id = try #require(cluster.nodes[0].running?.parts.metadata.current?.schema.table("k", "t")?.id)
+            let id = try #require(cluster.nodes[0].running?.services.metadata.current?.schema.table("k", "t")?.id)
             try await cluster.insert(10..<12)
             try await cluster.nodes.query(
                 "DROP TABLE k.t", "CREATE TABLE k.t (id int PRIMARY KEY, v int) WITH ID = \(id)")
@@ -96,8 +96,8 @@ import Testing
         try ArchivedCluster.run(nodeCount: 3) { cluster in
             try await cluster.insert(10..<12)
             try await cluster.nodes[0].perform { node in
-                let metadata = try #require(node.parts.metadata.current)
-                try await node.parts.coordination.truncation.truncate(
+                let metadata = try #require(node.services.metadata.current)
+                try await node.services.coordination.truncation.truncate(
                     try #require(metadata.schema.table("k", "t")).id, members: [metadata.members[0]],
                     timeout: .seconds(5))
             }
@@ -113,8 +113,8 @@ import Testing
             try await cluster.insert(10..<12)
             cluster.objects.faults.unreachableFrom = ["node3"]
             try await cluster.nodes[0].perform { [spared = try cluster.nodes.id(2)] node in
-                let metadata = try #require(node.parts.metadata.current)
-                try await node.parts.coordination.truncation.truncate(
+                let metadata = try #require(node.services.metadata.current)
+                try await node.services.coordination.truncation.truncate(
                     try #require(metadata.schema.table("k", "t")).id,
                     members: metadata.members.filter { $0.id != spared }, timeout: .seconds(5))
             }
@@ -132,7 +132,7 @@ import Testing
                 let ids = try await cluster.restoredValues(at: node, .one)
                 #expect(ids == [12, 13])
             }
-            let records = try #require(cluster.nodes[0].running?.parts.metadata.current?.backupRecords)
+            let records = try #require(cluster.nodes[0].running?.services.metadata.current?.backupRecords)
             #expect(records.keys.filter { $0.hasSuffix("\(id)") } == ["ended/\(id)"])
         }
     }
@@ -156,7 +156,7 @@ import Testing
         try ArchivedCluster.run(scope: scope) { cluster in
             let before = try await cluster.mark()
             try await cluster.nodes[0].perform { node in
-                _ = try await node.parts.metadata.change(timeout: .seconds(5)) { metadata in
+                _ = try await node.services.metadata.change(timeout: .seconds(5)) { metadata in
                     var changed = metadata
                     changed.access.set(Role(name: "ann"))
                     return changed

@@ -48,7 +48,7 @@ import Testing
             let (job, table) = try await test.beginSlowRestore()
             #expect(try await test.select("SELECT id FROM system_schema.tables WHERE keyspace_name = 'k'").count == 1)
             test.nodes[2].kill()
-            try await test.nodes[0].perform { try await $0.parts.backups.cancel(job) }
+            try await test.nodes[0].perform { try await $0.services.backups.cancel(job) }
             try await test.nodes.restart(2)
             for index in 0..<3 {
                 #expect(try await !test.stores(table, at: index))
@@ -78,12 +78,12 @@ import Testing
             // Self-healing needs both other replicas.
             try await test.nodes.kill(2)
             try await test.nodes.restart(0)
-            #expect(test.nodes[0].running?.parts.engine.health.incompleteTables == ["k.copy"])
+            #expect(test.nodes[0].running?.services.engine.health.incompleteTables == ["k.copy"])
             let rows = try await test.rows("k.t")
             try await test.expectEverywhere("k.copy", rows)
             try await test.nodes.restart(2)
             try await test.nodes.cluster.waitUntilHealed()
-            #expect(test.nodes[0].running?.parts.metadata.current?.missedRestores(of: try test.nodes.id(0)) == [])
+            #expect(test.nodes[0].running?.services.metadata.current?.missedRestores(of: try test.nodes.id(0)) == [])
             try await test.nodes.kill(1, 2)
             #expect(try await test.rows("k.copy") == rows)
         }
@@ -112,7 +112,7 @@ import Testing
                 _ = try await test.nodes.ring(at: 2) { try await $0.end(of: try await $0.decommission(isForced: true)) }
                 test.nodes[2].kill()
             }
-            #expect(try test.nodes[0].running?.parts.backups.job(job).hasEnded == false)
+            #expect(try test.nodes[0].running?.services.backups.job(job).hasEnded == false)
             let outcome = try await test.outcome(job)
             #expect(outcome.failure == nil && outcome.warnings.isEmpty)
             try await test.expectEverywhere("k.copy", rows)
@@ -122,7 +122,7 @@ import Testing
     /// One schema that exceeds the limit of a value, and several that together exceed the limit of a snapshot.
     @Test(arguments: [(17, 0), (13, 3)]) func stagesOnlyWhatANodeCanReadBack(mebibytes: Int, fitting: Int) throws {
         try RestoringCluster.run(1, factor: 1) { test in
-            var metadata = try #require(test.nodes[0].running?.parts.metadata.current)
+            var metadata = try #require(test.nodes[0].running?.services.metadata.current)
             var keyspace = try #require(metadata.schema.keyspace("k"))
             keyspace.tables["t"]?.options.comment = String(repeating: "x", count: mebibytes << 20)
             var staged = RestoredSchema()
@@ -172,9 +172,9 @@ import Testing
     @Test func aCopyThatHasLostItsTombstonesIsLeftOut() throws {
         try RestoringCluster.run(3) { test in
             try await test.write("ALTER TABLE k.t WITH tombstone_gc = {'mode': 'immediate'}")
-            let id = try #require(test.nodes[0].running?.parts.metadata.current?.schema.table("k", "t")).id
+            let id = try #require(test.nodes[0].running?.services.metadata.current?.schema.table("k", "t")).id
             try await test.flush()
-            for index in 1...2 { try await test.nodes[index].perform { try await $0.parts.engine.compact(table: id) } }
+            for index in 1...2 { try await test.nodes[index].perform { try await $0.services.engine.compact(table: id) } }
             try await test.backUp()
             try #require(try test.files(of: 0).count == 2)
             let tombstones = try test.files(of: 0)[0]
@@ -198,9 +198,9 @@ import Testing
             try await test.nodes[1].start()
             try await test.nodes.settle()
             for id in 0..<24 { try await test.write("DELETE FROM k.t WHERE id = \(id)") }
-            let id = try #require(test.nodes[0].running?.parts.metadata.current?.schema.table("k", "t")).id
+            let id = try #require(test.nodes[0].running?.services.metadata.current?.schema.table("k", "t")).id
             try await test.flush()
-            try await test.nodes[1].perform { try await $0.parts.engine.compact(table: id) }
+            try await test.nodes[1].perform { try await $0.services.engine.compact(table: id) }
             try await test.backUp()
             let outcome = try await test.restore(.keyspace("k")) {
                 ($0.target, $0.replication) = (.keyspace("other"), ["class": "EverywhereStrategy"])
@@ -230,8 +230,8 @@ import Testing
             try await test.nodes.query("DELETE FROM k.t WHERE id = 5", at: order[0], .quorum)
             try await test.nodes.restart(order[2])
             let (job, table) = try await test.beginSlowRestore()
-            while try test.nodes[0].running?.parts.backups.job(job).hasEnded == false {
-                try await test.nodes[0].perform { try await $0.parts.engine.compact(table: table) }
+            while try test.nodes[0].running?.services.backups.job(job).hasEnded == false {
+                try await test.nodes[0].perform { try await $0.services.engine.compact(table: table) }
                 try await test.nodes.letTimePass(.seconds(1))
             }
             try await test.expectEverywhere("k.copy", test.rows("k.t", at: order[0]))
@@ -244,10 +244,10 @@ import Testing
             let key = try test.files(of: 0)[1]
             test.bucket.corrupt(key, at: 10)
             try await test.nodes[0].perform { node in
-                let path = node.parts.engine.options.dataDirectory + "/download.sst"
-                try await node.parts.host.disk.open(path, .create).write(test.bucket[key] ?? [], at: 0)
-                let id = try #require(node.parts.metadata.current?.schema.table("k", "t")).id
-                let ingest = try #require(try await TableIngest.begin(id, in: node.parts.engine))
+                let path = node.services.engine.options.dataDirectory + "/download.sst"
+                try await node.services.host.disk.open(path, .create).write(test.bucket[key] ?? [], at: 0)
+                let id = try #require(node.services.metadata.current?.schema.table("k", "t")).id
+                let ingest = try #require(try await TableIngest.begin(id, in: node.services.engine))
                 let error = await #expect(throws: StorageError.self) {
                     try await ingest.restore(path, visible: .minimum ... .maximum, wanted: .all)
                 }

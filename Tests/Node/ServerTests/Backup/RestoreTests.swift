@@ -68,8 +68,8 @@ import Testing
             try await test.backUp()
             try #require(try await test.restore(.keyspace("k")) { $0.target = .keyspace("other") }.failure == nil)
             let sizes = try await test.nodes[0].perform { node in
-                let id = try #require(node.parts.metadata.current?.schema.table("other", "t")).id
-                let files = try await node.parts.engine.capture(table: id, ranges: .all, wholeByteCount: 0)?.files ?? []
+                let id = try #require(node.services.metadata.current?.schema.table("other", "t")).id
+                let files = try await node.services.engine.capture(table: id, ranges: .all, wholeByteCount: 0)?.files ?? []
                 for file in files {
                     try await file.table.verify()
                     #expect(file.table.statistics.tableID == id)
@@ -122,7 +122,7 @@ import Testing
         try RestoringCluster.run(1, factor: 1) { test in
             @Sendable func change(_ edit: @escaping @Sendable (inout AccessRules) -> Void) async throws -> AccessRules {
                 try await test.nodes[0].perform { node in
-                    try await node.parts.metadata.change(timeout: .seconds(5)) { before in
+                    try await node.services.metadata.change(timeout: .seconds(5)) { before in
                         var after = before
                         edit(&after.access)
                         return after
@@ -161,7 +161,7 @@ import Testing
             let rows = try await test.rows("k.t")
             func pause() async throws -> Int64 {
                 try await test.nodes.letTimePass(.seconds(2))
-                let time = try await test.nodes[0].perform { $0.parts.host.time.wallMicroseconds }
+                let time = try await test.nodes[0].perform { $0.services.host.time.wallMicroseconds }
                 try await test.nodes.letTimePass(.seconds(2))
                 return time
             }

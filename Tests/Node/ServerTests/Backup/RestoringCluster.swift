@@ -61,7 +61,7 @@ struct RestoringCluster: Sendable {
 
     func flush() async throws {
         for node in nodes.cluster.nodes where node.isUp {
-            try await node.perform { try await $0.parts.engine.flush() }
+            try await node.perform { try await $0.services.engine.flush() }
         }
     }
 
@@ -89,11 +89,11 @@ struct RestoringCluster: Sendable {
     ) async throws -> UUID {
         var request = BackupRequest(kind, try BackupURL("s3://bucket"), scope: scope)
         edit(&request)
-        return try await nodes[0].perform { [request] in try await $0.parts.backups.submit(request) }
+        return try await nodes[0].perform { [request] in try await $0.services.backups.submit(request) }
     }
 
     func outcome(_ id: UUID, at index: Int = 0) async throws -> BackupJob.Outcome {
-        try await nodes[index].perform { try await $0.parts.backups.wait(for: id).outcome }
+        try await nodes[index].perform { try await $0.services.backups.wait(for: id).outcome }
     }
 
     func backUp() async throws { try #require(try await outcome(submit(.backup, .cluster)).failure == nil) }
@@ -110,7 +110,7 @@ struct RestoringCluster: Sendable {
         let job = try await submit(.restore, Self.table) { ($0.target, $0.bytesPerSecond) = (Self.copy, 200) }
         var table: UUID?
         try await nodes.cluster.waitUntil("a copy is loaded into the staging table", within: 300) {
-            table = try nodes[0].running?.parts.metadata.current?.stagingTables().first?.id
+            table = try nodes[0].running?.services.metadata.current?.stagingTables().first?.id
             guard let table else { return false }
             return try await stores(table)
         }
@@ -124,7 +124,7 @@ struct RestoringCluster: Sendable {
     }
 
     func stores(_ table: UUID, at index: Int = 0) async throws -> Bool {
-        try await nodes[index].perform { try await $0.parts.engine.statistics(of: table).isAnythingStored }
+        try await nodes[index].perform { try await $0.services.engine.statistics(of: table).isAnythingStored }
     }
 
     /// The keys of a node's SSTables in the backup, smallest first.

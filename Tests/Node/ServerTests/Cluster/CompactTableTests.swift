@@ -96,9 +96,9 @@ import Testing
             try await create(nodes)
             try await fill(nodes)
             if isDropped { try await dropCompactStorage(nodes) }
-            let schema: Schema = try #require(nodes[0].running?.parts.metadata.current?.schema)
+            let schema: Schema = try #require(nodes[0].running?.services.metadata.current?.schema)
             let ids = Self.tables.compactMap { schema.table("k", $0)?.id }
-            try await nodes[0].perform { try await $0.parts.engine.snapshot(named: "s", tables: .init(ids)) }
+            try await nodes[0].perform { try await $0.services.engine.snapshot(named: "s", tables: .init(ids)) }
             for removal in ["TRUNCATE", "DROP TABLE"] {
                 for table in Self.tables { try await nodes.query("\(removal) k.\(table)") }
                 try await operate(nodes, "/import", "directory", "/data/snapshots/s")

@@ -18,11 +18,11 @@ import Testing
 
     /// Gives node 0 one SSTable of a table, and flips a bit in its rows.
     private func corrupt(_ name: String, _ nodes: OperatedCluster) async throws {
-        let table = try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", name)).id
+        let table = try #require(nodes[0].running?.services.metadata.current?.schema.table("k", name)).id
         let paths: [String] = try await nodes[0].perform { node in
-            try await node.parts.engine.flush()
-            try await node.parts.engine.compact(table: table)
-            let capture = try await node.parts.engine.capture(table: table, ranges: .all, wholeByteCount: 0)
+            try await node.services.engine.flush()
+            try await node.services.engine.compact(table: table)
+            let capture = try await node.services.engine.capture(table: table, ranges: .all, wholeByteCount: 0)
             return capture?.files.map(\.table.path) ?? []
         }
         nodes[0].machine.disk.flipBit(0, ofByte: 64, in: try #require(paths.first))
@@ -52,7 +52,7 @@ import Testing
                 _ = try await nodes.ring(at: 1) { try await $0.remove(dead) }
             }
             try await nodes.cluster.waitUntil("the dead node is removed", within: 120) {
-                nodes[1].running?.parts.metadata.current?.member(dead)?.state == .left
+                nodes[1].running?.services.metadata.current?.member(dead)?.state == .left
             }
             try await removal.value()
             #expect(try await nodes.count(.all) == OperatedCluster.rowCount)
@@ -64,18 +64,18 @@ import Testing
     /// An SSTable that is missing during a cleanup, and is put back later.
     @Test(arguments: [false, true]) func itsOwnedRowsSurviveAndItsDeletedRowsDoNotReturn(isCorrupt: Bool) throws {
         try OperatedCluster.run(["a", "a"], replication: "2") { nodes in
-            let table = try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", "t")).id
+            let table = try #require(nodes[0].running?.services.metadata.current?.schema.table("k", "t")).id
             let disk = nodes[0].machine.disk
             try await nodes.fill(.all)
             let before = disk.files()
-            try await nodes[0].perform { try await $0.parts.engine.flush(tables: [table]) }
+            try await nodes[0].perform { try await $0.services.engine.flush(tables: [table]) }
             let path = try #require(disk.files().first { $0.hasSuffix(".sst") && !before.contains($0) })
             var bytes = try #require(disk.contents(of: path))
             if isCorrupt { bytes[100] ^= 1 }
             try await nodes.alter("1")
             try await nodes.settle()
             // As after a deletion of its rows and a purge.
-            try await nodes[1].perform { try await $0.parts.engine.truncate(id: table) }
+            try await nodes[1].perform { try await $0.services.engine.truncate(id: table) }
             let ownedCount = try await nodes.count(.all)
             try #require((1..<OperatedCluster.rowCount).contains(ownedCount))
             await nodes[0].stop()

@@ -67,12 +67,12 @@ import Testing
 
     @Test func aNodeThatHasLeftIsDisconnectedLater() throws {
         try OperatedCluster.run(["a", "a"], replication: "1") { nodes in
-            let (parts, left) = (try #require(nodes[0].running).parts, try nodes.id(1))
+            let (services, left) = (try #require(nodes[0].running).services, try nodes.id(1))
             #expect(try await nodes[1].perform { try await $0.decommission() })
             try await nodes.cluster.waitUntil("the node is disconnected", within: 31) {
-                !parts.coordination.parts.messages.shards[0].knows(left)
+                !services.coordination.services.messages.shards[0].knows(left)
             }
-            #expect(!parts.gossip.liveness.isAlive(left))
+            #expect(!services.gossip.liveness.isAlive(left))
         }
     }
 
@@ -99,7 +99,7 @@ import Testing
         try OperatedCluster.run(["a", "b", "c"], replication: "'b': 1") { nodes in
             let disk = nodes[0].machine.disk
             try await interruptBatches(40, nodes)
-            try await nodes[0].perform { try await $0.parts.engine.flush() }
+            try await nodes[0].perform { try await $0.services.engine.flush() }
             await nodes[0].stop()
             try await nodes.restart(2)
             let first = try #require(disk.files().first { $0.hasSuffix(".sst") })
@@ -116,7 +116,7 @@ import Testing
     @Test(arguments: [0, 1_024]) func itWaitsForAThrottledReplay(bytesPerSecond: Int) throws {
         try OperatedCluster.run(["a", "b", "c"], replication: "'b': 1") { nodes in
             try await interruptBatches(12, nodes)
-            try await nodes[0].perform { $0.parts.coordination.batchLog.setThrottle(bytesPerSecond: bytesPerSecond) }
+            try await nodes[0].perform { $0.services.coordination.batchLog.setThrottle(bytesPerSecond: bytesPerSecond) }
             try await nodes.restart(2)
             // The decommission begins after the first replay has.
             try await nodes.letTimePass(.seconds(12))

@@ -49,7 +49,7 @@ import Testing
 
     @Test func aNewReaderDoesNotStartBeforeATruncationWhileAnOldWriteIsInFlight() throws {
         try WriteFixture.started(options: " WITH cdc = true").run { cluster in
-            let shard = try #require(cluster.nodes[0].running?.parts.coordination.shards.first)
+            let shard = try #require(cluster.nodes[0].running?.services.coordination.shards.first)
             let clock = try #require(shard.replica.changes?.stamper.clock)
             let held = clock.next(atLeast: cluster.nodes[0].machine.time.wallMicroseconds, isHeld: false)
             try await cluster.execute("INSERT INTO k.t (id, c) VALUES (1, 1)")

@@ -22,10 +22,10 @@ import Testing
             try await nodes.alter("3")
             try await nodes.forceBlockedChange()
             try await nodes.settle()
-            #expect(nodes[0].running?.parts.metadata.current?.missed.entries.isEmpty == false)
+            #expect(nodes[0].running?.services.metadata.current?.missed.entries.isEmpty == false)
             try await nodes.restart(2)
             try await nodes.cluster.waitUntilHealed()
-            #expect(nodes[0].running?.parts.metadata.current?.missed.entries.isEmpty == true)
+            #expect(nodes[0].running?.services.metadata.current?.missed.entries.isEmpty == true)
             try await nodes.kill(0, 1)
             #expect(try await nodes.count(at: 2, .one) == all)
         }
@@ -59,7 +59,7 @@ import Testing
     @Test(arguments: [false, true]) func fewerVotersKeepALiveMajority(losesFirst: Bool) throws {
         let names = losesFirst ? ["b", "b", "b", "a", "a", "a"] : ["a", "a", "a", "b", "b", "b"]
         try OperatedCluster.run(names, replication: "'a': 3, 'b': 3") { nodes in
-            let voters = try #require(nodes[0].running?.parts.metadata.current?.voters)
+            let voters = try #require(nodes[0].running?.services.metadata.current?.voters)
             let ids = try (0..<6).map(nodes.id)
             let (live, dead) = ids[..<3].allSatisfy(voters.contains) ? (0, 3) : (3, 0)
             let spare = try #require(ids.first { !voters.contains($0) })
@@ -67,7 +67,7 @@ import Testing
             try await nodes.alter("'\(names[live])': 3", at: live)
             try await nodes.settle(at: live)
             #expect(try await nodes[live].perform { try await $0.remove(spare.uuid) })
-            let remaining = try #require(nodes[live].running?.parts.metadata.current?.voters)
+            let remaining = try #require(nodes[live].running?.services.metadata.current?.voters)
             #expect(remaining.count == 3)
             #expect(Set(remaining).intersection(ids[live..<live + 3]).count == 2)
         }
@@ -89,12 +89,12 @@ import Testing
     @Test func anAbortedRemovalLeavesItsNodeTheRangesToFetch() throws {
         try OperatedCluster.run(["a", "a", "a", "a"], replication: "3") { nodes in
             let (dead, driver) = (try nodes.id(3), try nodes.id(0))
-            let present = try #require(nodes[0].running?.parts.metadata.current)
+            let present = try #require(nodes[0].running?.services.metadata.current)
             let removal = RingChange(id: UUID(high: 1, low: 1), kind: .remove, node: dead, tokens: [], driver: driver)
             let begun = try present.beginning(removal, try #require(present.member(dead)))
             let handed = try #require(try begun.handingOver(removal.id, .wholeRing))
             let aborting = try #require(try handed.aborting(removal.id))
-            let back = try aborting.givingBack(removal.id, after: try #require(aborting.change(removal.id)).stepEpoch)
+            let back = try aborting.revertingHandover(removal.id, after: try #require(aborting.change(removal.id)).stepEpoch)
             let owned = try await nodes.ring(at: 3) { $0.owned(in: present) }
             #expect(back.missed.of(dead) == ["k": owned["k"]])
         }
@@ -104,7 +104,7 @@ import Testing
     @Test func anAbortDoesNotRetainTheStaleRowsOfASuccessorThatWasDown() throws {
         try OperatedCluster.run(["a", "a", "b"], replication: "'a': 1, 'b': 1") { nodes in
             let (dead, successor, driver) = (try nodes.id(0), try nodes.id(1), try nodes.id(2))
-            let present = try #require(nodes[2].running?.parts.metadata.current)
+            let present = try #require(nodes[2].running?.services.metadata.current)
             let owned = try await nodes.ring(at: 0) { $0.owned(in: present) }
             let ranges: TokenRanges = try #require(owned["k"])
             let removal = RingChange(id: UUID(high: 1, low: 1), kind: .remove, node: dead, tokens: [], driver: driver)
@@ -112,7 +112,7 @@ import Testing
             begun.noteGained(ranges, by: successor, of: ["k"])
             let handed = try #require(try begun.handingOver(removal.id, .wholeRing))
             let aborting = try #require(try handed.aborting(removal.id))
-            let back = try aborting.givingBack(removal.id, after: try #require(aborting.change(removal.id)).stepEpoch)
+            let back = try aborting.revertingHandover(removal.id, after: try #require(aborting.change(removal.id)).stepEpoch)
             #expect(back.retained["k", successor].unstreamed.isEmpty)
             #expect(back.gainedRanges(of: "k", by: successor) == ranges)
         }
@@ -137,7 +137,7 @@ import Testing
     {
         try OperatedCluster.run(["a", "a", "a", "a"], replication: "1", settings: ["hinted_handoff_enabled": "true"]) {
             nodes in
-            try await nodes[0].perform { await $0.parts.delivery.pause() }
+            try await nodes[0].perform { await $0.services.delivery.pause() }
             try await nodes.kill(3)
             try await nodes.fill(.any)
             try await nodes.restart(3)
@@ -172,10 +172,10 @@ import Testing
 
     @Test func hintsThatCannotBeForwardedAreKept() throws {
         try withHintsForANodeThatHasLeft { nodes in
-            try await nodes[0].perform { await $0.parts.hints.setEnabled(false) }
-            try await nodes[0].perform { await $0.parts.delivery.resume() }
+            try await nodes[0].perform { await $0.services.hints.setEnabled(false) }
+            try await nodes[0].perform { await $0.services.delivery.resume() }
             try await nodes.letTimePass(.seconds(30))
-            try await nodes[0].perform { await $0.parts.hints.setEnabled(true) }
+            try await nodes[0].perform { await $0.services.hints.setEnabled(true) }
             try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await nodes.count(.all) == all)
         }
@@ -194,7 +194,7 @@ import Testing
                 nodes[2].machine.time.jump(byMicroseconds: jump)
                 try await nodes.cluster.waitUntilClockIsMeasured(of: 2)
                 // Whatever takes a timestamp leaves the clock ahead after it is corrected.
-                _ = try await nodes[2].perform { $0.parts.messages.clock.next() }
+                _ = try await nodes[2].perform { $0.services.messages.clock.next() }
                 await #expect(throws: (any Error).self) { try await nodes.query("TRUNCATE k.t", at: 2) }
                 #expect(try await nodes.count(.one) == all)
             }

@@ -28,7 +28,7 @@ import Testing
         try WriteFixture.started().run { cluster in
             cluster.nodes[0].machine.time.jump(byMicroseconds: 450_000)
             try await cluster.waitUntil("the skew is measured", within: 10) {
-                cluster.nodes[0].running?.parts.coordination.parts.clock.data.skew.correctionMicroseconds != 0
+                cluster.nodes[0].running?.services.coordination.services.clock.data.skew.correctionMicroseconds != 0
             }
             cluster.delay(from: 0, to: 2, milliseconds: 400)
             try await cluster.execute("INSERT INTO k.t (id, c) VALUES (1, 1) IF NOT EXISTS")

@@ -56,7 +56,7 @@ import Testing
 
     @Test(arguments: ["1", "2"]) func onlyNewReplicasWithASourceAreIncomplete(replication: String) throws {
         try OperatedCluster.run(["a", "a", "a"], replication: replication) { nodes in
-            let before = try #require(nodes[0].running?.parts.metadata.current)
+            let before = try #require(nodes[0].running?.services.metadata.current)
             let after = try before.assassinating(try nodes.id(2))
             for index in 0..<2 {
                 let new = try await nodes.ring(at: index) { ring in
@@ -73,7 +73,7 @@ import Testing
         try OperatedCluster.run(["a", "a", "a", "a", "a"], running: 2, replication: "2", settings: slowJoins) { nodes in
             try await nodes.fillLarge()
             for index in 2..<5 { try await nodes[index].start() }
-            #expect(nodes[4].running?.parts.engine.health.incompleteTables.contains("k.large") == true)
+            #expect(nodes[4].running?.services.engine.health.incompleteTables.contains("k.large") == true)
             for id in 100..<130 {
                 try await nodes.query("INSERT INTO k.large (id, v) VALUES (\(id), '') USING TIMESTAMP 1", at: 0, .all)
             }
@@ -99,9 +99,9 @@ import Testing
         try OperatedCluster.run(["a", "a", "a", "a"], running: 3, replication: "3", settings: slowJoins) { nodes in
             try await nodes.fillLarge()
             try await nodes[3].start()
-            #expect(nodes[3].running?.parts.engine.health.incompleteTables.contains("k.large") == true)
+            #expect(nodes[3].running?.services.engine.health.incompleteTables.contains("k.large") == true)
             try await nodes[3].command(.work, path, [("keyspace", "k")], from: nodes.cluster.clients)
-            #expect(nodes[3].running?.parts.engine.health.incompleteTables.contains("k.large") == false)
+            #expect(nodes[3].running?.services.engine.health.incompleteTables.contains("k.large") == false)
         }
     }
 
@@ -118,7 +118,7 @@ import Testing
             try await nodes.kill(2)
             try await nodes[3].start()
             try await nodes.letTimePass(.seconds(20))
-            #expect(nodes[3].running?.parts.engine.health.incompleteTables.contains("k.t") == true)
+            #expect(nodes[3].running?.services.engine.health.incompleteTables.contains("k.t") == true)
             try await nodes.restart(2)
             try await nodes.cluster.waitUntilHealed()
         }
@@ -136,7 +136,7 @@ import Testing
                 var change = RingChange(
                     id: UUID(high: 1, low: 1), kind: .move, node: id, tokens: [Token(4)], driver: id)
                 change.isWithoutData = true
-                _ = try await node.parts.metadata.change(timeout: .seconds(10)) { [change] in
+                _ = try await node.services.metadata.change(timeout: .seconds(10)) { [change] in
                     try $0.beginning(change, try #require($0.member(change.node)))
                 }
             }
@@ -158,7 +158,7 @@ import Testing
     @Test func rangesThatARemovalHasHandedOverAreNotGainedWhenItsNodeIsAssassinated() throws {
         try OperatedCluster.run(["a", "a", "a"], replication: "2") { nodes in
             let (dead, driver) = (try nodes.id(2), try nodes.id(0))
-            let present = try #require(nodes[0].running?.parts.metadata.current)
+            let present = try #require(nodes[0].running?.services.metadata.current)
             let removal = RingChange(id: UUID(high: 1, low: 1), kind: .remove, node: dead, tokens: [], driver: driver)
             let begun = try present.beginning(removal, try #require(present.member(dead)))
             let handed = try #require(try begun.handingOver(removal.id, .wholeRing))
@@ -170,7 +170,7 @@ import Testing
     /// The node would otherwise discard rows that it has acknowledged.
     @Test func rangesThatANodeHasOwnedAllAlongAreNotGained() throws {
         try OperatedCluster.run(["a", "a"], replication: "2") { nodes in
-            var metadata = try #require(nodes[0].running?.parts.metadata.current)
+            var metadata = try #require(nodes[0].running?.services.metadata.current)
             let node = try nodes.id(1)
             metadata.retained["k", node].unconfirmed = .wholeRing
             metadata.noteMissed(.wholeRing, by: node, of: ["k"])
@@ -182,7 +182,7 @@ import Testing
 
     // What a node relies on when it gains a range is durable and recent.
 
-    private final class CountingKeeper: RangeKeeper {
+    private final class CountingStorage: RangeStorage {
         let cleanups = Mutex(0)
         func keepOnly(_ owned: [String: TokenRanges]?) async {}
         func cleanup(_ keyspaces: [String]?) async throws { cleanups.withLock { $0 += 1 } }
@@ -190,17 +190,17 @@ import Testing
 
     @Test func anEarlierCleanupDoesNotCountAsClearing() throws {
         try OperatedCluster.run(["a", "b"], replication: "'a': 1") { nodes in
-            let metadata = try #require(nodes[1].running?.parts.metadata.current)
+            let metadata = try #require(nodes[1].running?.services.metadata.current)
             let local = try nodes.id(1)
             let counts: [Int] = try await nodes[1].perform { node in
-                let keeper = CountingKeeper()
-                let cleaner = RangeCleaner(host: node.parts.host, local: local, keeper: keeper, delay: .seconds(30))
+                let storage = CountingStorage()
+                let cleaner = RangeCleaner(host: node.services.host, local: local, storage: storage, delay: .seconds(30))
                 await cleaner.prepare(for: metadata)
                 _ = try await cleaner.clean(nil, .unconfirmed(.wholeRing))
                 var counts: [Int] = []
                 for seconds in [1, 1, 61] {
-                    try await node.parts.host.time.sleep(for: .seconds(seconds))
-                    if try await cleaner.clear(.wholeRing) == nil { counts.append(keeper.cleanups.withLock { $0 }) }
+                    try await node.services.host.time.sleep(for: .seconds(seconds))
+                    if try await cleaner.clear(.wholeRing) == nil { counts.append(storage.cleanups.withLock { $0 }) }
                 }
                 return counts
             }
@@ -210,14 +210,14 @@ import Testing
 
     @Test func streamedWatermarksSurviveAKill() throws {
         try OperatedCluster.run(["a", "b"], replication: "'a': 1, 'b': 1") { nodes in
-            let source = try #require(nodes[0].running).parts
+            let source = try #require(nodes[0].running).services
             let table = try #require(source.metadata.current?.schema.keyspace("k")?.sortedTables.first).id
             let seconds = source.host.time.wallSeconds - 5
             source.repair.watermarks.note(table, .minimum ... .maximum, repairedAtSeconds: seconds)
-            try await nodes[1].perform { try await $0.parts.ring.rebuild(from: "a", keyspaces: ["k"]) }
+            try await nodes[1].perform { try await $0.services.ring.rebuild(from: "a", keyspaces: ["k"]) }
             try await nodes.kill(1)
             try await nodes.restart(1)
-            let known = nodes[1].running?.parts.repair.watermarks.watermark(table: table, tokens: Token(1)...Token(1))
+            let known = nodes[1].running?.services.repair.watermarks.watermark(table: table, tokens: Token(1)...Token(1))
             #expect(known == seconds)
         }
     }

@@ -64,7 +64,7 @@ import Testing
             }
             func throttle(_ index: Int, _ rate: Int) async throws {
                 try await nodes[index].perform {
-                    await $0.parts.streams.source.setThroughput(bytesPerSecond: rate, interDatacenter: rate)
+                    await $0.services.streams.source.setThroughput(bytesPerSecond: rate, interDatacenter: rate)
                 }
             }
             // Sources are asked in this order. The second replicates the negative tokens, the third the positive ones.
@@ -100,11 +100,11 @@ import Testing
             try await nodes.fill(.all)
             try await nodes.kill(2)
             try await nodes.loseFiles(of: 0)
-            let parts = try #require(nodes[0].running).parts
-            let file = try #require(parts.engine.health.setAside.first { $0.name == "k.t" })
+            let services = try #require(nodes[0].running).services
+            let file = try #require(services.engine.health.quarantinedSSTables.first { $0.name == "k.t" })
             _ = try await nodes.ring { try await $0.remove(dead) }
             try await nodes.settle()
-            #expect(TokenRanges(parts.repair.missed.tokens(of: file.table)).contains(file.tokens))
+            #expect(TokenRanges(services.repair.missed.tokens(of: file.table)).contains(file.tokens))
         }
     }
 
@@ -118,9 +118,9 @@ import Testing
             try await nodes.fill(.all)
             try await nodes.kill(2)
             try await nodes.loseFiles(of: 0)
-            let parts = try #require(nodes[0].running).parts
+            let services = try #require(nodes[0].running).services
             try await nodes.cluster.waitUntil("self-healing is blocked", within: 30) {
-                parts.engine.health.setAside.contains { $0.name == "k.t" && parts.healer.waitReason(of: $0) != nil }
+                services.engine.health.quarantinedSSTables.contains { $0.name == "k.t" && services.healer.waitReason(of: $0) != nil }
             }
             try await body(nodes)
         }
@@ -138,9 +138,9 @@ import Testing
         try withIncompleteReplica { nodes in
             try await nodes.alter("'east': 1")
             try await expectWaitForHealing(nodes)
-            let parts = try #require(nodes[0].running).parts
-            let file = try #require(parts.engine.health.setAside.first { $0.name == "k.t" })
-            #expect(parts.healer.waitReason(of: file)?.contains("down: \(nodes[2].address.hostText)") == true)
+            let services = try #require(nodes[0].running).services
+            let file = try #require(services.engine.health.quarantinedSSTables.first { $0.name == "k.t" })
+            #expect(services.healer.waitReason(of: file)?.contains("down: \(nodes[2].address.hostText)") == true)
             try await nodes.restart(2)
             try await nodes.settle()
             try await nodes.kill(2)
@@ -165,7 +165,7 @@ import Testing
 
     @Test func aRemovalWithoutASuccessorWaitsUntilTheLossIsGivenUp() throws {
         try withIncompleteReplica { nodes in
-            let dead = try #require(nodes[0].running?.parts.metadata.current?.members.first { $0.datacenter == "west" })
+            let dead = try #require(nodes[0].running?.services.metadata.current?.members.first { $0.datacenter == "west" })
                 .id
             _ = try await nodes.ring { try await $0.remove(dead) }
             try await expectWaitForHealing(nodes)

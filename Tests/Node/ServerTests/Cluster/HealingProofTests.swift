@@ -15,11 +15,11 @@ import Testing
 /// What self-healing relies on survives aborted removals, imports and restarts.
 @Suite struct HealingProofTests {
     private func table(_ nodes: OperatedCluster) throws -> UUID {
-        try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", "t")).id
+        try #require(nodes[0].running?.services.metadata.current?.schema.table("k", "t")).id
     }
 
     private func watermarks(_ nodes: OperatedCluster, _ index: Int) throws -> RepairWatermarks {
-        try #require(nodes[index].running).parts.repair.watermarks
+        try #require(nodes[index].running).services.repair.watermarks
     }
 
     @Test func anAbortedRemovalKeepsLossesAndWatermarks() throws {
@@ -27,7 +27,7 @@ import Testing
         try OperatedCluster.run(["a", "a", "a"], replication: "3", settings: slow) { nodes in
             let (table, dead) = (try table(nodes), try nodes.id(2))
             try await nodes.fill(.all)
-            try await nodes[2].perform { try await $0.parts.engine.flush(tables: [table]) }
+            try await nodes[2].perform { try await $0.services.engine.flush(tables: [table]) }
             let files = nodes[2].machine.disk.files().filter { $0.hasSuffix(".sst") }
             try await nodes.fillLarge()
             for index in 0..<3 { try watermarks(nodes, index).note(table, .minimum ... .maximum, repairedAtSeconds: 7) }
@@ -54,7 +54,7 @@ import Testing
             func flushed(_ text: String) async throws -> [String] {
                 let before = disk.files()
                 try await nodes.query(text)
-                try await nodes[0].perform { try await $0.parts.engine.flush(tables: [table]) }
+                try await nodes[0].perform { try await $0.services.engine.flush(tables: [table]) }
                 return disk.files().filter { $0.hasSuffix(".sst") && !before.contains($0) }
             }
             try await nodes.query("ALTER TABLE k.t WITH gc_grace_seconds = 0")
@@ -66,7 +66,7 @@ import Testing
             let repaired = nodes[0].machine.host.time.wallSeconds
             let update = try await flushed("UPDATE k.t SET v = 2 WHERE id = 1")
             let healthy = disk.files()
-            _ = try await nodes[0].perform { try await $0.parts.engine.compact(files: deletion + update) }
+            _ = try await nodes[0].perform { try await $0.services.engine.compact(files: deletion + update) }
             let merged = disk.files().filter { $0.hasSuffix(".sst") && !healthy.contains($0) }
             try await nodes.restart(1)
             try watermarks(nodes, 1).note(table, .minimum ... .maximum, repairedAtSeconds: repaired)
@@ -81,17 +81,17 @@ import Testing
     @Test(arguments: [false, true]) func aHintFromBeforeTheWatermarkAsksForAnotherRepair(isRepaired: Bool) throws {
         try OperatedCluster.run(["a", "a"], replication: "2", settings: ["hinted_handoff_enabled": "true"]) { nodes in
             let table = try table(nodes)
-            try await nodes[0].perform { await $0.parts.delivery.pause() }
+            try await nodes[0].perform { await $0.services.delivery.pause() }
             await nodes[1].stop()
             try await nodes.cluster.waitUntilSeenDown([1])
             try await nodes.fill(.one)
             try await nodes.restart(1)
             let seconds: Int64 = nodes[1].machine.host.time.wallSeconds - (isRepaired ? 0 : 60)
             try watermarks(nodes, 1).note(table, .minimum ... .maximum, repairedAtSeconds: seconds)
-            try await nodes[0].perform { await $0.parts.delivery.resume() }
+            try await nodes[0].perform { await $0.services.delivery.resume() }
             try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await nodes.count(at: 1, .nodeLocal) == OperatedCluster.rowCount)
-            #expect(nodes[1].running?.parts.repair.missed.contains(table, .minimum ... .maximum) == isRepaired)
+            #expect(nodes[1].running?.services.repair.missed.contains(table, .minimum ... .maximum) == isRepaired)
         }
     }
 
@@ -112,7 +112,7 @@ import Testing
         try OperatedCluster.run(["a", "a"], replication: "2") { nodes in
             let table = try table(nodes)
             try await nodes.fill(.all)
-            try await nodes[0].perform { try await $0.parts.engine.snapshot(named: "s", tables: [table]) }
+            try await nodes[0].perform { try await $0.services.engine.snapshot(named: "s", tables: [table]) }
             let time = nodes[0].machine.host.time
             try await nodes.letTimePass(.microseconds(1_001_000 - time.wallMicroseconds % 1_000_000))
             let start: Int64 = time.wallSeconds
@@ -136,7 +136,7 @@ import Testing
                 "ALTER TABLE k.t WITH tombstone_gc = {'mode': 'repair', 'propagation_delay_in_seconds': '\(delay)'}")
             try await nodes.kill(1)
             try await nodes.restart(1)
-            let repair = try #require(nodes[1].running).parts.repair
+            let repair = try #require(nodes[1].running).services.repair
             let table = try #require(repair.tables().first { $0.keyspace == "k" })
             let verified = repair.watermarks.verifiedAt(table, range: .wholeRing, nowSeconds: time.wallSeconds)
             #expect((start - 1...end).contains(verified))
@@ -154,8 +154,8 @@ import Testing
     private func noteImport(_ nodes: OperatedCluster) async throws {
         let table = try table(nodes)
         try await nodes[0].perform { node in
-            node.parts.repair.watermarks.noteImport(table)
-            try await node.parts.repair.watermarks.save()
+            node.services.repair.watermarks.noteImport(table)
+            try await node.services.repair.watermarks.save()
         }
     }
 
@@ -166,15 +166,15 @@ import Testing
             try await nodes.query("ALTER TABLE k.t WITH gc_grace_seconds = 0")
             try await nodes.kill(1)
             try await nodes.fill(.one)
-            try await nodes[0].perform { try await $0.parts.engine.flush(tables: [table]) }
+            try await nodes[0].perform { try await $0.services.engine.flush(tables: [table]) }
             let healthy = disk.files()
             let keys = (100..<190).map(String.init).joined(separator: ", ")
             try await nodes.query("DELETE FROM k.t WHERE id IN (\(keys))")
-            try await nodes[0].perform { try await $0.parts.engine.flush(tables: [table]) }
+            try await nodes[0].perform { try await $0.services.engine.flush(tables: [table]) }
             let tombstones = disk.files().filter { $0.hasSuffix(".sst") && !healthy.contains($0) }
             if isImported { try await noteImport(nodes) }
             try await nodes.restart(1)
-            let other = try #require(nodes[1].running).parts
+            let other = try #require(nodes[1].running).services
             other.repair.watermarks.note(table, .minimum ... .maximum, repairedAtSeconds: other.host.time.wallSeconds)
             await nodes[0].stop()
             for path in tombstones { disk.deleteFile(path) }
@@ -190,13 +190,13 @@ import Testing
             try await noteImport(nodes)
             try await nodes.alter("'b': 1")
             try await nodes.settle()
-            let watermarks = try #require(nodes[1].running).parts.repair.watermarks
+            let watermarks = try #require(nodes[1].running).services.repair.watermarks
             watermarks.forget(table)
             #expect(watermarks.unrepairedImports(of: table).contains(tokens))
             #expect(watermarks.watermark(table: table, tokens: tokens) == TokenTimeMap.never)
             watermarks.note(table, tokens, repairedAtSeconds: 1_000)
             #expect(!watermarks.unrepairedImports(of: table).intersects(tokens))
-            let former = try #require(nodes[0].running).parts.repair
+            let former = try #require(nodes[0].running).services.repair
             _ = former.tables()
             #expect(!former.watermarks.unrepairedImports(of: table).intersects(tokens))
         }

@@ -57,8 +57,8 @@ import Testing
                 try await nodes.alter("'c': 1", at: 2)
                 try await nodes.settle(at: 2)
             } else if route == .successor {
-                try await nodes[0].perform { await $0.parts.delivery.pause() }
-                try await nodes[0].perform { await $0.parts.delivery.leave(to: successor) }
+                try await nodes[0].perform { await $0.services.delivery.pause() }
+                try await nodes[0].perform { await $0.services.delivery.leave(to: successor) }
             }
             // The hints are sent before their node has stored the new schema.
             (disk.faults.failingPathPart, disk.faults.failureProbability) = ("metadata", 1)
@@ -114,16 +114,16 @@ import Testing
             try await nodes.query("INSERT INTO k.r (id) VALUES (1)" + (isOld ? " USING TIMESTAMP 1" : ""))
             try nodes[1].configuration.set("hinted_handoff_enabled", "true")
             try await nodes.restart(1)
-            try await nodes[1].perform { await $0.parts.delivery.pause() }
+            try await nodes[1].perform { await $0.services.delivery.pause() }
             try await nodes[0].perform {
-                await $0.parts.streams.source.setThroughput(bytesPerSecond: 65_536, interDatacenter: 65_536)
+                await $0.services.streams.source.setThroughput(bytesPerSecond: 65_536, interDatacenter: 65_536)
             }
             try await nodes.alter("'east': 2, 'west': 1")
             #expect(try await nodes.count("k.r", .quorum) == 1)
             try await nodes.settle()
-            try await nodes[1].perform { await $0.parts.delivery.resume() }
+            try await nodes[1].perform { await $0.services.delivery.resume() }
             try await nodes.cluster.waitUntilNoHintsAreLeft()
-            let counters = try await nodes[1].perform { await $0.parts.delivery.currentCounters() }
+            let counters = try await nodes[1].perform { await $0.services.delivery.currentCounters() }
             #expect(counters.expired == 1)
             #expect(counters.delivered == 0)
         }

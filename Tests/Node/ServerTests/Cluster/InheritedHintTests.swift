@@ -34,11 +34,11 @@ import Testing
             #expect(try await nodes[0].perform { try await $0.decommission(isForced: true) })
             try await nodes.kill(0, 1)
             try await nodes.restart(1)
-            try await nodes[1].perform { await $0.parts.delivery.pause() }
+            try await nodes[1].perform { await $0.services.delivery.pause() }
             try await nodes.restart(2)
             if wipe == .truncate { try await nodes.query("TRUNCATE k.t", at: 2) }
             if wipe == .recreate { try await recreate(nodes, at: 2) }
-            try await nodes[1].perform { await $0.parts.delivery.resume() }
+            try await nodes[1].perform { await $0.services.delivery.resume() }
             try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await nodes.count(at: 2, .all) == (wipe == .nothing ? all : 0))
         }
@@ -46,14 +46,14 @@ import Testing
 
     @Test func aFormerReplicaThatLearnedLateOfARecreationForwardsHints() throws {
         try OperatedCluster.run(["a", "b", "c"], replication: "'b': 1", settings: hints) { nodes in
-            try await nodes[0].perform { await $0.parts.delivery.pause() }
+            try await nodes[0].perform { await $0.services.delivery.pause() }
             try await nodes.kill(1)
             try await recreate(nodes)
             try await nodes.fill(.any)
             try await nodes.restart(1)
             try await nodes.alter("'c': 1")
             try await nodes.settle()
-            try await nodes[0].perform { await $0.parts.delivery.resume() }
+            try await nodes[0].perform { await $0.services.delivery.resume() }
             try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await nodes.count(at: 2, .all) == all)
         }
@@ -84,9 +84,9 @@ import Testing
             let (successor, dead) = (try nodes.id(3), try nodes.id(2))
             try await nodes.kill(2)
             try await nodes.fill(.any)
-            try await nodes[0].perform { await $0.parts.hints.flush() }
+            try await nodes[0].perform { await $0.services.hints.flush() }
             delay(from: 0, to: 3, .seconds(1), nodes)
-            try await nodes[0].perform { await $0.parts.delivery.leave(to: successor) }
+            try await nodes[0].perform { await $0.services.delivery.leave(to: successor) }
             try await nodes.ring(at: 4) { try await $0.assassinate(dead) }
             delay(from: 0, to: 3, .milliseconds(1), nodes)
             try await nodes.cluster.waitUntilNoHintsAreLeft()
@@ -119,7 +119,7 @@ import Testing
             let disk = nodes[0].machine.disk
             (disk.faults.failingPathPart, disk.faults.failureProbability) = (".hints", 1)
             try await nodes.restart(0, 1)
-            #expect(try await nodes[0].perform { await $0.parts.hints.backlog() }.map(\.fileCount) == [1])
+            #expect(try await nodes[0].perform { await $0.services.hints.backlog() }.map(\.fileCount) == [1])
             async let hasLeft = nodes[0].perform { try await $0.decommission(isForced: true) }
             try await nodes.letTimePass(.seconds(15))
             if recovers { disk.faults = DiskFaults() }

@@ -21,7 +21,7 @@ import Testing
         try await nodes.settle()
         try await nodes.letCleanupRun()
         #expect(try await nodes.count(.all) == OperatedCluster.rowCount)
-        #expect(nodes[0].running?.parts.metadata.current?.retained.unstreamed(of: "k").isEmpty == true)
+        #expect(nodes[0].running?.services.metadata.current?.retained.unstreamed(of: "k").isEmpty == true)
     }
 
     @Test func theOnlyNewReplicaHealsBeforeItTakesOver() throws {
@@ -41,18 +41,18 @@ import Testing
         try OperatedCluster.run(["a", "b", "c"], replication: "'a': 1") { nodes in
             try await begin("'b': 1", nodes)
             try await nodes.fill(.all)
-            let table = try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", "t")).id
+            let table = try #require(nodes[0].running?.services.metadata.current?.schema.table("k", "t")).id
             // Without self-healing, the range stays incomplete after the stream.
             try await nodes[1].perform { node in
-                await node.parts.healer.stop()
-                try await node.parts.engine.markIncomplete(.all, tables: [table], isGained: false, reason: "a test")
+                await node.services.healer.stop()
+                try await node.services.engine.markIncomplete(.all, tables: [table], isGained: false, reason: "a test")
             }
             try await nodes.throttle(to: 0)
             try await nodes.letTimePass(.seconds(20))
             try await nodes.kill(0)
             // The change must not hand over while the old replica is down.
             try await nodes.letTimePass(.seconds(15))
-            #expect(nodes[1].running?.parts.metadata.current?.changes.map(\.handedOver.isEmpty) == [true])
+            #expect(nodes[1].running?.services.metadata.current?.changes.map(\.handedOver.isEmpty) == [true])
             try await nodes.restart(0, 1)
             try await expectAllRows(nodes)
         }
@@ -144,7 +144,7 @@ import Testing
 
     @Test func aRangeStaysPartialWhenItsNodeGainsAnother() throws {
         try OperatedCluster.run(["a"], replication: "1") { nodes in
-            var metadata = try #require(nodes[0].running?.parts.metadata.current)
+            var metadata = try #require(nodes[0].running?.services.metadata.current)
             let (node, kept) = (try nodes.id(0), TokenRanges([RingRange(after: Token(0), through: Token(9))]))
             metadata.retained["k", node].addUnstreamed(kept, isPartial: true)
             metadata.noteGained(TokenRanges.wholeRing.subtracting(kept), by: node, of: ["k"])

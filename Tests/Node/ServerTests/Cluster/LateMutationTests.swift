@@ -21,7 +21,7 @@ import Testing
         """
 
     private func table(_ nodes: OperatedCluster) throws -> UUID {
-        try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", "t")).id
+        try #require(nodes[0].running?.services.metadata.current?.schema.table("k", "t")).id
     }
 
     private func rows(_ nodes: OperatedCluster, at index: Int, _ text: String = "SELECT * FROM k.t") async throws
@@ -37,11 +37,11 @@ import Testing
     private func repair(_ nodes: OperatedCluster) async throws -> [String] {
         let (table, disk) = (try table(nodes), nodes[1].machine.disk)
         let before = disk.files()
-        try await nodes[1].perform { try await $0.parts.engine.flush(tables: [table]) }
+        try await nodes[1].perform { try await $0.services.engine.flush(tables: [table]) }
         let files = disk.files().filter { $0.hasSuffix(".sst") && !before.contains($0) }
         try await nodes.letTimePass(.seconds(5))
         try await nodes[0].command(.work, "/repair", [("keyspace", "k")], from: nodes.cluster.clients)
-        try await nodes[1].perform { try await $0.parts.engine.flush(tables: [table]) }
+        try await nodes[1].perform { try await $0.services.engine.flush(tables: [table]) }
         try await nodes.letTimePass(.seconds(2))
         return files
     }
@@ -51,8 +51,8 @@ import Testing
         // The grace period expires.
         try await nodes.letTimePass(.seconds(110))
         try await nodes[0].perform {
-            try await $0.parts.engine.flush(tables: [table])
-            try await $0.parts.engine.compact(table: table)
+            try await $0.services.engine.flush(tables: [table])
+            try await $0.services.engine.compact(table: table)
         }
         let tombstones = "SELECT tombstones FROM system_views.tombstones WHERE keyspace_name = 'k'"
         #expect(try await rows(nodes, at: 0, tombstones).isEmpty)
@@ -69,7 +69,7 @@ import Testing
                 "DROP TABLE k.t",
                 "CREATE TABLE k.t (id int, c int, v int, s int static, m map<int, int>, PRIMARY KEY (id, c)) WITH "
                     + Self.options)
-            try await nodes[0].perform { await $0.parts.delivery.pause() }
+            try await nodes[0].perform { await $0.services.delivery.pause() }
             await nodes[1].stop()
             try await nodes.cluster.waitUntilSeenDown([1])
             for id in 0..<9 {
@@ -87,7 +87,7 @@ import Testing
                 "INSERT INTO k.t (id, c, v, m) VALUES (7, 1, 2, null) USING TTL 1",
                 "DELETE FROM k.t USING TIMESTAMP 1 WHERE id = 8", at: 0, .all)
             let files = isRepaired ? try await repair(nodes) : []
-            try await nodes[0].perform { await $0.parts.delivery.resume() }
+            try await nodes[0].perform { await $0.services.delivery.resume() }
             try await nodes.cluster.waitUntilNoHintsAreLeft()
             let expected = try await rows(nodes, at: 0)
             if isRepaired { try await purgeAndLose(files, nodes) }
@@ -100,14 +100,14 @@ import Testing
         try OperatedCluster.run(["a", "a"], replication: "2", settings: ["hinted_handoff_enabled": "true"]) { nodes in
             try await nodes.query(
                 "DROP TABLE k.t", "CREATE TABLE k.t (id int PRIMARY KEY, n counter) WITH " + Self.options)
-            try await nodes[0].perform { await $0.parts.delivery.pause() }
+            try await nodes[0].perform { await $0.services.delivery.pause() }
             await nodes[1].stop()
             try await nodes.cluster.waitUntilSeenDown([1])
             try await nodes.query("UPDATE k.t SET n = n + 1 WHERE id = 1")
             try await nodes.restart(1)
             try await nodes.query("UPDATE k.t SET n = n + 2 WHERE id = 1", at: 1, .all)
             #expect(try await rows(nodes, at: 1) != rows(nodes, at: 0))
-            try await nodes[0].perform { await $0.parts.delivery.resume() }
+            try await nodes[0].perform { await $0.services.delivery.resume() }
             try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await rows(nodes, at: 1) == rows(nodes, at: 0))
         }
@@ -120,7 +120,7 @@ import Testing
             let files = try await repair(nodes)
             let batch = StoredBatch(
                 id: UUID(high: 0x1000, low: 1), mutations: try [1, 2].map { insert($0, try table(nodes)) })
-            try await nodes[batchlogNode].perform { try await $0.parts.coordination.batchLog.store(batch) }
+            try await nodes[batchlogNode].perform { try await $0.services.coordination.batchLog.store(batch) }
             try await purgeAndLose(files, nodes)
             #expect(try await nodes.count(at: 1, .nodeLocal) == 1)
         }

@@ -15,16 +15,16 @@ import Testing
     private func ask(_ nodes: OperatedCluster, _ verb: Verb, _ body: [UInt8]) async throws -> [UInt8] {
         let replica = try nodes.id(0)
         return try await nodes[2].perform {
-            try await $0.parts.messages.service.request(verb, body, to: replica, timeout: .seconds(5))
+            try await $0.services.messages.service.request(verb, body, to: replica, timeout: .seconds(5))
         }
     }
 
     /// Begins a repair of `k.t`, and returns a request to apply its rows that is accepted for now.
     private func prepare(_ nodes: OperatedCluster) async throws -> (table: UUID, request: [UInt8]) {
         try await nodes.fill(.all)
-        let table = try #require(nodes[0].running?.parts.metadata.current?.schema.keyspace("k")?.sortedTables.first).id
-        let place = RepairScope(table: table, tokens: .minimum ... .maximum)
-        _ = try await ask(nodes, .repairCut, CutRequest(place: place, extent: .nothing).encoded())
+        let table = try #require(nodes[0].running?.services.metadata.current?.schema.keyspace("k")?.sortedTables.first).id
+        let scope = RepairScope(table: table, tokens: .minimum ... .maximum)
+        _ = try await ask(nodes, .repairCut, CutRequest(scope: scope, extent: .nothing).encoded())
         let token = Token(ordinal: UInt64(bitPattern: -4_069_959_284_402_364_209) ^ (1 << 63))
         let entry = RowFetchEntry(token: token, key: [0, 0, 0, 1], hasHead: true, rows: [[]])
         let answer = try await ask(nodes, .repairFetch, FetchRequest(table: table, entries: [entry]).encoded())
@@ -73,8 +73,8 @@ import Testing
             try await nodes.letTimePass(.seconds(10))
             let repairedAt = nodes.cluster.clients.host.time.wallSeconds - 3
             try await nodes[0].perform {
-                $0.parts.repair.watermarks.note(table, .minimum ... .maximum, repairedAtSeconds: repairedAt)
-                if isVoided { $0.parts.repair.watermarks.forget(table) }
+                $0.services.repair.watermarks.note(table, .minimum ... .maximum, repairedAtSeconds: repairedAt)
+                if isVoided { $0.services.repair.watermarks.forget(table) }
             }
             _ = try await ask(nodes, .repairApply, request)
             try await nodes.query("ALTER TABLE k.t WITH gc_grace_seconds = 0")

@@ -117,7 +117,7 @@ import Testing
         try OperatedCluster.run(["east", "east", "west", "west", "north"], replication: "'east': 2, 'west': 2") {
             nodes in
             try await nodes.fill(.all)
-            try await nodes[1].perform { try await $0.parts.engine.flush() }
+            try await nodes[1].perform { try await $0.services.engine.flush() }
             try await nodes.kill(2, 3)
             await nodes[1].stop()
             let disk = nodes[1].machine.disk
@@ -148,7 +148,7 @@ import Testing
             try await nodes.query("CREATE TABLE k.u (id int PRIMARY KEY)", at: 1)
             try await nodes.restart(0)
             try await nodes.query("INSERT INTO k.u (id) VALUES (1)", at: 0, .all)
-            #expect(nodes[1].running?.parts.metadata.current?.lostNodes == [])
+            #expect(nodes[1].running?.services.metadata.current?.lostNodes == [])
         }
     }
 

@@ -46,7 +46,7 @@ import Testing
             try await nodes.fillLarge()
             try await nodes.kill(2)
             _ = try await nodes.ring { try await $0.remove(dead) }
-            let metadata = try #require(nodes[0].running?.parts.metadata.current)
+            let metadata = try #require(nodes[0].running?.services.metadata.current)
             let plan = try RebuildPlan(of: nodes.id(3), from: "east", keyspaces: ["k"], in: metadata) { $0 != dead }
             let survivors = try [nodes.id(0), nodes.id(1)].sorted()
             #expect(plan.parts.map(\.sources) == [survivors])
@@ -62,9 +62,9 @@ import Testing
                 try await nodes.ring { try await $0.recoverVoters(without: lost) }
             }
             try await nodes.replace(2, by: 3)
-            let parts = try #require(nodes[3].running).parts
-            let table = try #require(parts.metadata.current?.schema.keyspace("k")?.sortedTables.first)
-            #expect(parts.repair.missed.tokens(of: table.id).isEmpty != isLost)
+            let services = try #require(nodes[3].running).services
+            let table = try #require(services.metadata.current?.schema.keyspace("k")?.sortedTables.first)
+            #expect(services.repair.missed.tokens(of: table.id).isEmpty != isLost)
         }
     }
 }

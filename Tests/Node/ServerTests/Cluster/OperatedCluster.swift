@@ -91,7 +91,7 @@ struct OperatedCluster: Sendable {
     func throttle(to bytesPerSecond: Int) async throws {
         for node in cluster.nodes where node.isUp {
             try await node.perform {
-                await $0.parts.streams.source.setThroughput(
+                await $0.services.streams.source.setThroughput(
                     bytesPerSecond: bytesPerSecond, interDatacenter: bytesPerSecond)
             }
         }
@@ -111,7 +111,7 @@ struct OperatedCluster: Sendable {
 
     /// Flushes a node and restarts it without its SSTables.
     func loseFiles(of index: Int) async throws {
-        try await self[index].perform { try await $0.parts.engine.flush() }
+        try await self[index].perform { try await $0.services.engine.flush() }
         await self[index].stop()
         let disk = self[index].machine.disk
         for path in disk.files() where path.hasSuffix(".sst") { disk.deleteFile(path) }
@@ -120,7 +120,7 @@ struct OperatedCluster: Sendable {
 
     /// Whether a running node has lost data of `k.t`.
     func isIncomplete(_ index: Int) throws -> Bool {
-        try #require(self[index].running).parts.engine.health.incompleteTables.contains("k.t")
+        try #require(self[index].running).services.engine.health.incompleteTables.contains("k.t")
     }
 
     func replace(_ dead: Int, by index: Int) async throws {
@@ -133,13 +133,13 @@ struct OperatedCluster: Sendable {
     func ring<Value: Sendable>(
         at index: Int = 0, _ body: @escaping @Sendable (RingOperations) async throws -> Value
     ) async throws -> Value {
-        try await self[index].perform { try await body($0.parts.ring) }
+        try await self[index].perform { try await body($0.services.ring) }
     }
 
     /// Changes the keyspace `k` in the metadata, past the checks of statements.
     func editKeyspace(_ edit: @escaping @Sendable (inout KeyspaceDefinition) -> Void) async throws {
         try await self[0].perform { node in
-            _ = try await node.parts.metadata.change(timeout: .seconds(10)) { before in
+            _ = try await node.services.metadata.change(timeout: .seconds(10)) { before in
                 var (after, schema) = (before, before.schema)
                 guard var keyspace = schema.keyspaces["k"] else { return nil }
                 edit(&keyspace)
@@ -178,7 +178,7 @@ struct OperatedCluster: Sendable {
     func waitUntilStreaming(_ title: String, to index: Int, sourceLocation: SourceLocation = #_sourceLocation)
         async throws
     {
-        let receiver = try #require(self[index].running, sourceLocation: sourceLocation).parts.streams.receiver
+        let receiver = try #require(self[index].running, sourceLocation: sourceLocation).services.streams.receiver
         try await cluster.waitUntil("\(title) is streaming", within: 30, sourceLocation: sourceLocation) {
             receiver.progress().contains { $0.title == title && $0.table != nil }
         }
@@ -186,7 +186,7 @@ struct OperatedCluster: Sendable {
 
     /// Lets the automatic cleanup run on all nodes that are up.
     func letCleanupRun(sourceLocation: SourceLocation = #_sourceLocation) async throws {
-        for node in cluster.nodes where node.isUp { try await node.perform { try await $0.parts.engine.flush() } }
+        for node in cluster.nodes where node.isUp { try await node.perform { try await $0.services.engine.flush() } }
         // The delay starts over if the ring has changed since it began.
         try await letTimePass(RingOperations.Settings().cleanupDelay * 2)
         try await cluster.waitUntilCleanedUp(sourceLocation: sourceLocation)

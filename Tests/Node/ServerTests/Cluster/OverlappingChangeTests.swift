@@ -14,7 +14,7 @@ import Testing
 @Suite struct OverlappingChangeTests {
     private func beginSlowRebuild(_ nodes: OperatedCluster) async throws -> LoopWork<Void, any Error> {
         try await nodes[0].perform {
-            await $0.parts.streams.source.setThroughput(bytesPerSecond: 0, interDatacenter: 65_536)
+            await $0.services.streams.source.setThroughput(bytesPerSecond: 0, interDatacenter: 65_536)
         }
         let host = nodes.cluster.clients.host
         let rebuild = LoopWork<Void, any Error>("rebuild", on: host.loops[0], of: host) {
@@ -31,10 +31,10 @@ import Testing
     }
 
     private func compact(_ nodes: OperatedCluster) async throws {
-        let table = try #require(nodes[1].running?.parts.metadata.current?.schema.table("k", "t")).id
+        let table = try #require(nodes[1].running?.services.metadata.current?.schema.table("k", "t")).id
         try await nodes[1].perform {
-            try await $0.parts.engine.flush()
-            try await $0.parts.engine.compact(table: table)
+            try await $0.services.engine.flush()
+            try await $0.services.engine.compact(table: table)
         }
     }
 
@@ -54,9 +54,9 @@ import Testing
             try await nodes.fill(.all)
             try await nodes.fillLarge()
             let rebuild = try await beginSlowRebuild(nodes)
-            let parts = try #require(nodes[1].running).parts
-            let table = try #require(parts.metadata.current?.schema.table("k", "t")).id
-            #expect(parts.repair.watermarks.holds.isHeld(table, nowSeconds: 0))
+            let services = try #require(nodes[1].running).services
+            let table = try #require(services.metadata.current?.schema.table("k", "t")).id
+            #expect(services.repair.watermarks.holds.isHeld(table, nowSeconds: 0))
             try await rebuild.value()
         }
     }

@@ -17,12 +17,12 @@ import Testing
 
     @Test func aFormerReplicaTakesNoPartInARepairThatWasPlannedEarlier() throws {
         try OperatedCluster.run(["a", "a"], replication: "2") { nodes in
-            let table = try #require(nodes[0].running?.parts.metadata.current?.schema.keyspace("k")?.sortedTables.first)
+            let table = try #require(nodes[0].running?.services.metadata.current?.schema.keyspace("k")?.sortedTables.first)
             let request = CutRequest(
-                place: RepairScope(table: table.id, tokens: .minimum ... .maximum), extent: .nothing)
+                scope: RepairScope(table: table.id, tokens: .minimum ... .maximum), extent: .nothing)
             let other = try nodes.id(1)
             let cut: @Sendable (Node) async throws -> [UInt8] = {
-                try await $0.parts.messages.service.request(
+                try await $0.services.messages.service.request(
                     .repairCut, request.encoded(), to: other, timeout: .seconds(5))
             }
             _ = try await nodes[0].perform(cut)
@@ -35,14 +35,14 @@ import Testing
 
     @Test func aNodeThatStoresNoHintsStillForwardsThoseForRangesThatItLost() throws {
         try OperatedCluster.run(["a", "b", "c"], replication: "'b': 1", settings: hints) { nodes in
-            try await nodes[0].perform { await $0.parts.delivery.pause() }
+            try await nodes[0].perform { await $0.services.delivery.pause() }
             try await nodes.kill(1)
             try await nodes.fill(.any)
             try await nodes.restart(1)
             try await nodes[1].command(.post, "/hints/disable", from: nodes.cluster.clients)
             try await nodes.alter("'c': 1")
             try await nodes.settle()
-            try await nodes[0].perform { await $0.parts.delivery.resume() }
+            try await nodes[0].perform { await $0.services.delivery.resume() }
             try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await nodes.count(at: 2, .all) == all)
         }
@@ -69,13 +69,13 @@ import Testing
     func successorsKeepWhatOnlyTheyMayHaveWhenAChangeIsAborted(kind: RingChange.Kind, factor: Int) throws {
         try OperatedCluster.run(["a", "a", "a"], replication: "\(factor)") { nodes in
             let (gone, driver) = (try nodes.id(2), try nodes.id(0))
-            let present = try #require(nodes[0].running?.parts.metadata.current)
+            let present = try #require(nodes[0].running?.services.metadata.current)
             let change = RingChange(id: UUID(high: 1, low: 1), kind: kind, node: gone, tokens: [], driver: driver)
             let begun = try present.beginning(change, try #require(present.member(gone)))
             let handed = try #require(try begun.handingOver(change.id, .wholeRing))
             let aborting = try #require(try handed.aborting(change.id))
             let forced = try #require(try aborting.driving(change.id, by: driver, isForced: true))
-            let back = try forced.givingBack(change.id, after: try #require(forced.change(change.id)).stepEpoch)
+            let back = try forced.revertingHandover(change.id, after: try #require(forced.change(change.id)).stepEpoch)
             let kept = back.retained.entries.values.reduce(TokenRanges.none) { $0.union($1.unstreamed) }
             let owned = try await nodes.ring(at: 2) { $0.owned(in: present) }
             // The other replica of a leaving node has received every write.

@@ -117,8 +117,8 @@ import Testing
             network.split([nodes[0].machine], from: [nodes[1].machine])
             delay(from: 0, to: 2, .milliseconds(500), nodes)
             try await nodes.cluster.waitUntilSeenDown([1], by: [0])
-            try await nodes[0].perform { await $0.parts.delivery.pause() }
-            try await nodes[0].perform { await $0.parts.delivery.leave(to: successor) }
+            try await nodes[0].perform { await $0.services.delivery.pause() }
+            try await nodes[0].perform { await $0.services.delivery.leave(to: successor) }
             try await nodes.query("INSERT INTO k.t (id, v) VALUES (1, 1) USING TIMESTAMP 5", at: 0, .any)
             try await nodes.letTimePass(.milliseconds(50))
             if truncates { try await nodes.query("TRUNCATE k.t", at: 2) }
@@ -135,7 +135,7 @@ import Testing
             try await recreate("id int PRIMARY KEY, v int", nodes)
             try await nodes.query("TRUNCATE k.t")
             nodes[2].machine.time.jump(byMicroseconds: skewSeconds * 1_000_000)
-            try await nodes[0].perform { await $0.parts.delivery.pause() }
+            try await nodes[0].perform { await $0.services.delivery.pause() }
             network.split([nodes[0].machine], from: [nodes[1].machine, nodes[2].machine])
             try await nodes.query("INSERT INTO k.t (id, v) VALUES (1, 1) USING TIMESTAMP 5", at: 0, .any)
             try await nodes.kill(0)
@@ -149,7 +149,7 @@ import Testing
             try await recreate("id int PRIMARY KEY, v int", nodes)
             network.healAll()
             try await nodes.restart(0)
-            try await nodes[0].perform { await $0.parts.delivery.resume() }
+            try await nodes[0].perform { await $0.services.delivery.resume() }
             try await nodes.cluster.waitUntilNoHintsAreLeft()
             #expect(try await nodes.count(at: 1, .all) == 0)
             try await nodes.query("INSERT INTO k.t (id, v) VALUES (1, 1) IF NOT EXISTS")

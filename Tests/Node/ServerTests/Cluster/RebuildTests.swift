@@ -23,7 +23,7 @@ import Testing
                 try await nodes.settle()
             }
             try await nodes[0].perform {
-                await $0.parts.streams.source.setThroughput(bytesPerSecond: 65_536, interDatacenter: 65_536)
+                await $0.services.streams.source.setThroughput(bytesPerSecond: 65_536, interDatacenter: 65_536)
             }
             let host = nodes.cluster.clients.host
             let rebuild = LoopWork<Void, any Error>("rebuild", on: host.loops[0], of: host) {
@@ -52,7 +52,7 @@ import Testing
             try await nodes.fillLarge()
             try await nodes.query("ALTER TABLE k.large WITH gc_grace_seconds = 0")
             try await nodes[0].perform {
-                await $0.parts.streams.source.setThroughput(bytesPerSecond: 65_536, interDatacenter: 65_536)
+                await $0.services.streams.source.setThroughput(bytesPerSecond: 65_536, interDatacenter: 65_536)
             }
             let host = nodes.cluster.clients.host
             let rebuild = LoopWork<Void, any Error>("rebuild", on: host.loops[0], of: host) {
@@ -63,10 +63,10 @@ import Testing
             try await nodes.settle()
             for id in 0..<40 { try await nodes.query("DELETE FROM k.large WHERE id = \(id)") }
             try await nodes.letTimePass(.seconds(2))
-            let table = try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", "large")).id
+            let table = try #require(nodes[0].running?.services.metadata.current?.schema.table("k", "large")).id
             try await nodes[0].perform {
-                try await $0.parts.engine.flush()
-                try await $0.parts.engine.compact(table: table)
+                try await $0.services.engine.flush()
+                try await $0.services.engine.compact(table: table)
             }
             try await nodes.alter("'east': 1, 'west': 1")
             try await nodes.settle()
@@ -77,11 +77,11 @@ import Testing
 
     @Test func tablesThatARebuildHasYetToFetchKeepTheirTombstones() throws {
         try duringRebuild { nodes, rebuild in
-            let parts = try #require(nodes[1].running).parts
-            let table = try #require(parts.metadata.current?.schema.table("k", "t")).id
-            #expect(parts.repair.watermarks.holds.isHeld(table, nowSeconds: 0))
+            let services = try #require(nodes[1].running).services
+            let table = try #require(services.metadata.current?.schema.table("k", "t")).id
+            #expect(services.repair.watermarks.holds.isHeld(table, nowSeconds: 0))
             try await rebuild.value()
-            #expect(!parts.repair.watermarks.holds.isHeld(table, nowSeconds: 0))
+            #expect(!services.repair.watermarks.holds.isHeld(table, nowSeconds: 0))
         }
     }
 

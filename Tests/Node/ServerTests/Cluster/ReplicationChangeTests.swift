@@ -103,9 +103,9 @@ import Testing
         try await nodes.letTimePass(.seconds(2))
         for node in nodes.cluster.nodes {
             try await node.perform { node in
-                let table = try #require(node.parts.metadata.current?.schema.keyspace("k")?.tables["t"])
-                try await node.parts.engine.flush()
-                try await node.parts.engine.compact(table: table.id)
+                let table = try #require(node.services.metadata.current?.schema.keyspace("k")?.tables["t"])
+                try await node.services.engine.flush()
+                try await node.services.engine.compact(table: table.id)
             }
         }
     }

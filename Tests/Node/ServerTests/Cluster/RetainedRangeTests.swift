@@ -23,7 +23,7 @@ import Testing
                 try await nodes.alter(step)
                 try await nodes.settle()
             }
-            let table = try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", "t"))
+            let table = try #require(nodes[0].running?.services.metadata.current?.schema.table("k", "t"))
             try await body(nodes, table.id)
         }
     }
@@ -91,7 +91,7 @@ import Testing
                 }
                 try await nodes.restart(3)
                 try await nodes.cluster.waitUntil("the ranges are released", within: 60) {
-                    nodes[0].running?.parts.metadata.current?.retained.unstreamed(of: "k").isEmpty == true
+                    nodes[0].running?.services.metadata.current?.retained.unstreamed(of: "k").isEmpty == true
                 }
             }
             try await nodes.ring { try await $0.cleanup(nil) }
@@ -116,7 +116,7 @@ import Testing
     {
         try withRetainedRows(["a", "a"], replication: "'a': 2") { nodes, table in
             try await nodes[2].perform { node in
-                node.parts.repair.watermarks.note(table, .minimum ... .maximum, repairedAtSeconds: 1_000)
+                node.services.repair.watermarks.note(table, .minimum ... .maximum, repairedAtSeconds: 1_000)
             }
             if way == "rebuild while down" {
                 await nodes[2].stop()
@@ -129,7 +129,7 @@ import Testing
             }
             try await nodes.settle()
             if !nodes[2].isUp { try await nodes.restart(2) }
-            let watermarks = try #require(nodes[2].running).parts.repair.watermarks
+            let watermarks = try #require(nodes[2].running).services.repair.watermarks
             #expect(watermarks.watermark(table: table, range: .wholeRing) == TokenTimeMap.never)
         }
     }
@@ -143,12 +143,12 @@ import Testing
             try await nodes.settle()
             try await nodes.fillLarge()
             try await nodes[former].perform {
-                await $0.parts.streams.source.setThroughput(bytesPerSecond: 65_536, interDatacenter: 65_536)
+                await $0.services.streams.source.setThroughput(bytesPerSecond: 65_536, interDatacenter: 65_536)
             }
             try await nodes.alter("'\(names[new])': 1")
             try await nodes.restart(driver)
             try await nodes.settle()
-            let metadata = try #require(nodes[0].running?.parts.metadata.current)
+            let metadata = try #require(nodes[0].running?.services.metadata.current)
             let id = try nodes.id(former)
             #expect(!metadata.retained["k", id].unconfirmed.isEmpty)
         }
@@ -165,9 +165,9 @@ import Testing
             try await nodes.ring { try await $0.assassinate(third) }
             try await nodes.cluster.waitUntilHealed()
             try await nodes.cluster.waitUntil("the ranges are released", within: 60) {
-                nodes[0].running?.parts.metadata.current?.retained.unstreamed(of: "k").isEmpty == true
+                nodes[0].running?.services.metadata.current?.retained.unstreamed(of: "k").isEmpty == true
             }
-            let voter = try nodes[0].running?.parts.metadata.current?.voters == [nodes.id(0)] ? 0 : 1
+            let voter = try nodes[0].running?.services.metadata.current?.voters == [nodes.id(0)] ? 0 : 1
             let other = try nodes.id(1 - voter)
             try await nodes.kill(1 - voter)
             _ = try await nodes.ring(at: voter) { try await $0.remove(other) }
@@ -181,14 +181,14 @@ import Testing
         try OperatedCluster.run(["a"], replication: "1") { nodes in
             let id = try nodes.id(0)
             _ = try await nodes[0].perform { node in
-                try await node.parts.metadata.change(timeout: .seconds(10)) { before in
+                try await node.services.metadata.change(timeout: .seconds(10)) { before in
                     var after = before
                     after.retained["k", id].unstreamed = .wholeRing
                     return after
                 }
             }
             try await nodes.cluster.waitUntil("the ranges are released", within: 60) {
-                nodes[0].running?.parts.metadata.current?.retained.unstreamed(of: "k").isEmpty == true
+                nodes[0].running?.services.metadata.current?.retained.unstreamed(of: "k").isEmpty == true
             }
             try await nodes.ring { try await $0.cleanup(nil) }
         }

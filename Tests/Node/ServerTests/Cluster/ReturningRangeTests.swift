@@ -14,7 +14,7 @@ import Testing
 @Suite struct ReturningRangeTests {
     private func throttle(_ node: SimulatedNode, to bytesPerSecond: Int) async throws {
         try await node.perform {
-            await $0.parts.streams.source.setThroughput(bytesPerSecond: 0, interDatacenter: bytesPerSecond)
+            await $0.services.streams.source.setThroughput(bytesPerSecond: 0, interDatacenter: bytesPerSecond)
         }
     }
 
@@ -52,16 +52,16 @@ import Testing
             try await force("'a': 1, 'b': 1", nodes)
             try await nodes.restart(1)
             try await nodes.fill(.all)
-            try #require(nodes[1].running?.parts.engine.health.incompleteTables.contains("k.large") == true)
+            try #require(nodes[1].running?.services.engine.health.incompleteTables.contains("k.large") == true)
             try await nodes.kill(1)
             try await nodes.alter("'a': 1")
             try await nodes.settle()
             for id in 0..<OperatedCluster.rowCount { try await nodes.query("DELETE FROM k.t WHERE id = \(id)") }
             try await nodes.letTimePass(.seconds(2))
-            let table = try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", "t")).id
+            let table = try #require(nodes[0].running?.services.metadata.current?.schema.table("k", "t")).id
             try await nodes[0].perform {
-                try await $0.parts.engine.flush()
-                try await $0.parts.engine.compact(table: table)
+                try await $0.services.engine.flush()
+                try await $0.services.engine.compact(table: table)
             }
             try await throttle(nodes[0], to: 0)
             try await force("'a': 1, 'b': 1", nodes)
@@ -76,7 +76,7 @@ import Testing
         try OperatedCluster.run(["a", "a", "b"], replication: "'a': 1, 'b': 1") { nodes in
             try await nodes.fillLarge()
             for index in 0..<2 { try await throttle(nodes[index], to: 32_768) }
-            let source = try #require(nodes[0].running?.parts.metadata.current?.member(try nodes.id(0)))
+            let source = try #require(nodes[0].running?.services.metadata.current?.member(try nodes.id(0)))
             let host = nodes.cluster.clients.host
             let rebuild = LoopWork<Void, any Error>("rebuild", on: host.loops[0], of: host) {
                 try await nodes.ring(at: 2) { try await $0.rebuild(from: nil, keyspaces: ["k"]) }
@@ -84,7 +84,7 @@ import Testing
             try await nodes.waitUntilStreaming("Rebuild", to: 2)
             for tokens in [[source.tokens[0]], source.tokens] {
                 try await nodes[0].perform { node in
-                    _ = try await node.parts.metadata.change(timeout: .seconds(10)) { before in
+                    _ = try await node.services.metadata.change(timeout: .seconds(10)) { before in
                         var (after, moved) = (before, source)
                         moved.tokens = tokens
                         after.set(moved)
@@ -93,7 +93,7 @@ import Testing
                 }
             }
             try await rebuild.value()
-            let streams = try #require(nodes[2].running).parts.streams.receiver.progress()
+            let streams = try #require(nodes[2].running).services.streams.receiver.progress()
             #expect(Set(streams.filter { $0.title == "Rebuild" }.map(\.id)).count == 2)
         }
     }

@@ -34,14 +34,14 @@ import Testing
         let settings = ["hinted_handoff_enabled": "true", "hinted_handoff_throttle": "24KiB"]
         try OperatedCluster.run(["a", "a", "a"], replication: "1", settings: settings) { nodes in
             try await nodes.query("CREATE TABLE k.large (id int PRIMARY KEY, v text)")
-            try await nodes[0].perform { await $0.parts.delivery.pause() }
+            try await nodes[0].perform { await $0.services.delivery.pause() }
             try await nodes.kill(2)
             let value = String(repeating: "v", count: 60_000)
             for id in 0..<60 {
                 try await nodes.query("INSERT INTO k.large (id, v) VALUES (\(id), '\(value)')", at: 0, .any)
             }
             try await nodes.restart(2)
-            try await nodes[0].perform { await $0.parts.delivery.resume() }
+            try await nodes[0].perform { await $0.services.delivery.resume() }
             #expect(try await nodes[0].perform { try await $0.decommission() })
             try await nodes.kill(0)
             #expect(try await nodes.count("k.large", at: 1, .all) == 60)
@@ -71,7 +71,7 @@ import Testing
     /// Five nodes have one voter in each of three datacenters.
     @Test func aRemovalDoesNotPassTheMajorityToNodesThatAreDown() throws {
         try OperatedCluster.run(["a", "a", "a", "b", "c", "a"], replication: "'a': 3") { nodes in
-            let voters = try #require(nodes[0].running?.parts.metadata.current).voters
+            let voters = try #require(nodes[0].running?.services.metadata.current).voters
             let index = try #require(try (0..<6).first { !voters.contains(try nodes.id($0)) })
             let (dead, down) = (try nodes.id(index), [try nodes.id(3), try nodes.id(4)].sorted())
             try await nodes.kill(index, 3, 4)

@@ -47,7 +47,7 @@ import Testing
         }
         try cluster.run { cluster in
             try await cluster.waitUntil("the formats are upgraded", within: 90) {
-                cluster.nodes[0].running?.parts.metadata.current?.formats == .newest
+                cluster.nodes[0].running?.services.metadata.current?.formats == .newest
             }
             try await cluster.waitUntilMembersAgree()
             try await SSTableFormatTests.write(["INSERT INTO k.t (id) VALUES (3)"], cluster)

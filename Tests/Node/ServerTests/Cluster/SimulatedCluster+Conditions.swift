@@ -17,11 +17,11 @@ extension SimulatedCluster {
     var activeMembers: [SimulatedNode] {
         nodes.filter { node in
             guard let running = node.running, !node.machine.isSuspended else { return false }
-            return running.parts.metadata.current?.member(NodeID(running.hostID))?.state != .left
+            return running.services.metadata.current?.member(NodeID(running.hostID))?.state != .left
         }
     }
 
-    private var activeParts: [Node.Parts] { activeMembers.compactMap { $0.running?.parts } }
+    private var activeParts: [Node.Services] { activeMembers.compactMap { $0.running?.services } }
 
     /// For tests in which time itself matters: a period has to expire, an event has to fall within an operation, or
     /// something must not happen although it has the time to.
@@ -35,9 +35,9 @@ extension SimulatedCluster {
     ) async throws {
         let addresses = indexes.map { nodes[$0].address.hostText }
         try await waitUntil("nodes \(indexes) are seen down", within: 30, sourceLocation: sourceLocation) {
-            (observers?.compactMap { nodes[$0].running?.parts } ?? activeParts).allSatisfy { parts in
-                (parts.metadata.current?.members ?? []).allSatisfy {
-                    !addresses.contains($0.internode.hostText) || !parts.ring.isAlive($0.id)
+            (observers?.compactMap { nodes[$0].running?.services } ?? activeParts).allSatisfy { services in
+                (services.metadata.current?.members ?? []).allSatisfy {
+                    !addresses.contains($0.internode.hostText) || !services.ring.isAlive($0.id)
                 }
             }
         }
@@ -48,9 +48,9 @@ extension SimulatedCluster {
         let epoch = activeParts.map(\.metadata.epoch).max() ?? 0
         try await waitUntil("the members agree on epoch \(epoch)", within: 60, sourceLocation: sourceLocation) {
             let all = activeParts
-            return all.allSatisfy { parts in
-                parts.coordination.parts.applied.epoch >= epoch
-                    && all.allSatisfy { parts.gossip.liveness.isAlive(NodeID($0.local.hostID)) }
+            return all.allSatisfy { services in
+                services.coordination.services.applied.epoch >= epoch
+                    && all.allSatisfy { services.gossip.liveness.isAlive(NodeID($0.local.hostID)) }
             }
         }
     }
@@ -60,8 +60,8 @@ extension SimulatedCluster {
         try await waitUntil("all ring changes have ended", within: 120, sourceLocation: sourceLocation) {
             guard let node = nodes[index].running, !node.isRingChanging else { return false }
             return activeParts.allSatisfy {
-                $0.coordination.parts.applied.epoch >= node.metadataEpoch
-                    || !node.parts.gossip.liveness.isAlive(NodeID($0.local.hostID))
+                $0.coordination.services.applied.epoch >= node.metadataEpoch
+                    || !node.services.gossip.liveness.isAlive(NodeID($0.local.hostID))
             }
         }
     }
@@ -70,15 +70,15 @@ extension SimulatedCluster {
     func waitUntilClockIsMeasured(of index: Int, sourceLocation: SourceLocation = #_sourceLocation) async throws {
         let node = try #require(nodes[index].running, sourceLocation: sourceLocation)
         let id = NodeID(node.hostID)
-        func hasMeasured(_ observer: Node.Parts, _ peer: Node.Parts) -> Bool {
-            let known = observer.coordination.parts.clock.data.skew.skewedPeers
+        func hasMeasured(_ observer: Node.Services, _ peer: Node.Services) -> Bool {
+            let known = observer.coordination.services.clock.data.skew.skewedPeers
             let measured = known.first { $0.node == NodeID(peer.local.hostID) }?.aheadMicroseconds ?? 0
             let actual = peer.host.time.wallMicroseconds - observer.host.time.wallMicroseconds
             return abs(measured - actual) < DataClock.maximumSkewMicroseconds
         }
         try await waitUntil("the clock of node \(index) is measured", within: 30, sourceLocation: sourceLocation) {
             activeParts.filter { NodeID($0.local.hostID) != id }.allSatisfy {
-                hasMeasured($0, node.parts) && hasMeasured(node.parts, $0)
+                hasMeasured($0, node.services) && hasMeasured(node.services, $0)
             }
         }
     }
@@ -90,7 +90,7 @@ extension SimulatedCluster {
         async throws
     {
         try await waitUntil("no hints are left", within: seconds, sourceLocation: sourceLocation) {
-            for node in activeMembers where try await !node.perform({ await $0.parts.hints.backlog().isEmpty }) {
+            for node in activeMembers where try await !node.perform({ await $0.services.hints.backlog().isEmpty }) {
                 return false
             }
             return true
@@ -109,7 +109,7 @@ extension SimulatedCluster {
         try await waitUntil("self-healing has ended", within: 300, sourceLocation: sourceLocation) {
             let epoch = activeParts.map(\.metadata.epoch).max() ?? 0
             return activeParts.allSatisfy {
-                $0.coordination.parts.applied.epoch >= epoch && $0.engine.health.incompleteTables.isEmpty
+                $0.coordination.services.applied.epoch >= epoch && $0.engine.health.incompleteTables.isEmpty
                     && $0.metadata.current?.missed.of(NodeID($0.local.hostID)).isEmpty == true
             }
         }

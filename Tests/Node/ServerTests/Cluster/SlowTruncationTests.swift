@@ -20,9 +20,9 @@ import Testing
             "ALTER TABLE k.t WITH compaction = {'class': 'SizeTieredCompactionStrategy', 'enabled': 'false'}")
         for _ in 0..<4 {
             try await cluster.execute("INSERT INTO k.t (id, c) VALUES (1, 0)", .all)
-            try await cluster.nodes[0].perform { try await $0.parts.engine.flush() }
+            try await cluster.nodes[0].perform { try await $0.services.engine.flush() }
         }
-        cluster.nodes[0].running?.parts.engine.setSnapshotThrottle(linksPerSecond: 1)
+        cluster.nodes[0].running?.services.engine.setSnapshotThrottle(linksPerSecond: 1)
     }
 
     private static func streamBetweenAllNodes(_ cluster: SimulatedCluster) async throws {
@@ -52,7 +52,7 @@ import Testing
     @Test(arguments: [false, true]) func oneThatTimedOutSparesATableRecreatedWithItsID(wasStreamed: Bool) throws {
         try WriteFixture.started(settings: ["auto_snapshot": "true"]).run { cluster in
             if wasStreamed { try await Self.streamBetweenAllNodes(cluster) }
-            let id = try #require(cluster.nodes[0].running?.parts.metadata.current?.schema.table("k", "t")?.id)
+            let id = try #require(cluster.nodes[0].running?.services.metadata.current?.schema.table("k", "t")?.id)
             try await Self.slowSnapshots(cluster)
             #expect(try await Self.timesOut(cluster))
             // Without a snapshot of its own, the drop overtakes the truncation.

@@ -13,10 +13,10 @@ import Testing
 /// A former owner that was not streamed from keeps its rows until an operator cleans up.
 @Suite struct UnconfirmedRangeTests {
     private func holdsRows(_ node: SimulatedNode, of keyspace: String) async throws -> Bool {
-        let table = try #require(node.running?.parts.metadata.current?.schema.table(keyspace, "t"))
+        let table = try #require(node.running?.services.metadata.current?.schema.table(keyspace, "t"))
         return try await node.perform { running in
             let all = TokenRanges([Token.minimum...Token.maximum])
-            let capture = try await running.parts.engine.capture(table: table.id, ranges: all)
+            let capture = try await running.services.engine.capture(table: table.id, ranges: all)
             return capture?.estimatedRowStreamSize(in: all).partitionCount ?? 0 > 0
         }
     }
@@ -29,7 +29,7 @@ import Testing
                 "CREATE TABLE j.t (id int PRIMARY KEY)")
             try await nodes.query("INSERT INTO j.t (id) VALUES (1)", at: 0, .all)
             try await nodes.fill(.all)
-            try await nodes[2].perform { try await $0.parts.engine.flush() }
+            try await nodes[2].perform { try await $0.services.engine.flush() }
             try await nodes.kill(2)
             try await nodes.query("ALTER KEYSPACE j WITH replication = \(OperatedCluster.options("'a': 1"))")
             try await nodes.alter("'a': 1")
@@ -37,11 +37,11 @@ import Testing
             try await nodes.query(
                 "ALTER TABLE k.t WITH tombstone_gc = {'mode': 'immediate'}", "DELETE FROM k.t WHERE id = 0")
             try await nodes.letTimePass(.seconds(5))
-            let table = try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", "t"))
+            let table = try #require(nodes[0].running?.services.metadata.current?.schema.table("k", "t"))
             for index in 0...1 {
                 try await nodes[index].perform { node in
-                    try await node.parts.engine.flush()
-                    try await node.parts.engine.compact(table: table.id)
+                    try await node.services.engine.flush()
+                    try await node.services.engine.compact(table: table.id)
                 }
             }
             try await nodes.restart(2)
@@ -96,7 +96,7 @@ import Testing
         try await nodes.alter("'a': 1, 'c': 1", at: 1)
         let (driver, gainer) = (try nodes.id(1), try nodes.id(2))
         try await nodes[1].perform { node in
-            _ = try await node.parts.metadata.change(timeout: .seconds(10)) { before in
+            _ = try await node.services.metadata.change(timeout: .seconds(10)) { before in
                 guard let target = before.queuedReplications.first else { return nil }
                 var change = RingChange(id: UUID(high: 1, low: 1), to: target, driver: driver)
                 change.uncleared = [gainer]

@@ -83,7 +83,7 @@ import Testing
     {
         try OperatedCluster.run(["a", "a"], replication: "1") { nodes in
             let (former, new) = (try nodes.id(0), try nodes.id(1))
-            let present = try #require(nodes[0].running?.parts.metadata.current)
+            let present = try #require(nodes[0].running?.services.metadata.current)
             var change = RingChange(id: UUID(high: 1, low: 1), kind: .leave, node: former, tokens: [], driver: former)
             change.isWithoutData = !isStreamed
             let begun = try present.beginning(change, try #require(present.member(former)))

@@ -21,7 +21,7 @@ import Testing
             try await nodes.settle()
             // A change that was withdrawn must not begin now.
             try await nodes.letTimePass(.seconds(60))
-            #expect(nodes[0].running?.parts.metadata.current?.members.count { $0.state == .normal } == 5)
+            #expect(nodes[0].running?.services.metadata.current?.members.count { $0.state == .normal } == 5)
         }
     }
 
@@ -37,7 +37,7 @@ import Testing
     private static func waitUntilRemovalIsQueued(of id: NodeID, _ nodes: OperatedCluster) async throws {
         try await nodes.cluster.waitUntil("the removal is queued and its node is declared lost", within: 30) {
             let isQueued = try await nodes.ring { await !$0.requestedChanges.isEmpty }
-            return isQueued && nodes[0].running?.parts.metadata.current?.lostNodes == [id]
+            return isQueued && nodes[0].running?.services.metadata.current?.lostNodes == [id]
         }
     }
 
@@ -67,7 +67,7 @@ import Testing
                 for change in await ring.requestedChanges { try await ring.abort(change.id) }
             }
             #expect(try await failure == .withdrawn)
-            #expect(nodes[0].running?.parts.metadata.current?.lostNodes == [])
+            #expect(nodes[0].running?.services.metadata.current?.lostNodes == [])
             try await nodes.restart(4)
         }
     }
@@ -86,7 +86,7 @@ import Testing
                 try await ring.abort(change)
                 _ = try await ring.end(of: change)
             }
-            #expect(nodes[0].running?.parts.metadata.current?.lostNodes == [])
+            #expect(nodes[0].running?.services.metadata.current?.lostNodes == [])
             try await nodes.restart(2)
         }
     }

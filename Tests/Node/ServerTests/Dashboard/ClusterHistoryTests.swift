@@ -85,7 +85,7 @@ import Testing
     }
 
     @Test func anUnknownOutcomeCountsAsATimeout() {
-        #expect(RequestStatistics.Mishap(.casWriteUnknown(.serial, received: 1, required: 2)) == .timeout)
+        #expect(RequestStatistics.FailureKind(.casWriteUnknown(.serial, received: 1, required: 2)) == .timeout)
     }
 
     @Test func aBatchMessageWithAConditionIsAConditionalWrite() throws {
@@ -154,7 +154,7 @@ import Testing
 
     @Test func toleratesAFrozenNodeAndAnEarlierRelease() throws {
         try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
-            nodes[1].running?.parts.messages.service.handle(.metricHistory) { _ in
+            nodes[1].running?.services.messages.service.handle(.metricHistory) { _ in
                 throw Refusal(code: TransportFailure.noHandler, reason: "unknown verb")
             }
             nodes[2].machine.suspend()
@@ -197,7 +197,7 @@ import Testing
         try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
             try await nodes.kill(2)
             for (code, count) in [(TransportFailure.noHandler, 0), (1, 1), (1, 1)] {
-                nodes[1].running?.parts.messages.service.handle(.metricHistory) { _ in
+                nodes[1].running?.services.messages.service.handle(.metricHistory) { _ in
                     throw Refusal(code: code, reason: "out of order")
                 }
                 _ = try await History(nodes)

@@ -1,3 +1,4 @@
+@testable import NodeRuntime
 import CQL
 import DataModel
 import Driver
@@ -131,7 +132,7 @@ import Testing
             options.pageSize = 10
             #expect(try await ann.query("SELECT id FROM k.t LIMIT 10", options: options).rows.count == 1)
             #expect(
-                cluster.node.running?.parts.group.guardrails.counts.failures == [
+                cluster.node.running?.services.group.guardrails.counts.failures == [
                     "column_value_size": 2, "items_per_collection": 3,
                 ])
         }
@@ -171,7 +172,7 @@ import Testing
 
     @Test func withoutAuthenticationOnlyThreeSettingsApply() throws {
         try NodeFixture.started().run { cluster in
-            #expect(cluster.node.running?.parts.group.executors.contains(where: \.isGuarded) == false)
+            #expect(cluster.node.running?.services.group.executors.contains(where: \.isGuarded) == false)
             let client = try await cluster.clients.connect(to: cluster.node)
             for name in ["user_timestamps_enabled", "drop_compact_storage_enabled"] {
                 try await cluster.set(name, "false")
@@ -252,10 +253,10 @@ import Testing
             #expect(try await ann.outcome("SELECT id FROM k.c WHERE v = 'x'") == "ok")
             try await cluster.node.command(.work, "/flush", from: cluster.clients)
             try await cluster.waitUntil("the new SSTables are examined", within: 60) {
-                let counts = cluster.node.running?.parts.group.guardrails.counts
+                let counts = cluster.node.running?.services.group.guardrails.counts
                 return counts?.warnings.count == 2 && counts?.failures.count == 2
             }
-            let counts = cluster.node.running?.parts.group.guardrails.counts
+            let counts = cluster.node.running?.services.group.guardrails.counts
             #expect(counts?.warnings == ["partition_size": 1, "items_per_collection": 1])
             #expect(counts?.failures == ["partition_tombstones": 1, "collection_size": 1])
             #expect(cluster.node.logLines.contains { $0.contains("Partition k.t:7 on sstable") })

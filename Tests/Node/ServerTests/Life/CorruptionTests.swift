@@ -41,7 +41,7 @@ import Testing
                 }
                 reader.close()
                 try await cluster.waitUntil("the file is healed", within: 60) {
-                    try await broken.perform { $0.engine.health.setAside.isEmpty }
+                    try await broken.perform { $0.engine.health.quarantinedSSTables.isEmpty }
                 }
             }
             #expect(broken.logLines.contains { $0.contains("Restored the data of a corrupt SSTable") })

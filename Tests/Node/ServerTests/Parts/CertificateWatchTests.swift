@@ -1,3 +1,4 @@
+@testable import NodeRuntime
 import Environment
 import Logging
 import SimulatedHost
@@ -87,7 +88,7 @@ import Testing
     private func begin(endsAt seconds: Int64) throws {
         for path in ["/node.pem", "/node.key"] { try write(seconds, to: path) }
         let lines: Lines = self.lines
-        let logs = NodeLog(levels: LogLevels(usual: .info), time: host.time) { line in
+        let logs = NodeLog(levels: LogLevels(defaultLevel: .info), time: host.time) { line in
             lines.all.withLock { $0.append(line) }
         }
         let ports = PortSecurity(configuration, host, logs.logger("node"), certificates)
@@ -173,7 +174,7 @@ import Testing
         var configuration: NodeConfiguration = self.configuration
         for (name, value) in settings { try configuration.set("client_encryption_options.\(name)", value) }
         let lines: Lines = self.lines
-        let logs = NodeLog(levels: LogLevels(usual: .info), time: host.time) { line in
+        let logs = NodeLog(levels: LogLevels(defaultLevel: .info), time: host.time) { line in
             lines.all.withLock { $0.append(line) }
         }
         return ClientCertificateRules(configuration, host.time, logs.logger("node"))

@@ -1,3 +1,4 @@
+@testable import NodeRuntime
 import Environment
 import Logging
 import NodeCore
@@ -31,7 +32,7 @@ import Testing
     @Test func theLastWarningsAndErrorsAreKept() throws {
         let world = SimulatedWorld(seed: 1)
         let time: any TimeSource = world.makeHost(name: "a").time
-        let logs = NodeLog(levels: LogLevels(usual: .info), time: time) { _ in }
+        let logs = NodeLog(levels: LogLevels(defaultLevel: .info), time: time) { _ in }
         let logger: Logger = logs.logger("storage")
         logger.info("not this")
         #expect(logs.recent.all.isEmpty)
@@ -48,7 +49,7 @@ import Testing
     @Test func partsHaveLevelsOfTheirOwn() throws {
         let world = SimulatedWorld(seed: 1)
         let time: any TimeSource = world.makeHost(name: "a").time
-        let levels = try LogLevels(usual: "warning", overrides: "sessions=debug, schema=error")
+        let levels = try LogLevels(defaultLevel: "warning", overrides: "sessions=debug, schema=error")
         let lines = Lines()
         let logs = NodeLog(levels: levels, time: time) { line in lines.all.withLock { $0.append(line) } }
         for part in ["node", "sessions", "schema"] {
@@ -68,7 +69,7 @@ import Testing
     }
 
     @Test(arguments: [("loud", ""), ("info", "sessions"), ("info", "sessions=loud"), ("info", "=debug")])
-    func levelsThatDoNotExistAreRefused(usual: String, overrides: String) {
-        #expect(throws: ConfigurationError.self) { try LogLevels(usual: usual, overrides: overrides) }
+    func levelsThatDoNotExistAreRefused(defaultLevel: String, overrides: String) {
+        #expect(throws: ConfigurationError.self) { try LogLevels(defaultLevel: defaultLevel, overrides: overrides) }
     }
 }

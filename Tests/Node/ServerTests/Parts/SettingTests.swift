@@ -1,3 +1,4 @@
+@testable import NodeRuntime
 import Environment
 import Storage
 import Testing

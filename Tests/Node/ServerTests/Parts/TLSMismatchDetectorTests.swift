@@ -1,3 +1,4 @@
+@testable import NodeRuntime
 import Cluster
 import Environment
 import Primitives

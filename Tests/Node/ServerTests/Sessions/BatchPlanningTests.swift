@@ -29,14 +29,14 @@ import Testing
 
     @Test func aNewCatalogDoesNotSplitThePartitionOfABatch() throws {
         let cluster = try NodeFixture.started(shardCount: 1)
-        let parts = try #require(cluster.node.running).parts
+        let services = try #require(cluster.node.running).services
         let client = try cluster.run { cluster in try await cluster.clients.start(on: cluster.node) }
         client.send(Self.batch(client, condition: " IF NOT EXISTS"))
-        let service = parts.statements[0]
+        let service = services.statements[0]
         try cluster.world.run(until: { service.requestsInProgress.contains { $0.text.hasPrefix("BATCH") } })
         // Parsing takes no virtual time, so an ALTER TABLE would arrive too late. This recompiles the table at once.
         let catalog = Catalog(service.executor.catalog.schema, localDatacenter: "datacenter1")
-        try cluster.world.run(on: service.executor.loop) { try await parts.group.publish(catalog) }
+        try cluster.world.run(on: service.executor.loop) { try await services.group.publish(catalog) }
         try cluster.run { _ in
             let answer = try await client.next()
             #expect(answer.error == nil)

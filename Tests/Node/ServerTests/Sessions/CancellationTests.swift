@@ -122,7 +122,7 @@ import Testing
             for text in texts { #expect(try await client.query(text, options: all).error == nil) }
             return client
         }
-        let executors = try #require(cluster.node.running).parts.group.executors
+        let executors = try #require(cluster.node.running).services.group.executors
         func running() -> ReadCancellation? {
             executors.flatMap { $0.clientServices.value.registry.statements }.first?.statement.cancellation
         }

@@ -1,3 +1,4 @@
+@testable import NodeRuntime
 import AdminProtocol
 import CQL
 import DataModel

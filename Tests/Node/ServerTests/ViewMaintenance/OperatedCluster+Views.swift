@@ -26,11 +26,11 @@ extension OperatedCluster {
     }
 
     func tableID(named name: String) throws -> UUID {
-        try #require(self[0].running?.parts.metadata.current?.schema.table("k", name)).id
+        try #require(self[0].running?.services.metadata.current?.schema.table("k", name)).id
     }
 
     func viewStatus(at index: Int = 0) async throws -> ViewStatus {
-        try #require(try await self[index].perform { await $0.parts.views.statuses() }.first)
+        try #require(try await self[index].perform { await $0.services.views.statuses() }.first)
     }
 
     var nowMicroseconds: Int64 { self[0].machine.host.time.wallMicroseconds }
@@ -65,7 +65,7 @@ extension OperatedCluster {
     ) async throws {
         try await cluster.waitUntil("the views \(goal)", within: seconds, sourceLocation: sourceLocation) {
             for node in cluster.nodes where node.isUp {
-                let statuses = try await node.perform { await $0.parts.views.statuses() }
+                let statuses = try await node.perform { await $0.services.views.statuses() }
                 if statuses.isEmpty || !statuses.allSatisfy(condition) { return false }
             }
             return true
@@ -74,7 +74,7 @@ extension OperatedCluster {
 
     func checkView(_ name: String = "by_v") async throws -> Int {
         let id = try tableID(named: name)
-        return try await self[0].perform { try await $0.parts.views.check(id) }
+        return try await self[0].perform { try await $0.services.views.check(id) }
     }
 
     /// The sorted rows of `k.table`, as text.
@@ -95,7 +95,7 @@ extension OperatedCluster {
         let id = try tableID(named: table)
         for index in indexes {
             try await self[index].perform { node in
-                let replica = node.parts.coordination.replica
+                let replica = node.services.coordination.replica
                 for shard in replica.shards.indices {
                     try await replica.run(on: shard) { own in
                         guard let store = own.store.table(id) else { return }
@@ -110,7 +110,7 @@ extension OperatedCluster {
     func loseRows(of table: String, on indexes: [Int]) async throws {
         let id = try tableID(named: table)
         for index in indexes {
-            try await self[index].perform { try await $0.parts.coordination.truncation.truncateForSource(id) }
+            try await self[index].perform { try await $0.services.coordination.truncation.truncateForSource(id) }
         }
     }
 }

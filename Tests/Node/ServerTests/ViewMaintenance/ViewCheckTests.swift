@@ -36,7 +36,7 @@ import Testing
             try await nodes.expectViewMatches()
             let id = try nodes.tableID(named: "by_v")
             // The comparison of rows is the second half, and would be stopped.
-            #expect(try await nodes[1].perform { try await $0.parts.views.check(id) { $0 < 0.49 } } == 0)
+            #expect(try await nodes[1].perform { try await $0.services.views.check(id) { $0 < 0.49 } } == 0)
             #expect(try await nodes.cluster.execute("SELECT fixed_rows FROM system_views.materialized_views") == ["20"])
         }
     }
@@ -176,7 +176,7 @@ import Testing
             #expect(String(describing: failure).contains("The check of k.by_v is incomplete"))
             #expect(try await nodes.viewStatus(at: 1).failure == "\(nodes[2].address.hostText):7000 is down")
             try await nodes[0].perform { node in
-                _ = try await node.parts.metadata.change(timeout: .seconds(10)) { before in
+                _ = try await node.services.metadata.change(timeout: .seconds(10)) { before in
                     var after = before
                     after.lostNodes = [dead]
                     return after

@@ -15,11 +15,11 @@ import Testing
             "CREATE MATERIALIZED VIEW k.by_v AS SELECT * FROM k.wide WHERE p IS NOT NULL AND id IS NOT NULL "
                 + "AND v IS NOT NULL PRIMARY KEY (v, p, id)")
         try await nodes.waitUntilViewsAreIdle()
-        for node in nodes.cluster.nodes { try await node.perform { await $0.parts.views.stopBackgroundWork() } }
+        for node in nodes.cluster.nodes { try await node.perform { await $0.services.views.stopBackgroundWork() } }
     }
 
     private func key(ownedBy index: Int, of nodes: OperatedCluster) throws -> Int32 {
-        let (metadata, id) = (try #require(nodes[0].running?.parts.metadata.current), try nodes.id(index))
+        let (metadata, id) = (try #require(nodes[0].running?.services.metadata.current), try nodes.id(index))
         let placement = try Topology(metadata, local: id).placement(
             forKeyspace: "k", replication: metadata.schema.keyspaces["k"]?.replication ?? [:])
         let found = (0..<Int32(1_000)).first { number in

@@ -14,7 +14,7 @@ extension ShardMessages {
     }
 
     /// Returns a reply address whose response carries `trace` instead of the message's own trace.
-    package func place(_ replyAddress: ReplyAddress, with trace: RequestTrace) -> ReplyAddress {
+    package func tracedAddress(_ replyAddress: ReplyAddress, with trace: RequestTrace) -> ReplyAddress {
         replyAddress.with(trace: openTraces.insert(trace, until: replyAddress.deadlineNanoseconds, now: now))
     }
 
@@ -40,7 +40,7 @@ extension ShardMessages {
         let verb: String = Verb(rawValue: replyAddress.verbNumber)?.traceName ?? "UNKNOWN"
         trace.add("\(verb)_REQ message received from \(link.traceText)")
         let rest = UnsafeRawBufferPointer(rebasing: body[ShardMessages.sessionByteCount...])
-        invokeHandler(rest, link, self.place(replyAddress, with: trace))
+        invokeHandler(rest, link, self.tracedAddress(replyAddress, with: trace))
     }
 
     /// Passes the events of a traced response to its receiver. Returns the rest of the body, or nil if it is corrupt.

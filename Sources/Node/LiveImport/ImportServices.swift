@@ -12,7 +12,7 @@ package import Storage
 package import Views
 
 /// The parts of a node that an import uses.
-package protocol ImportParts: Sendable {
+package protocol ImportServices: Sendable {
     var backups: BackupService { get }
     var host: Host { get }
     var local: LocalNode { get }
@@ -27,9 +27,9 @@ package protocol ImportParts: Sendable {
     var views: NodeViews { get }
 }
 
-extension Node.Parts: ImportParts {}
+extension Node.Services: ImportServices {}
 
-extension ImportParts {
+extension ImportServices {
     package func hasFeed(_ table: UUID) -> Bool {
         metadata.current?.schema.changeFeeds.contains { $0.base.id == table } ?? false
     }
