@@ -1,3 +1,4 @@
+import NodeRuntime
 import CQL
 import Environment
 import NodeCore
