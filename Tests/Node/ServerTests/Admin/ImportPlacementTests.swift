@@ -1,3 +1,4 @@
+import NodeRuntime
 import AdminProtocol
 import AntiEntropy
 import Cluster

@@ -1,3 +1,4 @@
+import NodeRuntime
 import AntiEntropy
 import Cluster
 import Coordination

@@ -1,3 +1,4 @@
+import NodeRuntime
 import Cluster
 import DataModel
 import Environment

@@ -1,3 +1,4 @@
+import NodeRuntime
 import AdminProtocol
 import Cluster
 import Coordination

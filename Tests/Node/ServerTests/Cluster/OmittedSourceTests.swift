@@ -1,3 +1,4 @@
+import NodeRuntime
 import Cluster
 import Coordination
 import DataModel

@@ -1,3 +1,4 @@
+import NodeRuntime
 import AdminProtocol
 import CQL
 import Cluster
