@@ -196,7 +196,6 @@ final class Block: CachedPart, @unchecked Sendable {
         return nil
     }
 
-    /// Validates the structure of the entire block.
     private func isWellFormed() -> Bool {
         let end: UnsafeRawPointer = base + segmentsEnd
         var previous: UInt64 = 0

@@ -23,7 +23,6 @@ final class BlockBuilder: SegmentBuilder {
         segments.count &+ rows.count &+ ordinals.count &* 12 &+ restarts.count &* 4 &+ 8
     }
 
-    /// Starts a segment. The previous one must have been ended. `staticRow` is empty if there is no static row.
     func beginSegment(
         _ ordinal: UInt64, _ key: UnsafeRawBufferPointer, flags: SegmentFlags, deletion: Deletion,
         staticRow: UnsafeRawBufferPointer
@@ -87,7 +86,6 @@ final class BlockBuilder: SegmentBuilder {
         restarts.removeAll(keepingCapacity: true)
     }
 
-    /// Finishes the block, passes its bytes to `body`, and resets the builder.
     func finish<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
         endSegment(continuesAfter: false)
         for ordinal in ordinals { segments.write(ordinal) }

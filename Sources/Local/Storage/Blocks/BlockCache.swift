@@ -44,7 +44,6 @@ public final class BlockCache {
         var earlier: Int32 = -1
     }
 
-    /// A FIFO queue of slots.
     private struct Queue {
         var oldest: Int32 = -1
         var newest: Int32 = -1

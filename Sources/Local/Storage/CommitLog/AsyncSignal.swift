@@ -25,7 +25,6 @@ package final class AsyncSignal: Sendable {
         waiter?.resume()
     }
 
-    /// Returns once the event has been signaled.
     package func wait() async {
         await withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
             let wasSignaled: Bool = state.withLock { state in

@@ -65,7 +65,6 @@ public final class CommitLogShard: @unchecked Sendable {
         self.lastEnd = SegmentOffset(segment: firstSegment, offset: 0)
     }
 
-    /// The position of the last mutation that was appended.
     public var lastPosition: LogPosition { position }
 
     /// Appends a mutation to the commit log.

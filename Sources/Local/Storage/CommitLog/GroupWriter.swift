@@ -4,7 +4,7 @@ import Synchronization
 
 /// Writes the records in all shards' outboxes, one group at a time, in batch and group mode.
 ///
-///     idle ────ring────▶ take ─▶ encode ─▶ disk ─▶ notify shards ───┐
+///     idle ────wake────▶ take ─▶ encode ─▶ disk ─▶ notify shards ───┐
 ///        ▲               │ ▲                                        │
 ///        └───nothing─────┘ └────────────────────────────────────────┘
 ///
@@ -29,7 +29,7 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
 
     private struct State {
         var isRunning = false
-        /// Whether `ring` was called since the outboxes were last checked.
+        /// Whether `wake` was called since the outboxes were last checked.
         var isSignaled = false
         var haltsWhenDrained = false
     }

@@ -31,7 +31,6 @@ final class LogWriter: Sendable {
 
     private var options: CommitLogOptions { segments.options }
 
-    /// The delay between retries of a failed write.
     private static let retryDelay: Duration = .milliseconds(100)
 
     func run() async {

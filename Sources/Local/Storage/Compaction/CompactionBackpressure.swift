@@ -34,7 +34,7 @@ package struct CompactionBackpressure: Sendable, Equatable {
         }
         let written: Double = Double(writtenByteCount) * Double(CompactionBackpressure.updatesPerSecond)
         let rate: Double = bytesPerSecond ?? max(written, CompactionBackpressure.minimumBytesPerSecond * 16)
-        // A depth far above the limit must shrink. A depth near the limit only must not grow.
+        // Far above the limit, slow down until the depth shrinks. Near the limit, only stop it from growing.
         let isFar: Bool = depth >= CompactionBackpressure.throttleDepth * 2
         let factor: Double = depth > lastDepth ? (isFar ? 0.5 : 0.8) : (isFar ? 0.95 : 1)
         bytesPerSecond = max(CompactionBackpressure.minimumBytesPerSecond, rate * factor)

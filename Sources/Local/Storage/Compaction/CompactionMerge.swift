@@ -66,7 +66,7 @@ final class CompactionMerge {
     /// The purge limits of the current partition, computed lazily.
     private var knownLimits: PurgeLimits?
     private var allRanges = RangeDeletions()
-    /// The members that contributed to the row returned last.
+    /// The sources that contributed to the row returned last.
     private var used: [MergeSource] = []
     /// The source that a blocked call waits for.
     private var blocked: MergeSource?
@@ -95,7 +95,6 @@ final class CompactionMerge {
         partitionsBySourceCount[members.count - 1] += 1
     }
 
-    /// The clustering key of the current row.
     var clustering: UnsafeRawBufferPointer {
         used.first?.cursor.clustering ?? UnsafeRawBufferPointer(start: nil, count: 0)
     }

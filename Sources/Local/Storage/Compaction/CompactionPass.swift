@@ -139,8 +139,6 @@ package final class CompactionPass {
         return output
     }
 
-    // MARK: Rows
-
     private func copyPartition(to writer: SSTableWriter) async throws(StorageError) {
         var isOpen = false
         if hasHead {

@@ -21,9 +21,7 @@ package final class CompactionScheduler: @unchecked Sendable {
 
     private unowned let shard: ShardStore
     private(set) var compactionQueue: [TableStore] = []
-    /// The running automatic compactions.
     private(set) var runningCompactions: [UUID: BackgroundCompaction] = [:]
-    /// The timer that rechecks tables without flushes.
     private var recheckTimer: (any LoopTimer)?
     /// Whether nothing has been flushed for a while.
     private(set) var isQuiet = false

@@ -7,7 +7,6 @@ struct CompactionState {
     /// The cached compaction requests, or nil if they must be recomputed.
     var cachedRequests: [CompactionRequest]?
     private(set) var strategy: any CompactionStrategy = UnifiedStrategy()
-    /// The running compactions.
     private(set) var active: [ActiveCompaction] = []
     /// The generations of SSTables that are being compacted or are about to be.
     private(set) var claimed: Set<UInt64> = []

@@ -207,7 +207,6 @@ final class Compactor: @unchecked Sendable {
         onCompacted?(record)
     }
 
-    /// The progress of the running compactions.
     var compactions: [CompactionProgress] {
         shard.tableIDs.compactMap { shard.table($0) }.flatMap { table in
             table.compaction.active.map { running in

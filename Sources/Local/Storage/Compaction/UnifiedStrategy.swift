@@ -35,8 +35,6 @@ package struct UnifiedStrategy: CompactionStrategy, Equatable {
 
     package init() {}
 
-    // MARK: Levels
-
     /// Returns the parameters of a 0-based level.
     private func scaling(of level: Int) -> Scaling { scalings[min(level, scalings.count - 1)] }
 

@@ -67,7 +67,7 @@ final class DeadPartition {
 
     /// The approximate memory limit for the ranges. Beyond it, ranges are merged and then some are dropped.
     static let byteLimit = 512 << 10
-    /// The maximum number of boundaries in a passage.
+    /// The maximum number of boundaries in a `DeadRowSkip`.
     private static let edgeLimit = 64
 
     init(key: [UInt8]) {

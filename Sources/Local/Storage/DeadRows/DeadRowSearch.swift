@@ -4,7 +4,6 @@ import Primitives
 
 /// Scans in the background for the extent of the dead rows around a position, so that reads can skip them.
 extension TableStore {
-    /// The number of cursor steps between yields.
     private static let stepsPerYield = 128
     /// A scan that was interrupted by writes continues only if it had taken this many steps.
     private static var worthwhileStepCount: Int { internalLimit(64, small: 2) }

@@ -9,7 +9,7 @@ import Primitives
 ///                                                      a write into a range removes it ──┘
 ///
 /// It covers all memtables and SSTables together, so flushes and compactions do not affect it. It is not persisted,
-/// because it can be rebuilt. Data that bypasses the write path clears it (`forget`).
+/// because it can be rebuilt. Data that bypasses the write path clears it (`invalidate`).
 ///
 /// Owned by a `TableStore` and confined to its shard's event loop.
 final class DeadRows {

@@ -61,7 +61,6 @@ final class TombstoneScan {
         return isReversed ? order >= 0 : order <= 0
     }
 
-    /// Adds a dead row.
     func addRow(_ clustering: UnsafeRawBufferPointer, _ found: DeadRowHashes) {
         hashes.add(found)
         newest = [UInt8](clustering)

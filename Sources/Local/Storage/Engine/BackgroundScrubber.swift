@@ -10,7 +10,6 @@ import Primitives
 ///
 /// `Sendable` is unchecked because it is used only on the shard's event loop.
 final class BackgroundScrubber: @unchecked Sendable {
-    /// The number of bytes read per step.
     private static let stepByteCount: Int = 1 << 20
     /// The maximum sleep, because the amount of data to read may grow meanwhile.
     private static let maximumSleepMicroseconds: Int64 = 600_000_000

@@ -71,7 +71,7 @@ struct LiveSSTable: Sendable {
         do throws(StorageError) {
             table = try await SSTable.open(path: path, disk: disk, clip: entry.tokens, of: owner)
         } catch .disk(.notFound) {
-            // See CorruptionHandler.setAsideLog.
+            // See `CorruptionHandler.recordCommitLogLoss`.
             let reason: String =
                 entry.byteCount == 0
                 ? "it is a placeholder for data lost with a commit log segment or a shard directory, or for a range that was not streamed"

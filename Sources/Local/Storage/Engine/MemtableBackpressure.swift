@@ -1,6 +1,6 @@
 /// The write rate limit while memtable memory is low, designed so that memory never runs out.
 ///
-///     0 ──────────── calm ──────────────── limit
+///     0 ────────── throttle ────────────── limit
 ///       unlimited      twice the flush rate, falling with the square of free memory
 ///
 /// Memory is freed only when an entire memtable has been flushed. If writes ran at full speed until memory was

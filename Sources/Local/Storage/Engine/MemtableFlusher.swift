@@ -9,9 +9,7 @@ import Primitives
 ///
 /// `Sendable` is unchecked because it is used only on the shard's event loop.
 final class MemtableFlusher: @unchecked Sendable {
-    /// The number of rows written between yields.
     private static var rowsPerYield: Int { 64 }
-    /// The delay before a failed flush is retried.
     private static var retryDelay: Duration { .seconds(1) }
     /// The maximum memory size and number of memtables that share one manifest edit.
     private static var batchLimit: (byteCount: Int, count: Int) { (4 << 20, 256) }

@@ -136,7 +136,6 @@ final class Recovery: @unchecked Sendable {
         throw failure
     }
 
-    /// The IDs of all tables.
     var tables: Set<UUID> { Set(shards.flatMap(\.tableIDs)) }
 
     /// Records that the commit log may have held more writes to these tables than were replayed.

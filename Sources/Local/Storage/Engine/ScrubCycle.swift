@@ -56,8 +56,6 @@ struct ScrubCycle: Equatable, Sendable {
     }
 }
 
-// MARK: Encoding
-
 extension ScrubCycle {
     static let magic: UInt32 = 0x4D52_5054  // MRPT
     static let fileName = "patrol"

@@ -88,7 +88,6 @@ final class ShardDirectory: @unchecked Sendable {
         writesRecords = isAllowed
     }
 
-    /// Allocates the generation of the next SSTable.
     func allocateGeneration() -> UInt64 {
         nextGeneration += 1
         return nextGeneration - 1

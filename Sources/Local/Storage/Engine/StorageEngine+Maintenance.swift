@@ -149,7 +149,6 @@ extension StorageEngine {
         shards.first?.throttle.bytesPerSecond = bytesPerSecond
     }
 
-    /// Enables or disables automatic compaction for tables.
     package func setAutoCompactionEnabled(_ isEnabled: Bool, tables: [UUID]) async throws(StorageError) {
         try await onEachShard("switch compaction") { (shard) throws(StorageError) in
             for id in tables {
@@ -160,7 +159,6 @@ extension StorageEngine {
         }
     }
 
-    /// Returns those of `tables` that have automatic compaction enabled.
     package func tablesWithAutoCompaction(_ tables: [UUID]) async throws(StorageError) -> [UUID] {
         let shard: ShardStore = shards[0]
         return try await LoopCall("look at compaction", on: shard.loop, of: host) {
@@ -317,7 +315,6 @@ extension StorageEngine {
         return sums
     }
 
-    /// Returns the background work of each shard.
     package func work() async throws(StorageError) -> [ShardWork] {
         try await fromEachShard("count work") { (shard: ShardStore) in
             ShardWork(

@@ -104,8 +104,6 @@ extension StorageEngine {
         }
     }
 
-    // MARK: Private methods
-
     private var snapshotsFolder: String { options.dataDirectory + "/snapshots" }
 
     private func names(in folder: String) async throws(StorageError) -> [String] {

@@ -94,7 +94,6 @@ package final class StorageHealth: Sendable {
     /// Returns the number of events of a kind since startup.
     package func count(of kind: StorageEvent.Kind) -> Int { state.withLock { $0.counts[kind] ?? 0 } }
 
-    /// The currently quarantined SSTables.
     package var quarantinedSSTables: [QuarantinedSSTable] { state.withLock { $0.quarantined } }
 
     /// Returns the tokens of a table for which this node has lost data.

@@ -4,7 +4,6 @@ import Primitives
 
 /// Selects a table's compactions and determines what they may purge.
 extension TableStore {
-    /// Returns the live SSTables with the given generations.
     func sstables(_ generations: [UInt64]) -> [LiveSSTable] { sstables.filter { generations.contains($0.generation) } }
 
     // MARK: Compaction requests
@@ -127,7 +126,6 @@ extension TableStore {
 
     // MARK: Statistics
 
-    /// The pending compactions.
     var backlog: CompactionBacklog {
         var backlog = CompactionBacklog()
         for request in compactionRequests where request.kind != .clean && request.kind != .findCopies {

@@ -84,10 +84,8 @@ public final class TableStore: @unchecked Sendable {
     }
 
     public var id: UUID { definition.id }
-    /// The table's display name.
     var displayName: String { isOrphan ? "\(id)" : "\(definition.keyspace).\(definition.name)" }
 
-    /// Updates the table's definition.
     func replaceDefinition(_ definition: TableDefinition) {
         let before: TableOptions = self.definition.options
         // Cached hashes omit purgeable data, so they are valid only as long as purgeable data stays purgeable.

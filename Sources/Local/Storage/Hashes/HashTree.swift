@@ -146,7 +146,6 @@ package struct HashTree: Sendable, Equatable {
         hasUnsaved = false
     }
 
-    /// Records that the save failed.
     mutating func saveFailed() {
         hasUnsaved = true
     }
@@ -178,7 +177,7 @@ package struct HashTree: Sendable, Equatable {
 
 // MARK: Encoding
 
-/// leaves := count u32 · (first token i64 · last token i64 · low u64 · high u64 · units u64 · life 4 × i64)*
+/// leaves := count u32 · (first token i64 · last token i64 · low u64 · high u64 · units u64 · validity 4 × i64)*
 extension HashTree {
     private static let leafByteCount = 72
 

@@ -21,8 +21,6 @@ package struct StaleLeaves: Sendable, Hashable {
         words[word] |= 1 << UInt64(leafIndex & 63)
     }
 
-    // MARK: Encoding
-
     /// stale := word count u32 · u64 each, with index 0 in the lowest bit of the first word
     package func write(to writer: inout ByteWriter) {
         writer.write(UInt32(truncatingIfNeeded: words.count))

@@ -23,7 +23,6 @@ public enum IndexTerms: Hashable, Sendable {
         }
     }
 
-    /// Whether `term` matches.
     func matches(_ term: UnsafeRawBufferPointer) -> Bool {
         switch self {
         case .one(let queryTerm): return queryTerm.withUnsafeBytes { ByteOrder.compare($0, term) } == 0

@@ -114,8 +114,6 @@ package struct IndexTarget: Sendable {
         }
     }
 
-    // MARK: Rows
-
     /// Returns the terms from a partition's key or static row.
     package func partitionTerms(key: RawSpan, staticRow: RawSpan) throws(DecodingError) -> [[UInt8]] {
         switch source {
@@ -223,8 +221,6 @@ package struct IndexTarget: Sendable {
         }
         return nil
     }
-
-    // MARK: Values
 
     /// Returns the terms of a value: one, or one per word for analyzed text.
     package func terms(of value: [UInt8]) -> [[UInt8]] {

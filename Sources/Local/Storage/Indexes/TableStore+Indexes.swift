@@ -43,7 +43,6 @@ extension TableStore {
             rows: unindexedSources(index, read))
     }
 
-    /// Returns the SSTables that are not indexed yet.
     func unindexedSSTables(_ index: TableIndex) -> [LiveSSTable] {
         sstables.filter { index.files[$0.generation] == nil }
     }

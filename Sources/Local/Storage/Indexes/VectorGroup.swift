@@ -103,7 +103,7 @@ struct VectorGroup {
         }
     }
 
-    /// Calls `body` with the row keys of the vectors at the indexes in `indexes`, which must be ascending.
+    /// Calls `body` with the row keys of the vectors at `indexes`, which must be ascending.
     func visitRowKeys(_ indexes: [Int], _ body: (Int, UnsafeRawBufferPointer) -> Void) {
         var (offset, index): (Int, Int) = (rowKeysOffset, 0)
         for number in indexes {

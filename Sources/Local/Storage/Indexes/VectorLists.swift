@@ -28,7 +28,6 @@ struct VectorLists: Sendable {
 
     var count: Int { dimension == 0 ? 0 : centroids.count / dimension }
 
-    /// The centroid of a list.
     func centroid(_ list: Int) -> [Float] { Array(centroids[(list * dimension)..<((list + 1) * dimension)]) }
 
     /// The number of lists to use for `vectorCount` vectors.

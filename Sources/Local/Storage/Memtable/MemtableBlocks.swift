@@ -65,7 +65,7 @@ public struct MemtablePartition {
 
 /// The rarely used fields of a partition: its tombstone, static row and range tombstones.
 ///
-///     extras := deletion timestamp i64 · deletion seconds i64 · static row's newest version · range count u32
+///     extras := deletion timestamp i64 · deletion seconds i64 · static row's newest version · ranges number u32
 struct PartitionExtras {
     static let byteCount: Int = 32
     static let staticVersionOffset: Int = 16

@@ -100,7 +100,6 @@ struct PartitionHashIndex {
         for start in stride(from: 0, to: size, by: PartitionHashIndex.bucketSize) { rehash(unsafe source + start) }
     }
 
-    /// Rehashes the entries of a bucket.
     private func rehash(_ bucket: Bucket) {
         let entries = InlineArray<4, Entry> { unsafe bucket[3 - $0] }
         unsafe bucket.update(repeating: Entry(), count: PartitionHashIndex.bucketSize)

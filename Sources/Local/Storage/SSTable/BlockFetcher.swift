@@ -21,7 +21,6 @@ struct BlockFetcher {
     /// The last index block used at each depth below the root. A descent restarts after each `load`, and terminates
     /// only if the blocks that it has already passed are still available.
     private var indexPath: [(offset: Int, block: Block)] = []
-    /// The read-ahead buffer.
     private var readAheadBuffer: [UInt8] = []
     private var aheadOffset = 0
     private var readAhead: Int

@@ -68,7 +68,7 @@ final class BlockTreeWriter {
     private let output: BlockOutput
     private let format: SSTableFormat
     private let blockByteCount: Int
-    /// The size at which an index block is cut.
+    /// The size at which an index block is finished.
     private let indexByteCount: Int
     private let data: any SegmentBuilder
     /// The index levels from the bottom up. The last becomes the root.

@@ -57,7 +57,6 @@ package final class SSTableWriter {
         }
     }
 
-    /// The maximum size of a row.
     static let rowByteCountLimit: Int = 1 << 28
     private static let drainByteCount: Int = 256 * 1_024
 

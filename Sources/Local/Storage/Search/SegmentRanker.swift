@@ -79,7 +79,7 @@ struct SegmentRanker {
     /// Scores documents up to `last`, or until the threshold rises.
     ///
     /// - Parameter bound: the sum of the terms' maximum scores up to `last`. A document cannot compete if one term
-    ///   falls short of its maximum by more than `bound - least`, so that term's cursor skips it.
+    ///   falls short of its maximum by more than `bound - minimumScore`, so that term's cursor skips it.
     @inline(__always)
     private mutating func score(
         through last: Int, _ minimumScore: Double, _ bound: Double, _ all: UnsafeMutableBufferPointer<PostingCursor>,

@@ -10,7 +10,6 @@ enum TextEntries {
     static let summariesKey: [UInt8] = [0xFF, 0xFF]
     static let maximumSegmentCount: Int = 0xFFFF
     static let onlyRow: [UInt8] = [0x01]
-    /// The number of documents per chunk.
     static var documentsPerChunk: Int { internalLimit(64, small: 2) }
     /// A chunk table entry holds the ring token of the chunk's first document and the count of text tokens before the
     /// chunk.
@@ -52,7 +51,6 @@ struct SegmentSummary {
     static let byteCount: Int = 32
 
     let documentCount: Int
-    /// The number of documents per chunk.
     let documentsPerChunk: Int
     let tokenCount: Int
     /// The ring tokens of the first and last documents.

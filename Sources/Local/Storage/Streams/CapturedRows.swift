@@ -30,7 +30,6 @@ package final class CapturedRows: @unchecked Sendable {
         let run: ClosedRange<Token>
     }
 
-    /// The number of rows between yields to other tasks on the event loop.
     private static let rowsPerYield: Int = 128
 
     init(_ capture: StreamCapture, _ requested: TokenRanges, from position: StreamPosition?) {

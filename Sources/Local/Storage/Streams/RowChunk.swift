@@ -25,7 +25,6 @@ struct RowChunk {
     private var offset = 1
     private var isInPartition: Bool
 
-    /// The maximum length of a key.
     private static let keyByteCountLimit: Int = 65_535
 
     init(_ bytes: [UInt8]) throws(DecodingError) {
@@ -38,7 +37,6 @@ struct RowChunk {
         }
     }
 
-    /// Returns the next part, or `.end`.
     mutating func next() throws(DecodingError) -> Part {
         guard offset < bytes.count else {
             guard isInPartition == flags.contains(.endsInPartition) else {

@@ -25,7 +25,6 @@ final class RowIngest: @unchecked Sendable {
     /// The position that the stream has reached.
     private(set) var position: StreamPosition?
 
-    /// The number of rows between yields to other tasks on the event loop.
     private static let rowsPerYield: Int = 128
     /// Caps the peer's partition count estimate, which sizes the Bloom filter.
     private static let partitionEstimateLimit: Int = 1 << 22
@@ -87,8 +86,6 @@ final class RowIngest: @unchecked Sendable {
         files = []
     }
 
-    // MARK: Parts
-
     private func begin(_ head: RowChunk.Partition, _ bytes: [UInt8]) async throws(StorageError) {
         guard ranges.contains(head.token) else {
             throw .decoding(.invalid(offset: 0, what: "a partition that was not asked for"))
@@ -145,8 +142,6 @@ final class RowIngest: @unchecked Sendable {
         self.partition = nil
         clustering = nil
     }
-
-    // MARK: Files
 
     private func makeWriter() async throws(StorageError) -> SSTableWriter {
         try await shard.directory.ensureManifest()

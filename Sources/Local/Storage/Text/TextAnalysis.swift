@@ -93,8 +93,6 @@ package struct TextAnalysis: Hashable, Sendable {
         return CodePoints.encode(text)
     }
 
-    // MARK: Versions
-
     /// Increment it with every change that alters the words for any text.
     private static let revision: Int = 2
 

@@ -93,8 +93,6 @@ enum WordBreak {
         }
     }
 
-    // MARK: The property
-
     init(_ point: Int32) {
         switch point {
         case 0x61...0x7A, 0x41...0x5A: self = .letter
