@@ -77,7 +77,7 @@ struct S3Client: Sendable {
         let credentials: S3Credentials
         do { credentials = try configuration.credentials() } catch { throw AttemptFailure(.credentials, "\(error)") }
         var request: S3Request = request
-        // libcurl would declare a body as a form.
+        // Otherwise libcurl would send the content type of a form.
         if request.body != nil { request.headers["content-type"] = "application/octet-stream" }
         let signature: SignatureV4 = SignatureV4(
             credentials: credentials, region: endpoint.region, wallSeconds: service.time.wallSeconds)

@@ -5,7 +5,7 @@ import SystemHost
 ///
 /// Transfers, checksums, signatures and parsing run on its own threads, which start when they are first needed.
 package struct S3Service: ObjectService {
-    /// Far more than a node has transfers, so that an unreachable destination does not delay the others.
+    /// Far above the number of a node's transfers, so that an unreachable destination does not delay the others.
     private static let threadLimit: Int = 64
 
     let threads: BlockingThreadPool = BlockingThreadPool(limit: S3Service.threadLimit, purpose: .transfers)

@@ -84,7 +84,7 @@ final class S3Upload: ObjectUpload, @unchecked Sendable {
         var request: S3Request = S3Request(
             method: "POST", key: key, query: ["uploadId": uploadID], body: .document(Array(document.utf8)),
             expectedErrors: ["NoSuchUpload"])
-        // Some servers are silent while they join the parts.
+        // Some servers send nothing while they assemble the parts.
         request.stallTimeout += .milliseconds(200 * partElements.count)
         let isConfirmed: Bool = try await client.send(request) { (response) throws(AttemptFailure) in
             if response.errorCode != nil { return false }

@@ -103,8 +103,6 @@ final class HandshakeMonitor: ChannelInboundHandler {
         }
     }
 
-    // MARK: Failures
-
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
         switch error {
         case NIOSSLError.uncleanShutdown where isDone:

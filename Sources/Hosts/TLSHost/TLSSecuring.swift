@@ -7,7 +7,6 @@ package import SystemHost
 ///
 /// Keys and certificates are passed as bytes. The only files that are read are those of the system trust store.
 package struct TLSSecuring: ChannelSecuring {
-    /// The handshake timeout.
     private let handshakeTimeout: Duration
     /// How long to wait for the peer's close_notify.
     private static let closeNotifyTimeout: TimeAmount = .seconds(1)

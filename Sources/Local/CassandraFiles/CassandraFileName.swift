@@ -28,7 +28,8 @@ package struct CassandraFileName: Hashable, Sendable {
 
     /// Whether this is a table's data file as Cassandra 2.1 and earlier name it: `shop-orders-ka-12-Data.db`.
     ///
-    /// Cassandra 3 keeps such files until they are compacted. Temporary files have one more part, and indexes a dot.
+    /// Cassandra 3 keeps such files until they are compacted. The names of temporary files have one more part, and
+    /// those of indexes contain a dot.
     package static func isLegacyData(_ name: String) -> Bool {
         let parts: [Substring] = name.split(separator: "-")
         return parts.count == 5 && !parts[1].contains(".") && parts[2].utf8.count == 2 && Int(parts[3]) != nil

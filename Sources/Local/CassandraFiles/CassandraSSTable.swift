@@ -66,7 +66,6 @@ package struct CassandraSSTable: Sendable {
         return bytes
     }
 
-    /// Opens a reader over the rows.
     package func reader() async throws(CassandraFileError) -> CassandraReader {
         try await reader(header)
     }

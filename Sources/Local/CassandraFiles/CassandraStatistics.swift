@@ -120,7 +120,6 @@ enum StatisticsFile {
 }
 
 extension DecodingError {
-    /// Returns the error with its offset increased by `distance`.
     func moved(by distance: Int) -> DecodingError {
         switch self {
         case .truncated(let offset, let missing): .truncated(offset: offset + distance, missing: missing)

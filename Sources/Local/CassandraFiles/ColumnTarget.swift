@@ -13,7 +13,6 @@ struct ColumnTarget: Sendable {
         case fields
         /// A placeholder column of a compact table. Writing or deleting its cell writes or deletes the row.
         case row
-        /// A dropped column.
         case dropped
     }
 

@@ -116,8 +116,6 @@ struct ItemDecoder: Sendable {
         return error.moved(by: start)
     }
 
-    // MARK: Numbers
-
     private func timestamp(_ reader: inout ByteReader) throws(DecodingError) -> Int64 {
         header.minimumTimestamp &+ Int64(bitPattern: try reader.readUnsignedVint())
     }

@@ -209,7 +209,7 @@ package struct TableTranslation: Sendable {
             edges += bound.clustering[position] == nil ? [prefix, null] : [null, ClusteringBound.after(prefix)]
         }
         for position in timePositions(of: bound) {
-            // All times on the other side of 1970. A time is encoded as a header and eight bytes that compare as it does.
+            // All times on the other side of 1970. A time is encoded as a header byte and eight byte-comparable bytes.
             let offset: Int = try clustering(Array(bound.clustering[..<position])).count + 1
             let sign: UInt8 = ~(try self.bound(bound))[offset] & 0x80
             let prefix: [UInt8] = Array(try self.bound(bound)[..<offset])

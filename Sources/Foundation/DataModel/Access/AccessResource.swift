@@ -72,8 +72,6 @@ package enum AccessResource: Hashable, Sendable {
     }
 }
 
-// MARK: Names
-
 extension AccessResource {
     /// The name stored in `system_auth` and in the cluster metadata.
     package var path: String {

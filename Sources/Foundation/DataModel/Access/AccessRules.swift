@@ -12,8 +12,6 @@ package struct AccessRules: Hashable, Sendable {
 
     package var isEmpty: Bool { roles.isEmpty && grants.isEmpty && identities.isEmpty && networks.isEmpty }
 
-    // MARK: Updates
-
     /// Adds a role, or replaces the role with the same name.
     package mutating func set(_ role: Role) { roles[role.name] = role }
 
@@ -52,8 +50,6 @@ package struct AccessRules: Hashable, Sendable {
     package mutating func revokeAll(_ resource: AccessResource) {
         for known in grants.keys where known.chain.contains(resource) { grants[known] = nil }
     }
-
-    // MARK: Queries
 
     /// Returns the role and all roles it is a direct or indirect member of, sorted.
     package func memberships(of name: String) -> [String] {

@@ -53,7 +53,6 @@ package struct TokenRanges: Sendable, Hashable {
         return run.lowerBound <= tokens.lowerBound && tokens.upperBound <= run.upperBound
     }
 
-    /// Whether the set contains all of `other`.
     package func contains(_ other: TokenRanges) -> Bool { other.runs.allSatisfy { contains($0) } }
 
     /// Whether the set contains any of `tokens`.

@@ -64,7 +64,6 @@ public struct RowWriter: Sendable {
         reserved.put(value, count: byteCount)
     }
 
-    /// Writes a cell tombstone.
     @inlinable
     public mutating func tombstone(
         column: UInt16, timestamp: Int64, deletedSeconds: Int64, path: RawSpan? = nil, to writer: inout ByteWriter

@@ -65,7 +65,6 @@ extension CQLType {
 }
 
 extension UserDefinedType {
-    /// Returns this type with `changed` substituted for every user-defined type of the same name in its fields.
     package func replacingUserType(_ changed: UserDefinedType) -> UserDefinedType {
         var copy = self
         copy.fieldTypes = fieldTypes.map { $0.replacingUserType(changed) }

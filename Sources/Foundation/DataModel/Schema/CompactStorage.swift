@@ -1,13 +1,14 @@
 /// The layout of a table that was created `WITH COMPACT STORAGE`, stored as one byte in a hidden extension.
 ///
-/// As in Cassandra, the definition has the columns that `DROP COMPACT STORAGE` shows, so that statement changes no
-/// data.
+/// As in Cassandra, the definition already has the columns that `DROP COMPACT STORAGE` reveals, so that statement does
+/// not change any data.
 package enum CompactStorage: UInt8, Sendable {
-    /// An ordinary table now. Its older rows may still omit clustering values.
+    /// Compact storage has been dropped. Older rows may still omit clustering values.
     case dropped = 0
     /// Declared without clustering columns. Its columns are static; a clustering column and a value column are hidden.
     case `static` = 1
-    /// Declared with clustering columns and at most one other column. Without one, it has a hidden one of type `empty`.
+    /// Declared with clustering columns and at most one regular column. If there is no regular column, the table has a
+    /// hidden one of type `empty`.
     case dense = 2
 
     package static let extensionName: String = "martlet_compact_storage"

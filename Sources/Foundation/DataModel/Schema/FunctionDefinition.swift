@@ -46,7 +46,7 @@ package struct FunctionDefinition: Hashable, Sendable {
         }
     }
 
-    /// Its functions are in the same keyspace.
+    /// An aggregate. Its state and final functions are in the same keyspace.
     package struct Aggregate: Hashable, Sendable {
         package var stateFunction: String
         package var stateType: CQLType

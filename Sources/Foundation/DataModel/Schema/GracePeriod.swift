@@ -1,6 +1,6 @@
 import Primitives
 
-/// How long the tombstones of a table are kept, and from when on none of them can have been purged.
+/// How long a table's tombstones are kept, and the time after which none can have been purged.
 ///
 /// Raising `gc_grace_seconds` does not bring purged tombstones back, so it must not make old hints, batches or Paxos
 /// decisions acceptable again. The floor records where a former, shorter grace period started when it was replaced.

@@ -43,7 +43,6 @@ public struct MaskDefinition: Hashable, Sendable {
         return Array(types.prefix(arguments.count))
     }
 
-    /// Whether the number of arguments is valid for the function.
     var hasValidArgumentCount: Bool {
         switch function {
         case .null, .standard: arguments.isEmpty

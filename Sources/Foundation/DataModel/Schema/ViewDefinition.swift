@@ -20,7 +20,8 @@ package struct ViewDefinition: Hashable, Sendable {
         /// Positions in the base table's primary key, partition key first. Several are compared as a tuple.
         package var columns: [Int]
         package var comparison: Comparison
-        /// The comparison must hold for one of these, and `notEqual` for all. Each has one value per column.
+        /// The comparison must hold for any operand, or for all of them if it is `notEqual`. Each operand has one value
+        /// per column.
         package var operands: [[[UInt8]]]
 
         package init(columns: [Int], comparison: Comparison, operands: [[[UInt8]]]) {
@@ -34,7 +35,7 @@ package struct ViewDefinition: Hashable, Sendable {
     /// The ID of the base table's regular column that is part of the view's primary key, if there is one.
     package var keyColumnID: UInt16?
     package var includesAllColumns: Bool
-    /// As `system_schema.views` shows it.
+    /// The text shown in `system_schema.views`.
     package var whereClause: String
     package var restrictions: [Restriction]
 

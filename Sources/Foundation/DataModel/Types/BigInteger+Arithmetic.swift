@@ -75,8 +75,6 @@ extension BigInteger {
         Double(text) ?? (isNegative ? -.infinity : .infinity)
     }
 
-    // MARK: Addition
-
     package static func + (left: BigInteger, right: BigInteger) -> BigInteger {
         if left.isNegative == right.isNegative {
             return BigInteger(isNegative: left.isNegative, limbs: sum(left.limbs, right.limbs))
@@ -131,8 +129,6 @@ extension BigInteger {
         return result
     }
 
-    // MARK: Multiplication
-
     package static func * (left: BigInteger, right: BigInteger) -> BigInteger {
         if left.isZero || right.isZero { return .zero }
         var result: [UInt32] = Array(repeating: 0, count: left.limbs.count + right.limbs.count)
@@ -185,8 +181,6 @@ extension BigInteger {
         result.append(UInt32(truncatingIfNeeded: carry))
         return BigInteger(isNegative: isNegative, limbs: result)
     }
-
-    // MARK: Division
 
     /// Returns the quotient, truncated toward zero, and the remainder, which has the sign of the dividend.
     ///

@@ -60,7 +60,6 @@ package struct BigInteger: Hashable, Sendable {
         return [UInt8](copying: BigInteger.shortest(bytes.span.bytes))
     }
 
-    /// The number in decimal digits.
     package var text: String { (isNegative ? "-" : "") + BigInteger.text(digits) }
 
     /// Parses an optional sign and at most `maximumDigitCount` decimal digits. Returns nil for any other text.

@@ -16,7 +16,6 @@ extension CQLDuration {
             / CQLDuration.nanosecondsPerMillisecond
     }
 
-    /// Subtracts the duration from a timestamp.
     package func subtracted(from milliseconds: Int64) -> Int64 {
         let moved: Int64 = months == 0 ? milliseconds : CQLDuration.adding(months: -Int(months), to: milliseconds)
         return moved &- Int64(days) &* CQLDuration.millisecondsPerDay &- nanoseconds

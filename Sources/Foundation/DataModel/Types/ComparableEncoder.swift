@@ -86,7 +86,6 @@ public enum ComparableEncoder {
         UInt64(truncatingIfNeeded: Int64(Int8(bitPattern: mask)))
     }
 
-    /// Whether one of the eight bytes is zero.
     @inline(__always)
     static func hasZeroByte(_ word: UInt64) -> Bool {
         (word &- 0x0101_0101_0101_0101) & ~word & 0x8080_8080_8080_8080 != 0

@@ -49,8 +49,6 @@ struct CompositeLayout {
         }
     }
 
-    // MARK: Text
-
     /// Parses a CQL literal of colon-separated components, `a:b\:c:1`. In a dynamic composite, each has a type prefix,
     /// `s@a:Int32Type@1`. Trailing components may be omitted. A final `!` or `_` creates a bound after or before all
     /// values with that prefix.

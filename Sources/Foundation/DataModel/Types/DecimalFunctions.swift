@@ -8,7 +8,6 @@ package enum DecimalFunctions {
     /// Guard digits that absorb intermediate rounding errors.
     private static let guardDigitCount = 16
 
-    /// e to the power of `number`.
     package static func exponential(_ number: DecimalValue) throws(ArithmeticFailure) -> DecimalValue {
         try check(number)
         if number.isZero { return DecimalValue(.one, scale: 0) }
@@ -33,7 +32,6 @@ package enum DecimalFunctions {
         return fixed.rounded(toDigits: digitCount)
     }
 
-    /// The logarithm to base ten.
     package static func decimalLogarithm(_ number: DecimalValue) throws(ArithmeticFailure) -> DecimalValue {
         guard !number.isZero, !number.unscaled.isNegative else {
             throw ArithmeticFailure("Log10 of number zero or less")
@@ -83,7 +81,6 @@ private struct FixedPoint {
         self.one = BigInteger.powerOfTen(digitCount)
     }
 
-    /// The natural logarithm of ten.
     var logarithmOfTen: BigInteger {
         FixedPoint.quotient(FixedPoint.longLogarithmOfTen, .powerOfTen(FixedPoint.longDigitCount - digitCount))
     }
@@ -97,7 +94,7 @@ private struct FixedPoint {
             + inverseTangent(161, one) * BigInteger(20)
     }()
 
-    /// The hyperbolic inverse tangent of 1/n.
+    /// Returns artanh(1/n).
     private static func inverseTangent(_ n: Int64, _ one: BigInteger) -> BigInteger {
         let square = BigInteger(n * n)
         var power: BigInteger = quotient(one, BigInteger(n))

@@ -64,7 +64,6 @@ package struct DecimalValue: Hashable, Sendable {
         }
     }
 
-    /// Returns the serialized value.
     package func valueBytes() throws(ArithmeticFailure) -> [UInt8] {
         guard let short = Int32(exactly: scale) else { throw ArithmeticFailure(scale > 0 ? "Underflow" : "Overflow") }
         let bits = UInt32(bitPattern: short)
@@ -139,7 +138,6 @@ package struct DecimalValue: Hashable, Sendable {
         return try divided(by: other, scale: targetScale, roundsHalfToEven: false).strippingZeros()
     }
 
-    /// Returns the quotient with the given scale.
     package func divided(
         by other: DecimalValue, scale targetScale: Int, roundsHalfToEven: Bool
     ) throws(ArithmeticFailure) -> DecimalValue {

@@ -8,7 +8,6 @@ package enum ElementaryFunctions {
     private static let logarithmOfTwoLow: Double = 0x1.ef35793c7673p-45
     private static let logarithmOfTen: Double = 0x1.26bb1bbb55516p+1
 
-    /// e to the power of `number`.
     package static func exponential(_ number: Double) -> Double {
         if number.isNaN { return .nan }
         if number > 709.8 { return .infinity }

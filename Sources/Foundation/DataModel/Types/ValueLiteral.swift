@@ -106,7 +106,6 @@ extension CQLType {
         return bytes(number)
     }
 
-    /// The big-endian bytes of a number.
     static func bytes(_ number: some FixedWidthInteger) -> [UInt8] {
         withUnsafeBytes(of: number.bigEndian) { [UInt8]($0) }
     }

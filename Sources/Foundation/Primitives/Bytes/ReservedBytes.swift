@@ -1,6 +1,6 @@
 /// Reserved space at the end of a `ByteWriter` that is filled without a capacity check for each write.
 ///
-///     var room = writer.room(for: 12) ─▶ room.put(…) ─▶ room.put(…) ─▶ writer.take(room)
+///     var reserved = writer.room(for: 12) ─▶ reserved.put(…) ─▶ reserved.put(…) ─▶ writer.take(reserved)
 ///
 /// The caller must compute the size in advance and must not use the writer meanwhile. Integers are big-endian.
 ///

@@ -47,7 +47,6 @@ public struct SeededGenerator: RandomNumberGenerator, Sendable {
         return Double(next() >> 11) * 0x1p-53 < probability
     }
 
-    /// `count` random bytes.
     public mutating func bytes(_ count: Int) -> [UInt8] {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(count)

@@ -110,8 +110,6 @@ public struct LogHistogram: Sendable, Hashable {
         return seen
     }
 
-    // MARK: Encoding
-
     /// Writes the number of non-empty buckets (u16), then u16 bucket · u64 count for each, then the sum, minimum and
     /// maximum (u64 each).
     public func write(to writer: inout ByteWriter) {

@@ -2,7 +2,7 @@ import Environment
 import Primitives
 import SystemHost
 
-/// An AWS shared credentials or config file. Its errors name lines, and never quote them.
+/// An AWS shared credentials or config file. Errors give line numbers, never the contents of a line.
 struct ProfileFile {
     private static let byteLimit: Int = 1 << 20
 
@@ -20,7 +20,7 @@ struct ProfileFile {
             if case .notFound = error { return }
             throw .refused("Cannot read the AWS profile file \(error).")
         }
-        // Other encodings than Unicode can differ only in comments, because keys and values are ASCII.
+        // Keys and values are ASCII, so a non-Unicode encoding affects only comments.
         try parse(String(decoding: (try? TextDecoder.decode(bytes)) ?? bytes, as: UTF8.self), path: path)
     }
 

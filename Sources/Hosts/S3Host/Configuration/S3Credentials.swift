@@ -16,7 +16,7 @@ struct S3Credentials: Sendable {
         guard let key, let secret else {
             throw .refused("The \(key == nil ? "access key ID" : "secret access key") is missing in \(source).")
         }
-        // They are sent in headers.
+        // The key ID and the token are sent in HTTP headers.
         guard (key + (token ?? "")).utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F }) else {
             throw .refused("The access key ID and session token in \(source) must be ASCII without white space.")
         }

@@ -116,7 +116,6 @@ final class StoredFile {
         pending.removeAll { $0.sequence <= sequence }
     }
 
-    /// Whether the range overlaps a bad sector.
     func cannotRead(_ count: Int, at offset: Int) -> Bool {
         !unreadable.isEmpty && offset < unreadable.upperBound && unreadable.lowerBound - offset < count
     }
@@ -154,7 +153,6 @@ final class StoredFile {
         }
     }
 
-    /// Keeps, loses or tears one change.
     private func keepLoseOrTear(_ change: PendingWrite.Change, _ generator: inout SeededGenerator) {
         let choice: Int = generator.below(3)
         switch change {

@@ -35,7 +35,6 @@ extension SimulatedDisk {
         }
     }
 
-    /// Returns the parent directory and the last component of a path.
     func parentAndName(of path: String) throws(DiskError) -> (directory: StoredDirectory, name: String) {
         var parts: [String] = SimulatedDisk.parts(path)
         guard let name = parts.popLast() else { throw .invalid(path) }

@@ -64,7 +64,6 @@ package final class SimulatedDisk: @unchecked Sendable {
         return latency
     }
 
-    /// Returns the next change sequence number.
     func nextChange() -> UInt64 {
         changeSequence += 1
         return changeSequence
@@ -105,8 +104,6 @@ package final class SimulatedDisk: @unchecked Sendable {
         pendingNames = kept
     }
 
-    // MARK: Space
-
     var freeByteCount: Int {
         guard let capacity = faults.capacityByteCount else { return 1 << 42 }
         return max(0, capacity - usedByteCount)
@@ -143,7 +140,6 @@ package final class SimulatedDisk: @unchecked Sendable {
         lockedDirectories = []
     }
 
-    /// Simulates a power failure.
     func losePower() {
         let mode: PowerLoss
         switch generator.below(8) {

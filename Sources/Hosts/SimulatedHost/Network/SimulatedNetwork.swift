@@ -44,12 +44,10 @@ package final class SimulatedNetwork: @unchecked Sendable {
 
     // MARK: For tests
 
-    /// Sets the behavior of the link from one machine to another.
     package func setLink(from source: SimulatedMachine, to target: SimulatedMachine, _ behavior: LinkBehavior) {
         links[Direction(source: source.number, target: target.number)] = behavior
     }
 
-    /// Modifies the behavior of the link from one machine to another.
     package func changeLink(
         from source: SimulatedMachine, to target: SimulatedMachine, _ change: (inout LinkBehavior) -> Void
     ) {
@@ -78,13 +76,11 @@ package final class SimulatedNetwork: @unchecked Sendable {
         for connection in connections { connection.pump() }
     }
 
-    /// Heals all cuts.
     package func healAll() {
         cuts = []
         for connection in connections { connection.pump() }
     }
 
-    /// Resets every connection between two machines.
     package func resetConnections(between a: SimulatedMachine, and b: SimulatedMachine) {
         for connection in connections where connection.joins(a.number, b.number) { connection.reset() }
     }
@@ -229,7 +225,6 @@ final class SimulatedListener: Listener, @unchecked Sendable {
                 || MachineInterface.isAny(other.host))
     }
 
-    /// Whether this listener accepts connections to `host`.
     func accepts(_ host: [UInt8]) -> Bool {
         MachineInterface.isAny(address.host) || address.host == host
             || (MachineInterface.isLoopback(host) && MachineInterface.isLoopback(address.host))

@@ -73,7 +73,6 @@ package final class SimulatedMachine: @unchecked Sendable {
         disk.stopMachine = { [weak self] in self?.crashFromDiskFault() }
     }
 
-    /// Returns the machine's address with a port.
     package func address(port: UInt16) -> SocketAddress {
         SocketAddress(host: hostAddress, port: port)
     }
@@ -159,12 +158,10 @@ package final class SimulatedMachine: @unchecked Sendable {
 }
 
 extension SimulatedWorld {
-    /// Simulates a power failure of a machine.
     package func crash(_ machine: SimulatedMachine) {
         machine.crash()
     }
 
-    /// Kills the process of a machine.
     package func kill(_ machine: SimulatedMachine) {
         machine.kill()
     }

@@ -17,7 +17,6 @@ package final class SimulatedWorld: @unchecked Sendable {
     package let seed: UInt64
     /// Virtual time since the world began.
     package private(set) var nowNanoseconds: UInt64 = 0
-    /// How many jobs have run.
     package private(set) var stepCount = 0
     /// The maximum number of jobs in one call to `run`, so that an infinite loop fails instead of hanging.
     package var stepLimit = 200_000_000

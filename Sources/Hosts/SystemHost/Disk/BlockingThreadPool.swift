@@ -49,7 +49,6 @@ package final class BlockingThreadPool: @unchecked Sendable {
         lock.deallocate()
     }
 
-    /// Runs `body` on a thread of the pool.
     package func run<Value: Sendable, Failure: Error>(
         _ body: @escaping @Sendable () throws(Failure) -> Value
     ) async throws(Failure) -> Value {

@@ -47,7 +47,6 @@ func readFully(
     return done
 }
 
-/// Writes all of `bytes` at `offset`.
 func writeFully(
     _ descriptor: Int32, _ bytes: UnsafeRawBufferPointer, at offset: Int, path: String
 ) throws(DiskError) {

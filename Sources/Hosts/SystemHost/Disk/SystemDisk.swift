@@ -147,7 +147,6 @@ final class SystemDisk: Disk {
         if let descriptor { Glibc.close(descriptor) }
     }
 
-    /// Releases all directory locks.
     func unlockDirectories() {
         let descriptors: [Int32] = locks.withLock { locks in
             let taken: [Int32] = locks.map(\.descriptor)

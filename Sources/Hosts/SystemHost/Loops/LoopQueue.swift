@@ -2,12 +2,12 @@ import Environment
 import NIOCore
 import Synchronization
 
-/// The FIFO job queue of a loop. It runs jobs in time slices (turns) and polls the sockets between them.
+/// The FIFO job queue of a loop. It runs jobs in time slices and polls the sockets between them.
 ///
-///     jobs ─▶ a turn: jobs for a while ─▶ LoopWakeup ─▶ sockets, timers ─▶ the next turn
+///     jobs ─▶ time slice ─▶ LoopWakeup ─▶ sockets, timers ─▶ next time slice
 ///
 /// An event loop runs all its jobs before it polls its sockets, and long work that yields is immediately queued again.
-/// Without turns, one long read or compaction would block all clients of a shard until it finished.
+/// Without time slices, one long read or compaction would block all clients of a shard until it finished.
 ///
 /// `Sendable` is unchecked because state that no lock protects is accessed only on the loop.
 final class LoopQueue: @unchecked Sendable {
@@ -19,11 +19,11 @@ final class LoopQueue: @unchecked Sendable {
 
     private struct Arrived {
         var jobs: [Job] = []
-        /// Whether a turn is scheduled that will run them.
+        /// Whether a time slice is scheduled to run them.
         var isScheduled = false
     }
 
-    /// The bounds on the length of a turn. A job that takes longer is not interrupted.
+    /// The bounds on the length of a time slice. A job that takes longer is not interrupted.
     private static let timeSliceNanoseconds: ClosedRange<UInt64> = 25_000...1_000_000
     /// How long after the last read from any connection the loop expects more input.
     private static let clientActivityNanoseconds: UInt64 = 100_000_000
@@ -52,10 +52,10 @@ final class LoopQueue: @unchecked Sendable {
         if isIdle { eventLoop.execute { self.runTimeSlice() } }
     }
 
-    /// Runs one turn. While clients are active, it lasts as long as the preceding socket handling. Under light load
-    /// turns are short and requests barely wait; under heavy load jobs get half of the time.
+    /// While clients are active, a time slice lasts as long as the preceding socket handling. Under light load slices
+    /// are short and requests barely wait; under heavy load jobs get half of the time.
     ///
-    /// - Parameter paused: the time at which the previous turn ended, if it left jobs in the queue.
+    /// - Parameter paused: when the previous time slice ended, if it left jobs in the queue.
     private func runTimeSlice(after paused: UInt64? = nil) {
         let time = SystemTime()
         var began: UInt64 = time.monotonicNanoseconds
@@ -81,7 +81,7 @@ final class LoopQueue: @unchecked Sendable {
     }
 
     /// Dequeues newly arrived jobs once all earlier ones have run. Returns false if there are none; the next job then
-    /// starts a turn.
+    /// starts a time slice.
     private func hasMore() -> Bool {
         if next < dequeued.count { return true }
         dequeued.removeAll(keepingCapacity: dequeued.capacity <= 4_096)

@@ -3,7 +3,7 @@ import Primitives
 
 /// Detects work that blocks a loop for too long.
 final class StallDetector: Sendable {
-    /// The stall threshold. It exceeds both a turn and the time for which a busy machine deschedules a thread.
+    /// The stall threshold. It exceeds both a time slice and the time for which a busy machine deschedules a thread.
     private static let limitNanoseconds: UInt64 = 10_000_000
 
     private let report = Hook<@Sendable (StaticString, Duration) -> Void>()

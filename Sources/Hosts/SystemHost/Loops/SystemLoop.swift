@@ -26,7 +26,6 @@ final class SystemLoop: Loop {
 
     var taskExecutor: any TaskExecutor { executor }
 
-    /// Returns the executor for the work named `name`.
     func executor(for name: StaticString) -> any TaskExecutor {
         guard name.hasPointerRepresentation else { return executor }
         let key = UInt(bitPattern: name.utf8Start)

@@ -141,8 +141,6 @@ struct SystemNetwork: Network {
         return connection
     }
 
-    // MARK: TLS
-
     func prepare(_ security: ServerSecurity) async throws(NetworkError) -> any TransportSecurity {
         guard let securing else { throw .insecure(.unavailable) }
         return try await prepared { () throws(SecurityFault) in
@@ -243,7 +241,6 @@ private func hostBytes(_ address: UnsafePointer<sockaddr>?, _ byteCount: Int) ->
     }
 }
 
-/// Converts an address to NIO's type.
 private func native(_ address: Environment.SocketAddress) throws(NetworkError) -> NIOCore.SocketAddress {
     do {
         return try NIOCore.SocketAddress(packedIPAddress: ByteBuffer(bytes: address.host), port: Int(address.port))

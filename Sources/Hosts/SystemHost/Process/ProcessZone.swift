@@ -2,9 +2,9 @@ import Glibc
 
 /// The time zone of this process, from the system's zoneinfo files.
 package enum ProcessZone {
-    /// Moves the whole process to a zone such as `Europe/Berlin`. Call it at startup only: it changes the environment.
+    /// Sets the process's time zone, such as `Europe/Berlin`. Call it only at startup: it changes the environment.
     ///
-    /// - Returns: the UTC offset in seconds for seconds since 1970; nil when the system has no such zone.
+    /// - Returns: a function from seconds since 1970 to the UTC offset in seconds, or nil if the zone is unknown.
     package static func select(_ name: String) -> (@Sendable (Int64) -> Int)? {
         // The C library silently treats an unknown zone as UTC.
         let path: String = "/usr/share/zoneinfo/" + name

@@ -150,8 +150,6 @@ public final class ClusterSession: Sendable, RequestTransport {
         close()
     }
 
-    // MARK: Routing
-
     /// Returns the token of the partition that the bound values select, or nil if they do not determine one.
     static func token(of statement: PreparedStatement, _ values: [(any CQLEncodable)?]) -> Token? {
         let (indexes, columns) = (statement.markers.partitionKeyIndexes, statement.markers.columns)

@@ -61,7 +61,6 @@ public struct ClusterTopology: Sendable {
     public let replication: [String: Replication]
     /// All tokens in ascending order, each with the index of its node.
     private let ring: [(token: Token, node: Int)]
-    /// The number of racks in each datacenter.
     private let rackCounts: [String: Int]
     private let nodeCounts: [String: Int]
 

@@ -10,7 +10,6 @@ final class NodePool: Sendable {
         var isClosed = false
         var reconnectionTask: (any BackgroundWork)?
         var reconnectionGeneration = 0
-        /// The error of the last connection attempt.
         var lastFailure: (any Error)?
     }
 
@@ -50,7 +49,7 @@ final class NodePool: Sendable {
     /// The error that explains why there is no connection.
     var failure: any Error { state.withLock(\.lastFailure) ?? ClientError.connectionClosed(nil) }
 
-    /// Makes one attempt to connect, and returns whether a connection is open. `repair` retries failures.
+    /// Makes one attempt to connect, and returns whether a connection is open. `reconnect` retries failures.
     func connect() async -> Bool {
         await connectMissing()
     }

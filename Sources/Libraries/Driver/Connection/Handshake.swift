@@ -9,7 +9,6 @@ import CQL
 /// A pure value: the connection carries out the steps that it returns.
 struct Handshake {
     enum Step: Equatable {
-        /// Send an AUTH_RESPONSE.
         case sendAuthResponse(token: [UInt8])
         case ready
         /// The server does not support this version. Try an older one on a new connection.

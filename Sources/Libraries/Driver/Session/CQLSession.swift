@@ -21,7 +21,6 @@ public struct SessionOptions: Sendable {
 public final class CQLSession: Sendable {
     /// The underlying cluster session. Nil if the session uses a fixed list of hosts.
     public let cluster: ClusterSession?
-    /// The default request options.
     package let requestDefaults: QueryOptions
     let transport: any RequestTransport
     private let observer: (any RequestObserver)?

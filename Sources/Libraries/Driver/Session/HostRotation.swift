@@ -98,8 +98,6 @@ final class HostRotation: Sendable, RequestTransport {
         for connection in connections { connection.close() }
     }
 
-    // MARK: Connection selection
-
     /// Returns the next open connection, round-robin, switched to the session's keyspace.
     private func nextConnection(for request: SessionRequest? = nil) async throws -> CQLConnection {
         let count: Int = state.withLock { $0.slots.count }

@@ -54,7 +54,6 @@ package struct SessionRequest: Sendable {
     package var isIdempotent = false
     /// The routing token. For a prepared statement it is computed from the bound values instead.
     package var token: Token?
-    /// Whether the server should trace the request.
     package var isTraced = false
     /// The custom payload, which servers pass to their plug-ins. Requires protocol v4 or later.
     package var payload: [String: [UInt8]?] = [:]
