@@ -28,6 +28,7 @@ struct FeedStatus: Sendable {
     var now: Int64
     /// No change up to this time is still in flight to a replica.
     var settled: Int64
+    /// The node accepts no further change at or before this time.
     var closed: Int64
     /// The time of the newest stored or deleted change.
     var newest: Int64

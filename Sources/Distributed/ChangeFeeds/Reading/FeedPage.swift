@@ -66,7 +66,7 @@ package struct FeedPage: Sendable {
         events.append(FeedEvent(id: id, index: index, time: time, content: content, position: position))
     }
 
-    /// Sorts records by time and ID, and joins the replicas' copies.
+    /// Sorts records by time and ID, and merges duplicates from different replicas.
     static func merged(_ records: [ChangeRecord]) -> [ChangeRecord] {
         let stamps: [ChangeStamp] = records.map(\.stamp)
         let order: [Int] = stamps.indices.sorted { left, right in

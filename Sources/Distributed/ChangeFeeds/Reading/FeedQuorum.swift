@@ -29,7 +29,7 @@ struct FeedQuorum {
     /// A replica returns at least this many changes, in case the others have few.
     private static let smallestShare: Int = 256
 
-    /// The ranges of the ring within some tokens, in ascending order.
+    /// Splits `tokens` into ring ranges with their replica plans, in ascending order.
     func parts(of tokens: ClosedRange<Token>) throws -> [Part] {
         try shard.view.placement(of: replication).scanRanges.flatMap { placed in
             TokenRanges([placed.range]).clamped(to: tokens).runs.map { run -> Part in

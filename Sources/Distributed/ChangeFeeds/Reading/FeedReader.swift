@@ -104,7 +104,7 @@ package struct FeedReader {
         if through >= status.newest { page.isCaughtUp = try page.addEvents(upTo: history, of: feed()) }
     }
 
-    /// Returns whether the page has reached the time.
+    /// Returns whether the page now has all changes up to `through`.
     private func add(to page: inout FeedPage, through: Int64) async throws -> Bool {
         let outcome: FeedQuorum.Outcome = try await quorum.read(
             after: page.position, through: through, limit: max(1, request.limit - page.events.count), silent: silent)

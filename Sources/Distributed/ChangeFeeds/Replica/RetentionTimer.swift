@@ -3,7 +3,7 @@
 ///
 ///     a time is seen ─ retention ─▶ it is closed ─ retention ─▶ it has expired
 struct RetentionTimer {
-    /// To be closed, so that no newer change is stored up to this time.
+    /// The caller must close this time, so that no further change is stored at or before it.
     private(set) var closed: Int64 = 0
     private(set) var expired: Int64 = 0
     private var seen: Int64 = 0

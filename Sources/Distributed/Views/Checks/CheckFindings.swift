@@ -7,7 +7,7 @@ struct CheckFindings: Equatable, Sendable {
     private var keys: Set<UInt64> = []
     /// The number of fixes that did not fit in `keys`.
     private var furtherCount: Int = 0
-    /// As `RowCorrection.overrides`.
+    /// Whether any fix had `RowCorrection.overrides` set.
     private(set) var overrides: Bool = false
 
     private static let keyLimit: Int = 1 << 16

@@ -78,7 +78,7 @@ final class CheckRun: @unchecked Sendable {
     private func scan(_ request: ScanRequest, on participants: [NodeID]) async throws {
         // There are two passes over two tables.
         let weight: Double = 1 / Double(4 * participants.count)
-        // All nodes finish the base table first: its fixes give older view rows the bytes that lead to their base rows.
+        // All nodes finish the base table first: its fixes add the exact base key bytes to older view rows.
         for side in [ViewSide.base, .view] {
             _ = await registry.concurrently(participants) { [self] node in
                 do { try await scan(request, side, on: node, weight: weight) } catch { failure = failure ?? error }

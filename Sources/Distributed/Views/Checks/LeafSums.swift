@@ -5,7 +5,7 @@ import Primitives
 /// The weights of a row's base replicas add up to 1, and those of its view replicas to −1. They are otherwise unrelated,
 /// so that base replicas which differ are noticed even if their partners mirror them.
 struct LeafSums: Equatable, Sendable {
-    /// Without the leaves whose sum is zero.
+    /// Omits the leaves whose sum is zero.
     private(set) var sums: [UInt16: UInt64] = [:]
 
     static func weight(_ side: ViewSide, position: Int, replicaCount: Int) -> UInt64 {

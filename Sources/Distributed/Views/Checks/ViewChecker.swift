@@ -62,7 +62,8 @@ final class ViewChecker: @unchecked Sendable {
             let tables: [UUID] = [entry.projection.base.id, entry.id]
             let stamps: [Int64] = tables.flatMap { [times.started($0), times.finished($0)] }
             if let known = entry.truncations, known != stamps { entry.checks.request("a table was truncated", at: now) }
-            // Its old view rows can spread by repair, while its base replica removes them from one partner only.
+            // A returning node's stale view rows can spread by repair, but its base replica removes them from one
+            // partner only.
             // Members are not watched while there are no views, so the change may be older than a new entry.
             if hasReturned, entry.truncations != nil { entry.checks.request("a node is back after an outage", at: now) }
             entry.truncations = stamps

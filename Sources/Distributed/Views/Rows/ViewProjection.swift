@@ -94,7 +94,7 @@ final class ViewProjection: Sendable {
         return ViewRow(table: view.id, key: viewKey, row: result)
     }
 
-    /// The updates that follow from a change of a base row. `now` dates new tombstones, in seconds.
+    /// The updates that follow from a change of a base row. `now` is the deletion time of new tombstones, in seconds.
     func updates(
         from old: DecodedRow, to new: DecodedRow, at key: RowKey, now: Int64
     ) throws(DecodingError) -> [ViewRow] {

@@ -16,9 +16,9 @@ struct ViewBacklog {
 
     /// Writers to base tables wait while the backlog of their kind has this size.
     static let byteLimit: Int = 16 << 20
-    /// What a mutation in flight costs besides its bytes.
+    /// The fixed number of bytes charged for each mutation in flight.
     static let mutationOverhead: Int = 2 << 10
-    /// What a large deletion counts for while it is being applied to the views.
+    /// The bytes charged for a sweep: a large deletion that is still being applied to the views.
     static let sweepByteCount: Int = byteLimit / 8
 
     /// The backlog's entries, by sequence number.

@@ -7,7 +7,6 @@ package enum StatementSecrets {
     /// The replacement for a secret.
     package static let mask = "*******"
 
-    /// Returns the redacted text.
     package static func redacted(_ text: String) -> String { withoutSecrets(text) ?? text }
 
     /// Whether `redacted` would redact anything.
@@ -40,8 +39,6 @@ package enum StatementSecrets {
         guard let cut = cuts.min(), cut < bytes.count else { return nil }
         return String(decoding: bytes[..<cut], as: UTF8.self) + " " + mask
     }
-
-    // MARK: Detection
 
     /// Keywords that cannot start a role definition. Most texts start with one and need no further inspection.
     private static let safeKeywords: Set<String> = [
@@ -89,8 +86,6 @@ package enum StatementSecrets {
         return index
     }
 
-    // MARK: Statements
-
     /// Returns a role definition with its passwords masked and its comments removed, or nil if it has neither.
     private static func masked(_ lexer: Lexer, nameIndex: Int) -> String? {
         let lexemes: [Lexeme] = lexer.lexemes
@@ -122,8 +117,6 @@ package enum StatementSecrets {
     private static func isSecret(behind last: Lexeme, _ lastButOne: Lexeme) -> Bool {
         last.keyword == .password || last.kind == .equal && lastButOne.keyword == .password || last.kind == .colon
     }
-
-    // MARK: Syntax errors
 
     /// Returns the offset where secrets may start, or nil if none start at or before the lexeme where parsing failed.
     static func offset(in lexemes: [Lexeme], of bytes: [UInt8], upTo position: Int) -> Int? {

@@ -78,7 +78,6 @@ package struct Heartbeat: Hashable, Comparable, Sendable {
 
 /// The gossip state that a node has published about itself.
 package struct EndpointState: Hashable, Sendable {
-    /// One application state of the node.
     package struct Entry: Hashable, Sendable {
         package let key: ApplicationState
         package let value: String

@@ -68,8 +68,6 @@ package struct FailureDetector: Sendable {
     /// The heartbeat age at which a peer is pinged directly, because relayed heartbeats may be slow or lost.
     package var suspicionNanoseconds: UInt64 { UInt64(4e9 * max(1, min(phiThreshold, 100)) / 8) }
 
-    // MARK: Inspection
-
     package func isUp(_ id: NodeID) -> Bool {
         index(of: id).map { peers[$0].isUp } ?? false
     }
@@ -84,8 +82,6 @@ package struct FailureDetector: Sendable {
             return Health(id: peer.id, isUp: peer.isUp, phi: phi, meanIntervalMilliseconds: mean)
         }
     }
-
-    // MARK: Events
 
     /// Sets the peers to monitor. New peers start as down and are pinged.
     package mutating func setPeers(_ ids: [NodeID]) -> [Action] {
@@ -158,7 +154,6 @@ package struct FailureDetector: Sendable {
         return actions
     }
 
-    /// Records a ping that got no response.
     package mutating func unanswered(_ id: NodeID) -> [Action] {
         guard let index = index(of: id) else { return [] }
         peers[index].openPingCount = max(0, peers[index].openPingCount - 1)
@@ -213,8 +208,6 @@ package struct FailureDetector: Sendable {
         }
         return actions
     }
-
-    // MARK: Internals
 
     /// Whether a heartbeat is newer than both the newest known one and the peer's shutdown announcement.
     private func isNewer(_ heartbeat: Heartbeat, of peer: Peer) -> Bool {

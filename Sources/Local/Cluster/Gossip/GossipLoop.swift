@@ -93,7 +93,6 @@ package final class GossipLoop: @unchecked Sendable {
         }
     }
 
-    /// Publishes an application state of this node.
     package func publish(_ key: ApplicationState, _ value: String) {
         onLoop { [self] in state.set(key, value) }
     }

@@ -22,9 +22,7 @@ package struct GossipDigest: Hashable, Sendable {
 package struct GossipState: Sendable {
     /// A change that results from a merge.
     package enum Event: Hashable, Sendable {
-        /// A new heartbeat arrived.
         case heartbeat(NodeID, Heartbeat)
-        /// The node published a new value.
         case changed(NodeID, ApplicationState)
         /// The node announced its shutdown, with this final heartbeat.
         case stopped(NodeID, Heartbeat)
@@ -73,9 +71,6 @@ package struct GossipState: Sendable {
         endpoints.removeAll { !GossipState.contains(sorted, $0.id) }
     }
 
-    // MARK: The local node
-
-    /// Updates the local heartbeat.
     package mutating func beat(milliseconds: UInt64) {
         changeOwn { own in
             own.heartbeat.milliseconds = max(
@@ -113,8 +108,6 @@ package struct GossipState: Sendable {
             }
         }
     }
-
-    // MARK: Exchange
 
     /// The digests for a syn, sorted by node.
     package var digests: [GossipDigest] {
@@ -211,8 +204,6 @@ package struct GossipState: Sendable {
             events.append(.changed(remote.id, entry.key))
         }
     }
-
-    // MARK: Internals
 
     private func isTooFarAhead(_ generation: Int32, _ nowSeconds: Int64) -> Bool {
         Int64(generation) > nowSeconds &+ GossipState.maximumGenerationLead

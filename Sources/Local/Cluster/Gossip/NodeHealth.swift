@@ -3,7 +3,6 @@
 /// The node publishes it through gossip, operators see it, and coordinators act on it. A reason is worded to follow the
 /// node's name: "takes no writes: no space left on /data".
 package struct NodeHealth: Hashable, Sendable, CustomStringConvertible {
-    /// The kind of impairment.
     package enum Impairment: String, CaseIterable, Sendable {
         /// The node rejects writes, so coordinators store hints for it.
         case writes
@@ -31,12 +30,9 @@ package struct NodeHealth: Hashable, Sendable, CustomStringConvertible {
     /// Whether the node serves requests from clients and peers. The lack of a majority does not prevent that.
     package var isServing: Bool { reasons[.writes] == nil && reasons[.time] == nil && reasons[.metadata] == nil }
 
-    /// The reasons in human-readable form.
     package var description: String {
         Impairment.allCases.compactMap { reasons[$0] }.joined(separator: "; ")
     }
-
-    // MARK: Incomplete data
 
     private static let namedTableLimit = 3
     private static let filling: String = "is fetching new ranges of"
@@ -61,8 +57,6 @@ package struct NodeHealth: Hashable, Sendable, CustomStringConvertible {
 
     /// Whether the node lacks only ranges that it gained without streaming.
     package var isFilling: Bool { reasons[.data]?.hasPrefix(NodeHealth.filling) ?? false }
-
-    // MARK: Gossip encoding
 
     private static let healthyText = "OK"
     private static let reasonByteCount = 1_000

@@ -24,7 +24,6 @@ package struct PhiAccrualDetector: Sendable {
     private var intervals: [UInt64] = [PhiAccrualDetector.initialIntervalNanoseconds]
     private var nextIndex = 0
     private var sum: UInt64 = PhiAccrualDetector.initialIntervalNanoseconds
-    /// When the last heartbeat arrived.
     package private(set) var lastArrivalNanoseconds: UInt64
     /// The newest heartbeat, in milliseconds of the sender's clock.
     package private(set) var newestHeartbeatMilliseconds: UInt64

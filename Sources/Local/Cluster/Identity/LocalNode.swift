@@ -32,7 +32,6 @@ package struct LocalNode: Hashable, Sendable {
 
     package static let maximumTokenCount = 1536
 
-    /// Creates the identity of a new node.
     package init(_ settings: Settings, nowMicroseconds: Int64, entropy: any Entropy) {
         self.hostID = .version4(high: entropy.next(), low: entropy.next())
         self.clusterName = settings.clusterName

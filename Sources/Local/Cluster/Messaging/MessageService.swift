@@ -26,8 +26,6 @@ package final class MessageService: Messenger, Sendable {
         self.shards = shards
     }
 
-    // MARK: Lifecycle
-
     /// Starts listening on the identity's address. Messages may arrive from then on.
     package func start() async throws(NetworkError) {
         let shards: [ShardMessages] = self.shards
@@ -60,8 +58,6 @@ package final class MessageService: Messenger, Sendable {
         }
     }
 
-    // MARK: Updates from the node
-
     /// Updates the identity, for example once the cluster ID is known. The node ID must not change.
     package func setIdentity(_ identity: MessageIdentity) {
         require(identity.node == context.identity.node, "a node stays itself")
@@ -71,7 +67,6 @@ package final class MessageService: Messenger, Sendable {
         for shard in shards { shard.run { $0.checksWrites = $0.formats >= .checkedWrites } }
     }
 
-    /// Sets the members and their addresses.
     package func setMembers(_ members: [Member]) {
         apply(moved.withLock { $0.update(members) })
     }
@@ -87,7 +82,6 @@ package final class MessageService: Messenger, Sendable {
         for shard in shards { shard.run { $0.apply(directory) } }
     }
 
-    /// Sets this node's metadata epoch.
     package func setEpoch(_ epoch: UInt64) {
         context.epoch.store(epoch, ordering: .relaxed)
     }
@@ -125,8 +119,6 @@ package final class MessageService: Messenger, Sendable {
         }
         return found.values.sorted { ($0.node, $0.lane.rawValue) < ($1.node, $1.lane.rawValue) }
     }
-
-    // MARK: Messenger
 
     package func handle(_ verb: Verb, _ body: @escaping @Sendable (IncomingMessage) async throws -> [UInt8]) {
         context.setHandler(verb, body)

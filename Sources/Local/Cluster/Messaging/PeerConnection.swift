@@ -41,8 +41,6 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
         self.attempt = 0
     }
 
-    // MARK: Connection
-
     func opened(_ connection: any Connection) {
         self.connection = connection
         let settings: MessageSettings = shard.context.settings
@@ -168,8 +166,6 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
         link.sendAndCheckCongestion()
     }
 
-    // MARK: Handshake
-
     /// Reads the `Hello` or its response, and returns the number of bytes consumed.
     private func readHandshake(_ bytes: UnsafeRawBufferPointer) -> Int {
         if isOutbound {
@@ -235,8 +231,6 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
         timer?.cancel()
         timer = nil
     }
-
-    // MARK: Messages
 
     /// Dispatches the messages of a frame. Stops early if too many responses are unsent.
     ///

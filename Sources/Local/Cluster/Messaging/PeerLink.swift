@@ -62,7 +62,7 @@ public final class PeerLink: @unchecked Sendable {
     var failureCount = 0
     var retryAtNanoseconds: UInt64 = 0
     var openedAtNanoseconds: UInt64 = 0
-    /// When the first request since the last sign of the peer was sent, or 0 if there is none.
+    /// The send time of the first request since data last arrived from the peer, or 0 if there is none.
     var unansweredSinceNanoseconds: UInt64 = 0
 
     init(
@@ -299,7 +299,6 @@ public final class PeerLink: @unchecked Sendable {
         send()
     }
 
-    /// Sends the frames of `output`.
     func send() {
         guard let unsent = sendFrames(), unsent > limits.unsentByteCount else { return }
         scheduleCongestionCheck()
@@ -347,7 +346,6 @@ public final class PeerLink: @unchecked Sendable {
 
     var isFrameFull: Bool { frameStart >= 0 && output.count &- frameStart >= MessageFrame.fullByteCount }
 
-    /// Discards all unsent messages.
     func clearOutput() {
         output.removeAll(keepingAtMost: MessageSettings.keptByteCount)
         waiting.removeAll(keepingCapacity: true)

@@ -155,8 +155,6 @@ package final class RequestTable {
         return nil
     }
 
-    // MARK: Slots
-
     private func slotIndex(of id: UInt64) -> Int? {
         let slotNumber = Int(id & 0xFF_FFFF)
         guard slotNumber < slotCount, slots[slotNumber].generation == UInt32(truncatingIfNeeded: id >> 32),

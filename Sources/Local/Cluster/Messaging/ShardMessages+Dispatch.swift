@@ -3,8 +3,6 @@ import Primitives
 
 /// Dispatching incoming messages and sending their responses.
 extension ShardMessages {
-    /// Dispatches a message to its request handler or reply receiver.
-    ///
     /// Hot: once per message.
     func dispatch(_ header: MessageHeader, _ body: UnsafeRawBufferPointer, _ link: PeerLink) {
         link.traffic.counts.receivedMessages &+= 1
@@ -126,8 +124,6 @@ extension ShardMessages {
         local.removeAll(keepingAtMost: MessageSettings.keptByteCount)
     }
 
-    // MARK: Responses
-
     /// Begins the response to a request. The caller writes the body into the `output` of the returned link and calls
     /// its `end`. Returns nil if the sender no longer waits for it.
     ///
@@ -165,8 +161,6 @@ extension ShardMessages {
         return link.beginResponse(replyAddress, flags) ? link : nil
     }
 
-    // MARK: Large messages
-
     /// Sends a complete message over the bulk lane. Fails the request if it cannot be sent.
     func sendBulk(_ message: [UInt8], _ id: UInt64, isAnswer: Bool, from link: PeerLink) {
         let bulk: PeerLink = self.link(to: link.peer, lane: .bulk)
@@ -198,8 +192,6 @@ extension ShardMessages {
             removed.receiver.failed(removed.tag, from: link.peer, failure)
         }
     }
-
-    // MARK: Asynchronous handlers
 
     /// Runs the asynchronous handler of a request on loop 0.
     private func handleAsynchronously(_ body: UnsafeRawBufferPointer, _ link: PeerLink, _ replyAddress: ReplyAddress) {

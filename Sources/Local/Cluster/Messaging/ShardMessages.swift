@@ -132,7 +132,6 @@ public final class ShardMessages: @unchecked Sendable {
         }
     }
 
-    /// Closes all connections to a node.
     func disconnect(_ node: NodeID) {
         for link in links.byIndex {
             guard let link, link.peer == node, link.role != .local, link.state != .idle else { continue }

@@ -71,7 +71,7 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     /// The metric history of a node, for the dashboard.
     case metricHistory = 160
     // Backup and restore.
-    /// Starts a node's task of a backup job, or asks how far it is.
+    /// Starts a node's task of a backup job, or asks for its progress.
     case backupTask = 176
     /// Asks the node that drives a job for its progress.
     case backupProgress = 177

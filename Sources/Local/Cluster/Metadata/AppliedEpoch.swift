@@ -36,7 +36,6 @@ package final class AppliedEpoch: Sendable {
         }
     }
 
-    /// Records that the node has applied an epoch.
     package func reached(_ epoch: UInt64) {
         let ready: [Waiting] = state.withLock { state in
             guard epoch > state.epoch else { return [] }
@@ -48,7 +47,6 @@ package final class AppliedEpoch: Sendable {
         for one in ready { one.continuation.resume(returning: true) }
     }
 
-    /// Records why applying an epoch failed.
     package func failed(_ failure: String) {
         state.withLock { $0.failure = failure }
     }

@@ -61,7 +61,6 @@ extension ClusterMetadata {
 }
 
 extension RingChange {
-    /// Creates a change that puts a new replication into effect.
     package init(id: UUID, to target: KeyspaceReplication, driver: NodeID) {
         self.init(id: id, kind: .replication, node: .none, tokens: [], driver: driver)
         self.target = target

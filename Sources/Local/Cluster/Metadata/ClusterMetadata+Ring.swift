@@ -5,7 +5,6 @@ package import Primitives
 package enum RingChangeRefused: Error, Equatable, Sendable, CustomStringConvertible {
     /// A conflicting change is in progress.
     case busy(RingChange.Kind, NodeID)
-    /// The replication of a keyspace is being changed.
     case changingReplication(keyspace: String)
     /// The node holds the only replica of data of these keyspaces.
     case onlyReplica(keyspaces: [String])
@@ -143,8 +142,6 @@ extension ClusterMetadata {
         changes.first { $0.node == node || $0.replaced == node }
     }
 
-    /// Starts a change.
-    ///
     /// - Parameter member: the node whose tokens change, as it should appear among the members.
     package func beginning(
         _ change: RingChange, _ member: Member

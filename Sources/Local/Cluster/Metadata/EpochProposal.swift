@@ -6,7 +6,7 @@
 ///
 ///     start ──▶ prepare to all voters ──majority promised──▶ accept to all voters ──majority accepted──▶ chosen
 ///                      ├── nothing to propose, nothing accepted ──▶ undecided            │
-///                      └── a majority cannot be reached any more ──▶ overruled, behind or noMajority ◀──┘
+///                      └── a majority cannot be reached any more ──▶ preempted, behind or noMajority ◀──┘
 package struct EpochProposal: Sendable {
     package enum Phase: UInt8, Sendable {
         case preparing
@@ -35,7 +35,6 @@ package struct EpochProposal: Sendable {
 
     package enum Reply: Hashable, Sendable {
         case answer(EpochAcceptor.VoteResponse)
-        /// No response arrived.
         case noResponse
     }
 

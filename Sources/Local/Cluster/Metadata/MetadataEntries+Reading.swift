@@ -2,8 +2,6 @@ import DataModel
 import Primitives
 
 extension MetadataEntries {
-    /// Decodes the entries into cluster metadata.
-    ///
     /// - Throws: `.newer` if they cannot be decoded because a later release wrote them.
     func metadata(epoch: UInt64) throws(DecodingError) -> ClusterMetadata {
         let formats: FormatVersion = try self.formats()
@@ -122,7 +120,6 @@ extension MetadataEntries {
         key.split(separator: "/", maxSplits: 2, omittingEmptySubsequences: false)
     }
 
-    /// Decodes a table entry.
     static func table(
         _ value: [UInt8], _ name: String, in keyspace: String, types: [String: UserDefinedType]
     ) throws(DecodingError) -> TableDefinition {

@@ -170,8 +170,6 @@ struct MetadataEntries: Hashable, Sendable {
         left.utf8.lexicographicallyPrecedes(right.utf8)
     }
 
-    /// Appends an entry.
-    ///
     /// - Throws: if its key does not sort after the last one.
     mutating func append(_ key: String, _ value: [UInt8]) throws(DecodingError) {
         if let last = entries.last, !MetadataEntries.precedes(last.key, key) {

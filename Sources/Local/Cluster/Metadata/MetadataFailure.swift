@@ -22,7 +22,6 @@ package enum MetadataFailure: Error, Equatable, Sendable, CustomStringConvertibl
     case addressTaken(SocketAddress, by: NodeID)
     /// The node has left the cluster permanently.
     case left
-    /// The change exceeds the size limit.
     case tooLarge(byteCount: Int)
     /// This node could not persist the change. If `isDecided`, it takes effect anyway.
     case notPersisted(reason: String, isDecided: Bool)

@@ -209,7 +209,7 @@ extension MetadataLog {
             if voter == identity.id {
                 answer = try await vote(IncomingMessage(verb: verb, sender: voter, body: body))
             } else {
-                // An accepted edit blocks all others until it is decided, so a large one gets time for 2 Mbit/s.
+                // An accepted edit blocks all others until it is decided, so the timeout allows for a 2 Mbit/s link.
                 let byteCount: Int = max(body.count, acceptor.accepted?.edit.byteCount ?? 0)
                 let timeout: Duration = settings.voteTimeout + .milliseconds(250 * (byteCount >> 16))
                 answer = try await messenger.request(verb, body, to: voter, timeout: timeout)

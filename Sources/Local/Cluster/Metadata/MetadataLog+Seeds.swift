@@ -20,7 +20,6 @@ extension MetadataLog {
     enum SeedResponse {
         case cluster(ClusterMetadata, at: NodeID)
         case none
-        /// The seed rejected this node.
         case refused(String)
         /// The seed's cluster writes a format version that this node does not support.
         case outdated(String)
@@ -69,8 +68,6 @@ extension MetadataLog {
         }
         return survey
     }
-
-    // MARK: Address changes
 
     /// Records that a member was seen at an address. If the metadata has another address, and the member cannot update
     /// it because it reaches no majority, this node updates it.

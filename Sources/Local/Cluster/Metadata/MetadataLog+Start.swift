@@ -78,8 +78,6 @@ extension MetadataLog {
             releaseVersion: identity.releaseVersion, name: formats >= .nodeNames ? identity.name : "")
     }
 
-    // MARK: Founding and finding
-
     private func find(
         _ seeds: @Sendable () async -> SeedAddresses, until end: UInt64
     ) async throws {
@@ -155,8 +153,6 @@ extension MetadataLog {
             own: own.clusterName, ownID: own.clusterID, seed: seed,
             reason: "it belongs to the cluster '\(other.clusterName)' with the id \(other.clusterID)")
     }
-
-    // MARK: Joining
 
     private func join(
         until end: UInt64, _ joins: @escaping @Sendable (ClusterMetadata) -> Bool
@@ -246,8 +242,6 @@ extension MetadataLog {
         do { try await host.time.sleep(for: settings.maximumBackoff) } catch { return false }
         return !isStopped
     }
-
-    // MARK: Voters
 
     /// Updates the voters if they differ from `chosenVoters`. Members wait by rank, so normally only the first
     /// proposes.

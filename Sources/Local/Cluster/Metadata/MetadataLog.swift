@@ -55,7 +55,6 @@ package actor MetadataLog {
 
     /// Timeouts and retention limits.
     package struct Settings: Sendable {
-        /// The timeout for a vote.
         package var voteTimeout: Duration = .seconds(1)
         /// The timeout for fetching edits or a snapshot.
         package var fetchTimeout: Duration = .seconds(5)
@@ -272,7 +271,6 @@ package actor MetadataLog {
             reason: "formats \(metadata.formats), and this node supports up to \(identity.formats)")
     }
 
-    /// Resumes from the state on disk.
     func resume(_ saved: MetadataStore.Saved) {
         recent = saved.edits
         recentByteCount = recent.reduce(0) { $0 + $1.byteCount }
@@ -364,7 +362,6 @@ struct MetadataLocks {
     enum Kind {
         /// Changing the state and the files.
         case write
-        /// Proposing.
         case propose
     }
 

@@ -2,10 +2,10 @@ import DataModel
 
 /// Rejects edits that nodes could store but not read back, since those nodes would no longer start.
 struct MetadataSizeLimit {
-    /// An upper bound for the snapshot of an epoch, which spares most edits from encoding one.
+    /// An upper bound for the snapshot size at an epoch, so that most checks need not encode a snapshot.
     private var bound: (epoch: UInt64, byteCount: Int) = (0, 0)
 
-    /// The schema may not use this much of a snapshot, so that the ring can still change.
+    /// Snapshot space that schema changes may not use, so that the ring can still change.
     private static let reserveByteCount: Int = 1 << 20
 
     mutating func note(decided edit: MetadataEdit) {

@@ -2,9 +2,7 @@ package import Environment
 
 /// The seed addresses, as DNS currently resolves them.
 package struct SeedAddresses: Equatable, Sendable {
-    /// The addresses of all seeds that resolve.
     package var addresses: [SocketAddress]
-    /// The host names that do not resolve.
     package var unresolvedNames: [String]
 
     package init(_ addresses: [SocketAddress], unknownNames: [String] = []) {

@@ -23,7 +23,6 @@ extension ByteWriter {
 }
 
 extension ByteReader {
-    /// Reads what `write(options:)` wrote.
     mutating func readOptions() throws(DecodingError) -> [String: String] {
         var options: [String: String] = [:]
         for _ in 0..<(try readCount(ofAtLeast: 2, limit: ClusterMetadata.maximumMemberCount)) {

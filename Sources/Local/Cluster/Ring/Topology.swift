@@ -16,7 +16,6 @@ package final class Topology: Sendable {
     private let local: Int?
     /// The metadata epoch of the last placement change. Requests that this topology routes carry it.
     package let epoch: UInt64
-    /// The ring changes in progress.
     package let changes: [RingChange]
     /// The ring of the current token owners.
     private let ring: TokenRing
@@ -110,12 +109,10 @@ package final class Topology: Sendable {
         return placement
     }
 
-    /// Returns the placement that a replication map would produce.
     package func placement(for replication: [String: String]) throws(ReplicationError) -> Placement {
         placement(for: try ReplicationStrategy(replication, datacenters: datacenters))
     }
 
-    /// Returns the placement that a strategy would produce.
     package func placement(for strategy: ReplicationStrategy) -> Placement {
         placement(PlacementKey(strategy: strategy, keyspace: nil))
     }

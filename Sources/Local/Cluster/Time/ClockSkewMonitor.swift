@@ -116,8 +116,6 @@ package final class ClockSkewMonitor: @unchecked Sendable {
         }
     }
 
-    // MARK: Polling peers
-
     private func pollPeers() async {
         let others: [NodeID] = members().filter { $0 != local }.sorted()
         differences.setPeers(others)

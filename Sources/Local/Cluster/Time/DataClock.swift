@@ -112,8 +112,6 @@ public final class DataClock: Sendable {
         lastGlobal.max(timestamp, ordering: .relaxed)
     }
 
-    // MARK: A clock that was set back
-
     /// The latest timestamp that this node assigned while its clock was ahead, or nil if that is no longer in the
     /// future.
     public var latestFutureTimestamp: Int64? {
@@ -140,8 +138,6 @@ public final class DataClock: Sendable {
     var latestAssigned: Int64 {
         max(lastAssigned.load(ordering: .relaxed), latestFutureTimestamp ?? 0)
     }
-
-    // MARK: Skew
 
     /// The skew of this clock relative to the peers. Safe to read from any loop.
     package var skew: ClockSkew { lastSkew.withLock { $0 } }

@@ -86,7 +86,6 @@ extension StatementParser {
         return (start == 0 ? "" : "...") + text + (text.hasSuffix(" ") ? "" : " ") + StatementSecrets.mask
     }
 
-    /// Whether a byte is a UTF-8 continuation byte.
     private func isContinuation(_ offset: Int) -> Bool {
         offset < bytes.count && bytes[offset] & 0xC0 == 0x80
     }

@@ -219,7 +219,6 @@ extension StatementParser {
 }
 
 extension Statement {
-    /// Wraps a standalone modification.
     package init(_ modification: Modification) {
         switch modification {
         case .insert(let statement): self = .insert(statement)

@@ -45,26 +45,22 @@ struct StatementParser {
     @inline(__always)
     func isAt(_ keyword: Keyword) -> Bool { current.keyword == keyword }
 
-    /// Whether the next two lexemes are these keywords.
     func isAt(_ first: Keyword, _ second: Keyword) -> Bool {
         current.keyword == first && peek(1).keyword == second
     }
 
-    /// Consumes a symbol if it is next.
     mutating func accept(_ kind: Lexeme.Kind) -> Bool {
         guard current.kind == kind else { return false }
         advance()
         return true
     }
 
-    /// Consumes a keyword if it is next.
     mutating func accept(_ keyword: Keyword) -> Bool {
         guard current.keyword == keyword else { return false }
         advance()
         return true
     }
 
-    /// Consumes two keywords if both are next.
     mutating func accept(_ first: Keyword, _ second: Keyword) -> Bool {
         guard isAt(first, second) else { return false }
         advance()

@@ -9,12 +9,10 @@ extension Term {
 }
 
 extension Literal {
-    /// The literal as CQL text.
     package var cqlText: String { CQLPrinter.forParsing.literal(self) }
 }
 
 extension TypeName {
-    /// The type as CQL text.
     package var cqlText: String { CQLPrinter.forParsing.type(self) }
 }
 

@@ -7,7 +7,6 @@ package indirect enum TypeName: Hashable, Sendable {
     case tuple([TypeName])
     case vector(element: TypeName, dimension: Int)
     case frozen(TypeName)
-    /// The name of a user-defined type.
     case userDefined(QualifiedName)
     /// A marshal class name, written as a string.
     case custom(String)

@@ -48,7 +48,6 @@ extension RawSpan {
         try bytes(of: value).validatedText()
     }
 
-    /// Decodes the entire span as UTF-8.
     func validatedText() throws(ProtocolError) -> String {
         let text: String? = withUnsafeBytes { bytes in
             bytes.withMemoryRebound(to: UInt8.self) { String(validating: $0, as: UTF8.self) }

@@ -110,7 +110,6 @@ public struct BatchRequest: Equatable, Sendable {
         self.parameters = try QueryParameters(reading: &reader, version: version)
     }
 
-    /// Returns a cursor over the statements.
     public func statements(version: ProtocolVersion) -> BatchCursor {
         BatchCursor(offset: statementsOffset, remaining: statementCount, version: version)
     }

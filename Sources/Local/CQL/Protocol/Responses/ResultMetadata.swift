@@ -155,7 +155,6 @@ public struct PreparedMetadata: Sendable, Equatable {
         self.partitionKeyIndexes = partitionKeyIndexes
     }
 
-    /// Appends the metadata of the bind markers.
     public func write(into writer: inout ByteWriter, version: ProtocolVersion) {
         let flags: ResultFlags = ResultMetadata.isOneTable(columns) ? .globalTable : []
         writer.write(flags.rawValue)
@@ -205,7 +204,6 @@ public struct ReceivedMetadata: Sendable, Equatable {
 }
 
 extension ByteReader {
-    /// Reads a column count and checks that it is in range.
     mutating func readColumnCount() throws(ProtocolError) -> Int {
         let count = Int(try readInt("the column count"))
         guard count >= 0, count <= Int(UInt16.max) else { throw ProtocolError("Invalid column count: \(count)") }

@@ -54,7 +54,6 @@ extension ByteWriter {
         endRows(rowCountOffset, rowCount: rowCount)
     }
 
-    /// Fills in the row count.
     @inlinable
     public mutating func endRows(_ rowCountOffset: RowCountOffset, rowCount: Int) {
         overwrite(UInt32(truncatingIfNeeded: rowCount), at: rowCountOffset.offset)

@@ -90,8 +90,6 @@ public final class RequestTrace: Sendable {
         }
     }
 
-    // MARK: Outstanding messages
-
     func messageBegan() { state.withLock { $0.openCount += 1 } }
 
     func messageEnded() {

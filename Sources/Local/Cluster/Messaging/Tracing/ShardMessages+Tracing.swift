@@ -30,7 +30,6 @@ extension ShardMessages {
         return address.traceText
     }
 
-    /// Dispatches a traced request.
     func dispatchTraced(_ body: UnsafeRawBufferPointer, _ link: PeerLink, _ replyAddress: ReplyAddress) {
         let span = unsafe RawSpan(_unsafeBytes: body)
         guard let session = UUID(span) else {

@@ -118,9 +118,7 @@ package enum TransportFailure {
     package static let noHandler: UInt16 = 0xFF01
     /// The handler failed in a way that its verb has no code for.
     package static let handlerFailed: UInt16 = 0xFF02
-    /// The node is overloaded.
     package static let overloaded: UInt16 = 0xFF03
-    /// The message exceeds the size limit.
     package static let tooLarge: UInt16 = 0xFF04
     /// The request was routed by a stale placement, and data has moved since.
     package static let stalePlacement: UInt16 = 0xFF05
