@@ -94,7 +94,6 @@ package final class PurgeHolds: Sendable {
         return seconds < end && end <= nowSeconds
     }
 
-    /// Discards the leases of tables that are not in `known`.
     func keep(only known: Set<UUID>) {
         expiries.keep(only: known)
     }

@@ -24,7 +24,7 @@ package struct RepairReport: Sendable, Hashable {
     package var rangeCount: Int
     package var doneRangeCount = 0
     package var failedRangeCount = 0
-    /// Ranges among the done ones whose watermark did not rise, so that their tombstones stay.
+    /// The finished ranges whose watermark did not rise, so that their tombstones are kept.
     package var unverifiedRangeCount = 0
     /// The completed fraction of all ranges, from 0 to 1.
     package var doneShare: Double = 0
@@ -33,7 +33,7 @@ package struct RepairReport: Sendable, Hashable {
     package var failures: [String] = []
     /// The failures, grouped by reason.
     package var failureGroups: [RepairFailureGroup] = []
-    /// Ranges among the done ones that were repaired before the repair was resumed.
+    /// The finished ranges that were repaired before the repair was resumed.
     package var resumedRangeCount: Int = 0
     package var omissions: [RepairOmission] = []
     /// Empty unless this is a preview.

@@ -6,7 +6,7 @@ package import Storage
 
 /// The table and token range that a repair step covers.
 ///
-///     place := table (16) · first token i64 · last token i64
+///     scope := table (16) · first token i64 · last token i64
 package struct RepairScope: Hashable, Sendable {
     package var table: UUID
     package var tokens: ClosedRange<Token>
@@ -46,14 +46,14 @@ extension HashFrame {
 
 /// The repair requests to a replica, and their responses.
 ///
-///     cut     := place · extent u8 · [session u64]       → partitions u64 · depth u8 (255: no cached leaves)
+///     cut     := scope · extent u8 · [session u64]       → partitions u64 · depth u8 (255: no cached leaves)
 ///                                                          · [watermark i64]
-///     leaves  := place · depth u8 · frame · mode u8      → known u32 · wrong u32 · read bytes u64
+///     leaves  := scope · depth u8 · frame · mode u8      → known u32 · wrong u32 · read bytes u64
 ///                                                          · count u32 · (low u64 · high u64 · units u64)*
-///     units   := place · frame · has mark u8 · [mark]    → a page of hashes (`RowHashPage`)
+///     units   := scope · frame · has mark u8 · [mark]    → a page of hashes (`RowHashPage`)
 ///     fetch   := table (16) · (entry)*                   → truncation i64 · (fragment)*, for the first entries
 ///     apply   := table (16) · span · (fragment)*         → nothing
-///     mark    := place · watermark i64 · cut i64
+///     mark    := scope · watermark i64 · cut i64
 ///                · final u8 · count u8 · node (16)*
 ///                · [session u64]                         → `RepairReplica.MarkResponse` u8
 ///     frame := now i64 · purge i64       fragment := u32 length · mutation       span: `TruncationSpan`
@@ -425,7 +425,6 @@ package enum Fragments {
         return (truncation, try read(&reader))
     }
 
-    /// Encodes a request to apply mutations.
     static func apply(_ mutations: ArraySlice<[UInt8]>, of span: TruncationSpan, to table: UUID) -> [UInt8] {
         var writer = ByteWriter(capacity: 32 + mutations.reduce(0) { $0 + $1.count + 4 })
         writer.write(table.high)

@@ -352,7 +352,8 @@ package final class RepairReplica: Sendable {
         let former: Int64 = watermarks.watermark(table: scope.table, tokens: scope.tokens)
         watermarks.note(scope.table, scope.tokens, repairedAtSeconds: mark.watermarkSeconds)
         watermarks.noteCut(scope.table, scope.tokens, atSeconds: mark.cutSeconds)
-        // Other replicas need the watermark that this one purges by for self-healing. Any other can be saved later.
+        // Save now if this replica may purge by the new watermark, because other replicas need it for self-healing.
+        // Otherwise it can be saved later.
         if former < purgedBefore(scope.table) { try await watermarks.save() }
         missed?.clear(scope.table, scope.tokens, cutAtSeconds: mark.cutSeconds)
         return .agreed

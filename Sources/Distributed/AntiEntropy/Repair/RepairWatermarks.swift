@@ -210,7 +210,6 @@ package final class RepairWatermarks: Sendable {
         }
     }
 
-    /// Discards the state of all tables that are not in `tables`.
     package func keep(only tables: Set<UUID>) {
         known.keep(only: tables)
         cuts.keep(only: tables)

@@ -93,7 +93,6 @@ package struct RowComparison {
         return cursor.row < 0 ? partition.head : partition.rows[cursor.row].hash
     }
 
-    /// Advances to the next unit of a replica's page.
     private mutating func advance(_ index: Int) {
         positions[index].row += 1
         skipEmpty(index)

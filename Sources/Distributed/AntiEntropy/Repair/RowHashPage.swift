@@ -106,7 +106,6 @@ package final class RowHashPageWriter: @unchecked Sendable {
     package private(set) var isFull = false
     package private(set) var readByteCount = 0
 
-    /// The number of rows between two yields to the loop.
     private static let rowsPerYield = 128
 
     /// - Parameter mark: where the previous page ended.

@@ -75,7 +75,7 @@ package struct TombstonePurge: Hashable, Sendable {
         if mode == .disabled || watermarks.holds.isHeld(table, nowSeconds: nowSeconds) { return { _, _ in .min } }
         if mode == .timeout, ranges.pending.isEmpty { return nil }
         let (mode, grace): (Mode, GracePeriod) = (mode, grace)
-        // `ranges` and the holds are those of this moment, and may not protect what a later repair verifies.
+        // `ranges` and the holds reflect only this moment, so watermarks from later repairs must not be used.
         let initial: RepairWatermarks.Snapshot = watermarks.snapshot(of: table)
         return { tokens, now in
             if ranges.pending.intersects(tokens) { return .min }

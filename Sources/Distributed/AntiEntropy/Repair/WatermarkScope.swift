@@ -17,9 +17,9 @@ package struct WatermarkScope: Sendable {
         self.isStreaming = isStreaming
     }
 
-    /// The tokens whose watermarks on this node no longer hold: those it does not replicate, and those with another replica that
-    /// it has not seen streaming them. A node that is being removed or replaced still counts as a replica: an abort brings it back,
-    /// and no watermark rises meanwhile.
+    /// Returns the tokens whose watermarks are no longer valid on this node: those it does not replicate, and those
+    /// with a new replica that it has not seen streaming them. A node that is being removed or replaced still counts as
+    /// a replica, because an abort brings it back and no watermark rises meanwhile.
     ///
     /// - Parameter earlier: nil at the node's start.
     package func voided(since earlier: WatermarkScope?) -> TokenRanges {

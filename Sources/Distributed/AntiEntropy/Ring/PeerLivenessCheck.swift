@@ -85,7 +85,7 @@ package final class PeerLivenessCheck: Sendable {
         var silentRoundCount: Int = 0
         for _ in 0..<PeerLivenessCheck.silenceTimeoutSeconds {
             silentRoundCount = await isSeenAlive(node) ? 0 : silentRoundCount + 1
-            // One response may be lost, but hardly all of several rounds.
+            // Require several rounds, because a single response may be lost.
             if silentRoundCount == PeerLivenessCheck.requiredSilentRounds { return }
             try await host.time.sleep(for: .seconds(1))
         }

@@ -86,8 +86,8 @@ extension ClusterMetadata {
         return 2 * voters.count(where: isAlive) > voters.count ? after : nil
     }
 
-    /// When fewer voters remain than there were, gives their seats to those that are up: the others could be a majority.
-    /// If most of the new voters are still down, prefers any live member, as far as datacenters and racks leave a choice.
+    /// If the number of voters shrinks, prefers those that are up, because the others could form a majority. If most of
+    /// the new voters are still down, prefers any live member that the datacenter and rack rules allow.
     mutating func keepLiveVoters(of before: ClusterMetadata, isAlive: (NodeID) -> Bool) {
         if voters.count < before.voters.count { voters = chosenVoters(preferring: before.voters.filter(isAlive)) }
         guard voters != before.voters, voters.count(where: isAlive) < majority else { return }

@@ -74,8 +74,8 @@ extension RingOperations {
 
     /// Fetches again if ranges have moved meanwhile: a source that has cleaned them up has streamed nothing.
     ///
-    /// - Returns: what former owners need no longer retain. That is nothing if the ring changed during the last fetch: this
-    ///   node may have passed a range on before its rows arrived.
+    /// - Returns: the ranges that former owners no longer need to retain. Empty if the ring changed during the last
+    ///   fetch, because this node may have handed a range over before its rows arrived.
     private func fetchOwnedRanges(
         from datacenter: String?, keyspaces: [String]?, _ tell: @Sendable (String) throws -> Void,
         _ omitted: @Sendable ([NodeID]) -> Void

@@ -16,7 +16,7 @@ struct FetchedUnit: Sendable {
 final class PullControl: Sendable {
     let id: UUID
     let title: String
-    /// The tokens that it fetches, by table.
+    /// The token ranges to fetch, by table.
     let requested: [UUID: TokenRanges]
     private let startedMicroseconds: Int64
     private let cancelled = Atomic<Bool>(false)
@@ -36,7 +36,6 @@ final class PullControl: Sendable {
         cancelled.store(true, ordering: .relaxed)
     }
 
-    /// Updates the progress of the stream from a node.
     func note(_ node: NodeID, _ change: (inout StreamProgress) -> Void) {
         peers.withLock { peers in
             var first = StreamProgress(id: id, title: title, peer: node, isIncoming: true)

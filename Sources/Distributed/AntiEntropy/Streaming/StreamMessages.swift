@@ -78,8 +78,6 @@ package enum StreamMessages {
     static let chunkByteCountLimit = 1 << 30
 }
 
-// MARK: Writing
-
 extension StreamMessages.Open {
     package func encoded() -> [UInt8] {
         var writer = ByteWriter(capacity: 128 + 16 * ranges.runs.count)

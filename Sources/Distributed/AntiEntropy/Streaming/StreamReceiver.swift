@@ -212,8 +212,6 @@ package final class StreamReceiver: Sendable {
         return controls.flatMap(\.progress)
     }
 
-    // MARK: Parts
-
     private func fetch(
         _ pull: Pull, _ control: PullControl, _ held: @escaping @Sendable (Int, TokenRanges) async -> Void
     ) async throws {
@@ -255,7 +253,7 @@ package final class StreamReceiver: Sendable {
                 sourceStates.append(try await fetch(unit, control, loop, ifIncomplete: .fail))
             }
             watermarks?.inherit(table, ranges, from: sourceStates.map(\.watermarks))
-            // Before `system.paxos` is fetched, whose decisions may be older than the truncation.
+            // Do this before fetching `system.paxos`, whose decisions may be older than the truncation.
             try await adopt(sourceStates.map(\.truncation).max() ?? 0, of: table)
         }
         // The sources may have purged by these watermarks. A replica that heals from this one needs them as its proof.

@@ -51,8 +51,6 @@ final class StreamSession: @unchecked Sendable {
         progress.byteTotal = rest.byteCount + files.reduce(0) { $0 + $1.byteCount }
     }
 
-    // MARK: Files
-
     /// Returns bytes of an SSTable, or its checksum if the offset is at the end.
     func piece(_ request: StreamMessages.FilePiece, byteCountLimit: Int) async throws -> [UInt8] {
         guard request.number < capture.files.count else {
@@ -89,8 +87,6 @@ final class StreamSession: @unchecked Sendable {
         progress.byteCount += count
         return bytes
     }
-
-    // MARK: Rows
 
     func lane(_ request: StreamMessages.Rows) throws(Refusal) -> StreamLane {
         unacceptedPath = nil

@@ -18,7 +18,7 @@ package struct StreamSettings: Sendable, Hashable {
     package var chunkByteCount: Int = 1 << 20
     /// The maximum number of outstanding requests per stream.
     package var windowCount: Int = 4
-    /// SSTables below this size are merged into the row stream instead of being sent entire. `Int.max` disables
+    /// Smaller SSTables are merged into the row stream instead of being sent as files. `Int.max` disables
     /// `stream_entire_sstables`.
     package var entireSSTableByteCount: Int = 256 << 10
     /// The number of parts of one pull that are fetched concurrently.

@@ -279,7 +279,6 @@ package final class StreamSource: @unchecked Sendable {
         if !sessions.isEmpty { startSweeping() }
     }
 
-    /// Ends the sessions of a table.
     func endSessions(of table: UUID) {
         sessions = sessions.filter { $0.value.request.table != table }
     }

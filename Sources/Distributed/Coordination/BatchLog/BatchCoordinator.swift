@@ -106,8 +106,6 @@ package final class BatchCoordinator: @unchecked Sendable {
             timestamp: microseconds &* 10 &+ UInt64(bitPattern: UUID.unixEpoch), low: host.entropy.next())
     }
 
-    // MARK: Batchlog endpoints
-
     private func candidates(_ level: Consistency) throws(CoordinationFailure) -> [NodeID] {
         let members: [Member] = view.topology.members(in: view.topology.localDatacenter)
         guard let local = members.first(where: { $0.id == view.local }),

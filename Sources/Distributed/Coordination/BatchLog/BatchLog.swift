@@ -297,8 +297,8 @@ package final class BatchLog: Sendable {
         }
     }
 
-    /// Returns the stamp up to which truncations preceded a batch. The newest stamp known to this node may be later
-    /// than the batch, and that truncation may have finished on the replicas before it starts here.
+    /// Returns the stamp of the last truncation that preceded a batch. This node's newest stamp is not safe to use:
+    /// that truncation may be later than the batch, and may finish on the replicas before it starts here.
     private func truncation(before storedAtMicroseconds: Int64, of mutations: [[UInt8]]) -> Int64 {
         var known: Int64 = min(truncations?.newest ?? 0, storedAtMicroseconds)
         for mutation in mutations {
@@ -323,7 +323,6 @@ package final class BatchLog: Sendable {
         return replayable
     }
 
-    /// Sleeps long enough to stay within the replay throttle.
     private func waitForThrottle(_ byteCount: Int) async throws(CancellationError) {
         let (throttle, share): (Int, Int) = shared.withLock { ($0.throttleBytesPerSecond, $0.otherNodeCount + 1) }
         guard throttle > 0, byteCount > 0 else { return }

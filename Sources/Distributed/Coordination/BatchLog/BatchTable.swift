@@ -39,7 +39,6 @@ package struct BatchTable: Sendable {
         return writer.array()
     }
 
-    /// Decodes the batch ID from a partition key.
     static func batch(_ key: UnsafeRawBufferPointer) -> UUID? {
         key.count == 16 ? unsafe UUID(RawSpan(_unsafeBytes: key)) : nil
     }

@@ -6,8 +6,8 @@ import Storage
 
 /// Adds one shard's writes to the change logs of their tables, in the same commit log record.
 ///
-/// A replica acknowledges a change only if it has stored it before a reader closed its time, or has published it to a
-/// quorum under a later time. So every quorum of a reader meets every change that a quorum has acknowledged.
+/// A replica acknowledges a change only if it stored the change before a reader closed its time, or published it to a
+/// quorum with a later time. A quorum read therefore sees every change that a quorum has acknowledged.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 package final class ChangeCapture: @unchecked Sendable {
@@ -33,7 +33,8 @@ package final class ChangeCapture: @unchecked Sendable {
     /// Keyed by base table ID. Changes up to `time` are ordered before any truncation later than `stamp`.
     private var truncationBounds: [UUID: (time: Int64, stamp: Int64)] = [:]
     private var encoder: ChangeRowEncoder = ChangeRowEncoder()
-    /// Paxos decisions that are in the feed: contention commits them again. Two generations bound the memory.
+    /// The Paxos decisions already in the feed, because contention can commit one twice. Two generations bound the
+    /// memory.
     private var decisions: (recent: Set<UUID>, older: Set<UUID>) = ([], [])
 
     private static let decisionLimit: Int = 8_192
@@ -167,11 +168,10 @@ package final class ChangeCapture: @unchecked Sendable {
         do { try await replica.waitUntilDurable(position) } catch { throw .storage(error) }
     }
 
-    /// Gives a late change a new time.
     private func restamp(_ change: [UInt8], of table: TableStore, _ ticket: WriteTicket) async throws(StorageError)
         -> PendingChange
     {
-        // The time comes first, so that writes which a new image has missed follow it.
+        // Take the time before the image, so that writes missing from the image are ordered after this change.
         let pending: PendingChange = try stamper.restamp(change)
         defer { pending.end() }
         let prepared: [UInt8] =

@@ -139,7 +139,7 @@ extension TableDefinition {
 extension KeyspaceDefinition {
     /// Gives a table an empty change log.
     ///
-    /// - Parameter seed: a new table ID, from which that of the log is derived.
+    /// - Parameter seed: a new table ID, from which the change log's ID is derived.
     package mutating func startFeed(of base: TableDefinition, seed: UUID, nowMicroseconds: Int64) {
         let feed: ChangeFeed = ChangeFeed(baseID: base.id, createdAt: nowMicroseconds)
         tables[base.changeLogName] = feed.log(of: base, id: UUID(high: seed.high, low: seed.low ^ 0xCDC))

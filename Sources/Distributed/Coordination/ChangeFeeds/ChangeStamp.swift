@@ -59,7 +59,6 @@ package struct ChangeLayout: Sendable {
         return (image.lowerBound + byteCount)..<image.upperBound
     }
 
-    /// Appends the same change with another stamp.
     func write(_ change: RawSpan, stamped stamp: ChangeStamp, to writer: inout ByteWriter) {
         writer.write(change.extracting(mutation))
         stamp.write(to: &writer)

@@ -15,7 +15,8 @@ package struct ChangeStamper {
     /// What a change log row and its commit log record add to a change, besides its key.
     private static let overheadByteCount: Int = 256
 
-    /// The size up to which a mutation without an image fits a commit log record with its change, whatever its key.
+    /// Returns the largest size at which a mutation without an image, with any key, fits in one commit log record
+    /// together with its change log row.
     package static func safeByteCount(within mutationLimit: Int) -> Int {
         let availableByteCount: Int = mutationLimit - overheadByteCount
         return max(availableByteCount / 3, (availableByteCount - PartitionKey.maximumByteCount) / 2)

@@ -35,7 +35,7 @@ package final class FeedWriteGate {
         !leases.isEmpty && leases.values.contains { $0.table == table && $0.endNanoseconds > time.monotonicNanoseconds }
     }
 
-    /// Whether every statement that has entered has left.
+    /// Whether no statement is writing to the table.
     package func isIdle(_ table: UUID) -> Bool { activeCounts[table] == nil }
 
     /// Waits until a statement may write to `tables`. Returns false at the deadline; otherwise the caller must `leave`.

@@ -21,7 +21,8 @@ package final class PendingChange {
     /// Releases the hold, so that readers can pass the change. Further calls have no effect.
     package func end() { clock.take()?.release(stamp.time) }
 
-    /// The change as a hint. It is published if readers at QUORUM and in the replica's datacenter do not depend on it.
+    /// Returns the change as a hint. It is marked as published if neither readers at QUORUM nor those in the replica's
+    /// datacenter depend on the hint.
     func hint(for node: NodeID, _ plan: ReplicaPlan, confirmed: UInt64) -> [UInt8] {
         guard let position = plan.set.position(of: node), plan.writeRule(.quorum).isMet(by: confirmed) else {
             return bytes
@@ -32,7 +33,7 @@ package final class PendingChange {
             confirmed >> UInt64($0) & 1 != 0 && plan.set.datacenter(at: $0) == datacenter
         }
         var stamp: ChangeStamp = stamp
-        // While the replication changes, the write rule asks for fewer than the count of pending replicas suggests.
+        // During a replication change, the write rule needs fewer responses than the pending replica count implies.
         stamp.isPublished =
             confirmedCount > replicas.natural / 2 + replicas.pending || plan.writeRule(.eachQuorum).isMet(by: confirmed)
         let bytes: [UInt8] = bytes

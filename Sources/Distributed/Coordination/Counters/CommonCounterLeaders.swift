@@ -3,8 +3,8 @@ import DataModel
 import Environment
 import Primitives
 
-/// Orders the counter leaders for tables with change feeds, so that all coordinators choose the same one while it works.
-/// Two leaders would each publish a value without the other's concurrent update.
+/// Orders the counter leaders for tables with change feeds, so that all coordinators choose the same one while it is
+/// healthy. Two leaders would each publish a value without the other's concurrent update.
 ///
 /// Confined to its loop.
 struct CommonCounterLeaders {
@@ -19,7 +19,8 @@ struct CommonCounterLeaders {
         (self.view, self.time) = (view, time)
     }
 
-    /// The allowed positions in ring order, with unhealthy nodes last. Levels that need no other datacenter prefer this one.
+    /// Returns the allowed positions in ring order, with unhealthy nodes last. Consistency levels that need no other
+    /// datacenter prefer the local one.
     func order(_ plan: ReplicaPlan, _ allowed: UInt64, _ level: Consistency) -> [Int] {
         let spansDatacenters: Bool = level == .quorum || level == .eachQuorum || level == .all
         let now: UInt64 = time.monotonicNanoseconds

@@ -42,7 +42,6 @@ package final class CounterCoordinator: @unchecked Sendable {
     /// - Parameters:
     ///   - deltas: a mutation whose counter cells are deltas (`CounterDeltas`).
     ///   - incarnation: the table incarnation that the mutation was encoded for.
-    /// - Throws: `CoordinationFailure`.
     package func write(
         _ deltas: [UInt8], _ plan: ReplicaPlan, _ level: Consistency, timeoutMilliseconds: UInt32,
         incarnation: UInt64? = nil, trace: RequestTrace? = nil
@@ -327,7 +326,6 @@ private final class CounterOutcome: Awaited<CoordinationFailure?>, WriteObserver
         .writeTimedOut(.counter, level, received: isReplicated ? max(0, rule.needed - 1) : 0, required: rule.needed)
     }
 
-    /// Returns the failure for an error on this node.
     func failure(_ reason: ReplicaFailure) -> CoordinationFailure {
         .writeFailed(
             .counter, level, received: isReplicated ? max(0, rule.needed - 1) : 0, required: rule.needed,

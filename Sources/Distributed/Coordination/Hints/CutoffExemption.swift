@@ -1,7 +1,7 @@
 import DataModel
 import Primitives
 
-/// Exempts a hint of another node from the time at which this node last emptied its table.
+/// Exempts a hint received from another node from this node's last truncation time (the cutoff) for its table.
 ///
 ///     stored mutation := marker (16) · that time i64 · mutation
 ///
@@ -9,7 +9,7 @@ import Primitives
 /// older than its cutoff. The exemption names one cutoff, and the next truncation ends it. Only hints that would otherwise
 /// be discarded have one; an earlier release discards them as hints for an unknown table.
 enum CutoffExemption {
-    /// `MLHT cutoff time`, in place of a table ID. No generated ID has its variant.
+    /// `MLHT cutoff time`, in place of a table ID. No generated UUID has these variant bits.
     private static let marker: UUID = UUID(high: 0x4D4C_4854_2063_7574, low: 0x6F66_6620_7469_6D65)
 
     /// Returns the bytes to store for a hint received from another node.

@@ -9,7 +9,6 @@ package struct Hint: Hashable, Sendable {
     /// The table's `gc_grace_seconds` at that time. An older hint is not delivered, because it could resurrect data
     /// whose tombstone has been purged.
     package let graceSeconds: UInt32
-    /// The encoded mutation.
     package let mutation: [UInt8]
     /// The sender's schema epoch and truncation stamp at delivery; nil on disk and before `FormatVersion.checkedWrites`.
     package var sent: WriteTicket?
@@ -24,7 +23,8 @@ package struct Hint: Hashable, Sendable {
     /// A replica that took no part in the repair may have a tombstone of any age for these rows, which can be purged as soon
     /// as the change has ended. The hint is therefore valid only during the change.
     static let repairedRows: UInt32 = 1 << 31
-    /// Keeps such a hint from waiting for a later change. A change waits this long for hints.
+    /// The lifetime of such a hint, so that it is not delivered during a later ring change. A ring change waits this
+    /// long for hints.
     private static let repairedRowsSeconds: UInt32 = 30
 
     package init(createdMicroseconds: Int64, graceSeconds: UInt32, mutation: [UInt8]) {
@@ -59,7 +59,6 @@ package struct HintBatch: Hashable, Sendable {
 
     private static let format: UInt8 = 1
     private static let formatWithTickets: UInt8 = 2
-    /// The maximum number of hints in a batch.
     package static let maximumCount = 4_096
 
     package init(target: NodeID, hints: [Hint]) {

@@ -130,8 +130,8 @@ package final class HintDelivery: @unchecked Sendable {
         }
     }
 
-    /// Delivers the hints for a node that has left the ring to this node, which applies them or keeps them for the present
-    /// owners. They may be the only copy of a write at ANY.
+    /// Redirects the hints of a node that has left the ring to this node, which applies them or stores them for the
+    /// current owners. They may be the only copy of a write at ANY.
     package func redirect(_ gone: NodeID, to local: NodeID) async {
         await loop.value { [self] in redirects[gone] = local }
         await store.flush()

@@ -26,7 +26,6 @@ struct HintFileName: Hashable, Comparable, Sendable {
         self.number = number
     }
 
-    /// Returns nil if `name` is not the name of a hint file.
     init?(_ name: String) {
         guard name.hasSuffix(HintFileName.fileSuffix) else { return nil }
         let stem: Substring = name.dropLast(HintFileName.fileSuffix.utf8.count)

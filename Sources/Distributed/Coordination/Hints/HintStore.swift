@@ -370,7 +370,7 @@ package final class HintStore: @unchecked Sendable {
     /// Returns the pending hints of each replica, sorted by node ID (`nodetool listpendinghints`).
     package func backlog() async -> [Backlog] {
         await onLoop { [self] in
-            // A replica whose hints are all in memory has no folder yet.
+            // A replica whose hints are all in memory has no `ReplicaHintFiles` yet.
             let all: [HintTarget] = targets.withLock { $0.values.sorted { $0.id < $1.id } }
             return all.compactMap { folder(of: $0).backlog }
         }
@@ -434,8 +434,6 @@ package final class HintStore: @unchecked Sendable {
             await removeFile("\(options.directory)/\(name.name)")
         }
     }
-
-    // MARK: Internals
 
     var sortedFolders: [ReplicaHintFiles] { folders.values.sorted { $0.target.id < $1.target.id } }
 

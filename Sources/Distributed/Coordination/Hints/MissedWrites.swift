@@ -33,8 +33,6 @@ package final class MissedWrites: Sendable {
             host.time)
     }
 
-    // MARK: Marking
-
     /// Records that a replica will never receive a mutation. May be called on any loop.
     package func note(_ mutation: RawSpan) {
         guard let table = UUID(mutation), let token = Token(ofMutation: mutation) else { return }
@@ -70,8 +68,6 @@ package final class MissedWrites: Sendable {
         everythingAtSeconds.withLock { if $0 == seconds { $0 = TokenTimeMap.never } }
     }
 
-    // MARK: Repairing
-
     package var isEmpty: Bool { marks.isEmpty && everythingAtSeconds.withLock { $0 == TokenTimeMap.never } }
 
     /// Returns the token ranges of a table with missed writes, sorted, with adjacent ranges merged.
@@ -103,7 +99,6 @@ package final class MissedWrites: Sendable {
         }
     }
 
-    /// Discards the marks of all other tables.
     package func keep(only tables: Set<UUID>) { marks.keep(only: tables) }
 
     /// Makes the marks durable. On loop 0.

@@ -210,7 +210,6 @@ final class ReplicaHintFiles: @unchecked Sendable {
         if isNoted { await writeProgress(files[index]) }
     }
 
-    /// Writes the progress file of a hint file.
     func saveProgress(_ name: HintFileName) async {
         guard let file = files.first(where: { $0.name == name }) else { return }
         await writeProgress(file)

@@ -23,7 +23,6 @@ package struct TokenTimeMap: Hashable, Sendable {
     /// Hot while a compaction runs: once per partition.
     package func seconds(of token: Token) -> Int64 { runs[runIndex(of: token)].seconds }
 
-    /// Returns the earliest time in a token range.
     package func smallest(in tokens: ClosedRange<Token>) -> Int64 {
         var index: Int = runIndex(of: tokens.lowerBound)
         var smallest: Int64 = runs[index].seconds
@@ -34,7 +33,6 @@ package struct TokenTimeMap: Hashable, Sendable {
         return smallest
     }
 
-    /// Returns the latest time in a token range.
     package func largest(in tokens: ClosedRange<Token>) -> Int64 {
         var index: Int = runIndex(of: tokens.lowerBound)
         var largest: Int64 = runs[index].seconds
@@ -84,7 +82,6 @@ package struct TokenTimeMap: Hashable, Sendable {
         runs.insert(Run(first: token, seconds: runs[index].seconds), at: index + 1)
     }
 
-    /// Returns the index of the run that contains a token.
     private func runIndex(of token: Token) -> Int {
         var low = 0
         var high: Int = runs.count

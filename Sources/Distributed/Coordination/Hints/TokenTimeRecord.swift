@@ -52,7 +52,6 @@ package final class TokenTimeRecord: Sendable {
         }
     }
 
-    /// Discards the maps of all other tables.
     package func keep(only tables: Set<UUID>) {
         state.withLock { state in
             let count: Int = state.tables.count

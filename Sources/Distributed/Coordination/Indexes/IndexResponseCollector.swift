@@ -91,7 +91,7 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
             query(next)
             if end != nil || rule.isMet(by: responded | awaited) { return }
         }
-        // A replica without the index is better than none: the query then scans the table.
+        // Fall back to a replica without the index. The query then scans the table.
         guard let position = replaced.popLast() else { return finish(.failed) }
         count(position, .notReady)
     }

@@ -66,8 +66,6 @@ package struct IndexSearchRequest: Sendable, Hashable {
         self.command.text = text
     }
 
-    // MARK: Fields
-
     static func write(_ bytes: [UInt8], to writer: inout ByteWriter) {
         writer.write(UInt32(truncatingIfNeeded: bytes.count))
         writer.write(bytes)

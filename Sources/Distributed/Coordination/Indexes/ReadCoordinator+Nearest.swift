@@ -55,7 +55,7 @@ extension ReadCoordinator {
         link.end()
     }
 
-    /// Returns few live nodes that together meet the consistency level in every range, preferring this node. Returns
+    /// Returns a small set of live nodes that meets the consistency level in every range, preferring this node. Returns
     /// nil if too few nodes are up.
     func fewestNodes(for plans: [ReplicaPlan], _ level: Consistency) -> [NodeID]? {
         var open: [(plan: ReplicaPlan, rule: ConsistencyRequirement, answered: UInt64)] = []

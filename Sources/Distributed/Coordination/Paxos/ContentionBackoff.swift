@@ -13,7 +13,7 @@ package struct ContentionBackoff: Sendable {
 
     /// Returns the next delay: a random duration up to a bound that doubles each time.
     ///
-    /// - Parameter isShort: set by a proposer that must learn the fate of its proposal before too many others are
+    /// - Parameter isShort: set by a proposer that must learn the outcome of its proposal before too many others are
     ///   decided.
     package mutating func next(_ entropy: any Entropy, isShort: Bool = false) -> Duration {
         var bound: UInt64 = min(

@@ -6,7 +6,6 @@ package struct PaxosState: Hashable, Sendable {
     package var promised: Ballot
     /// The last accepted proposal, unless it is known to be committed.
     package var accepted: PaxosProposal?
-    /// The last committed proposal.
     package var committed: PaxosProposal?
 
     package init(promised: Ballot = .none, accepted: PaxosProposal? = nil, committed: PaxosProposal? = nil) {
@@ -64,8 +63,6 @@ package struct PaxosAcceptor: Sendable {
         return (next, .promised(accepted: state.accepted, committed: state.committed))
     }
 
-    /// Handles a proposal.
-    ///
     /// - Returns: The new state, and the higher ballot if the proposal is rejected.
     package func propose(_ proposal: PaxosProposal, _ state: PaxosState) -> (PaxosState, refusedBy: Ballot?) {
         // A duplicate proposal, or one that arrives after its own commit, is accepted again.

@@ -92,8 +92,6 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         }
     }
 
-    // MARK: Responses
-
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         settle(quorum.replicaConfirmed(Int(truncatingIfNeeded: tag)))
     }

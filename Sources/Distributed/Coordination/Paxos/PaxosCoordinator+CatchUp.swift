@@ -19,7 +19,8 @@ extension PaxosCoordinator {
     /// Returns the last decision in the form that lagging participants may commit, or nil if a new ballot is needed.
     func catchUp(with decision: PaxosProposal, _ round: PrepareRound, _ run: PaxosRun) async throws -> PaxosProposal? {
         if needsCommit(decision, round, run) {
-            // With the stamp of a promiser that has missed a truncation, replicas would confirm it without its rows.
+            // If the stamp is from a promiser that missed a truncation, replicas would acknowledge the commit without
+            // applying its rows.
             if let table = replica.shard.store.table(run.request.table),
                 replica.shard.admission.isPaxosValueOvertaken(run.truncation, in: table)
             {
@@ -52,8 +53,8 @@ extension PaxosCoordinator {
         return decision.withoutMutation
     }
 
-    /// A retry with an ID can acknowledge a transaction whose commit was cut short. Copies of its rows would not reach
-    /// change feeds, nor leave hints.
+    /// Whether a transaction's decision must be committed rather than copied. A retry with its ID can acknowledge it
+    /// after an interrupted commit, and copied rows would neither reach change feeds nor leave hints.
     private func needsCommit(_ decision: PaxosProposal, _ round: PrepareRound, _ run: PaxosRun) -> Bool {
         guard decision.transaction != nil, !decision.mutation.isEmpty, !run.rule.isMet(by: round.holders(of: decision)),
             let table = replica.shard.store.table(run.request.table)

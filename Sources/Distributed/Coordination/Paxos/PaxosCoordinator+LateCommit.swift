@@ -3,8 +3,8 @@ import DataModel
 import Environment
 import Storage
 
-/// While a coordinator is paused, others may finish its value, delete the rows and purge the tombstones. Its commit would
-/// bring the rows back.
+/// Late commits. While a coordinator is paused, others may finish its value, delete the rows and purge the tombstones.
+/// Its commit would then resurrect the rows.
 extension PaxosCoordinator {
     /// For this long, replicas prevent younger requests from finishing the value (`ProposerPriority`).
     private static let pauseNanoseconds: UInt64 = 200_000_000

@@ -37,7 +37,6 @@ extension PaxosCoordinator {
             microseconds: max(view.clock.nextCorrected(), run.highest.microseconds &+ 1), tie: host.entropy.next())
     }
 
-    /// Backs off after contention.
     func backOff(_ run: PaxosRun) async throws {
         run.contentionCount += 1
         try await host.time.sleep(for: run.backoff.next(host.entropy, isShort: !run.attempts.isEmpty))
@@ -252,7 +251,7 @@ extension PaxosCoordinator {
         announce(message, to: run.plan.allPositions, of: run.plan)
     }
 
-    /// Sends a message whose loss costs only time.
+    /// Sends a best-effort message. Losing it only causes a delay.
     private func announce(_ message: PaxosCommitMessage, to positions: UInt64, of plan: ReplicaPlan) {
         let targets: UInt64 = plan.alive(view.liveness) & positions
         for position in 0..<min(plan.set.count, ConsistencyRequirement.maximumReplicaCount)

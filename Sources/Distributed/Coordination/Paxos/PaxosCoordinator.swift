@@ -194,8 +194,6 @@ package final class PaxosCoordinator: @unchecked Sendable {
         return true
     }
 
-    // MARK: Reading
-
     /// Reads under a ballot that a quorum has promised. Returns nil if a new ballot is needed.
     ///
     /// - Parameter first: the responses that contain the first page, if it came with the promises.

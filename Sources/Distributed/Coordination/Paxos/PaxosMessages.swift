@@ -61,7 +61,7 @@ package struct PaxosPrepare: Sendable, Hashable {
 
 /// The response to a prepare:
 ///
-///     response := 0 (u8) · ballot (16) · is courtesy u8
+///     response := 0 (u8) · ballot (16) · is by priority u8
 ///               | 1 (u8) · flags u8 (1 accepted, 2 committed, 4 page) · [proposal] · [proposal] · [page]
 package struct PrepareResponse: Sendable, Hashable {
     package let promise: PaxosPromise

@@ -4,7 +4,7 @@ package import Primitives
 ///
 /// An unfinished value is proposed again with a higher ballot but the same bytes, so that applying it is idempotent.
 /// `origin` identifies the value. `ancestors` lists the values decided before it, which lets a proposer determine the
-/// fate of a proposal whose outcome it missed.
+/// outcome of a proposal whose outcome it missed.
 package struct PaxosProposal: Hashable, Sendable {
     package var ballot: Ballot
     /// The ballot with which the value was proposed first.
@@ -20,7 +20,6 @@ package struct PaxosProposal: Hashable, Sendable {
     /// The result of a transaction that has an ID, in the partition of that ID.
     package let outcome: [UInt8]?
 
-    /// The maximum number of ancestors kept.
     package static let ancestorLimit = 16
 
     package init(
@@ -38,7 +37,6 @@ package struct PaxosProposal: Hashable, Sendable {
 
     package var isEmpty: Bool { mutation.isEmpty && transaction == nil && outcome == nil }
 
-    /// Returns the same value with a new ballot.
     package func proposed(with ballot: Ballot) -> PaxosProposal {
         var reproposal: PaxosProposal = self
         reproposal.ballot = ballot
@@ -58,7 +56,7 @@ package struct PaxosProposal: Hashable, Sendable {
     //     proposal := ballot (16) · origin (16) · u8 count · ancestor (16) * · u32 length · mutation
     //                 · [transaction] · [u32 length · outcome]
     //
-    // The two high bits of `count` announce the optional parts (formats 12).
+    // The two high bits of `count` flag the optional parts (format 12).
 
     private static let hasTransaction: UInt8 = 0x80
     private static let hasOutcome: UInt8 = 0x40
@@ -124,7 +122,7 @@ package enum ProposalOutcome: Sendable, Equatable {
 }
 
 extension PaxosProposal? {
-    /// Returns the fate of the value first proposed with `origin`, given that `self` is the last known decision.
+    /// Returns the outcome of the value first proposed with `origin`, given that `self` is the last known decision.
     ///
     /// Values are decided in the order of their origins, so one that is missing between two ancestors was skipped.
     package func proposalOutcome(of origin: Ballot) -> ProposalOutcome {

@@ -49,8 +49,6 @@ package final class PaxosReplica: @unchecked Sendable {
     // MARK: Requests
 
     /// Promises a ballot and performs its read.
-    ///
-    /// - Throws: `ReplicaError`.
     package func prepare(_ request: PaxosPrepare) async throws(ReplicaError) -> PrepareResponse {
         let token: Token = request.token
         try await agree(on: request.placement, request.table, token)
@@ -96,12 +94,13 @@ package final class PaxosReplica: @unchecked Sendable {
         return (promise, try await write(next, over: stored, request.table, request.key))
     }
 
-    /// An owner's promise without its last decision would let a proposal be finished which that decision has superseded.
+    /// An owner must not promise while its last decision is withheld: the coordinator could finish a proposal that this
+    /// decision has superseded.
     private func mayPromise(_ stored: PaxosTable.Stored, _ table: UUID, _ token: Token) -> Bool {
         if stored.withheld == .none { return true }
         guard let plan = placement?.plan(of: table, token) else { return false }
         if stored.withholdsIntent { return !plan.isLocalReader }
-        // The only replica knows of all such proposals.
+        // A sole replica knows of all such proposals.
         return plan.isLocalOnly
             ? stored.state.accepted.map { $0.ballot > stored.withheld } ?? true : !plan.isLocalReader
     }
@@ -194,7 +193,7 @@ package final class PaxosReplica: @unchecked Sendable {
         let (committed, mustApply): (PaxosState, Bool) = acceptor.commit(decision, stored.state)
         // A late commit must not replace a newer decision that a stream has brought.
         let next: PaxosState = decision.ballot < stored.withheld ? stored.state : committed
-        // A record of the decision that has overtaken its commit may have come without the rows.
+        // The decision may have been recorded without its rows before this commit arrived.
         guard mustApply || !isCatchUp else { return shard.store.log.lastPosition }
         guard let target = shard.store.table(table) else { throw .unknownTable(table) }
         if !decision.mutation.isEmpty {
@@ -241,7 +240,8 @@ package final class PaxosReplica: @unchecked Sendable {
     /// Whether a mutation comes so late that the tombstones of later deletions may have been purged. Its decision is then
     /// recorded without its rows.
     ///
-    /// - Throws: when it may undo a deletion, but its request may also still be acknowledged. It then stays unfinished.
+    /// - Throws: if the mutation may undo a deletion while its request may still be acknowledged. The proposal then
+    ///   stays unfinished.
     private func mayUndoDeletion(_ decision: PaxosProposal, _ target: TableStore, isCatchUp: Bool, isAcceptor: Bool)
         throws(ReplicaError) -> Bool
     {
@@ -302,7 +302,6 @@ package final class PaxosReplica: @unchecked Sendable {
 
     // MARK: State
 
-    /// Runs `body` under the partition lock.
     private func withPartitionLock<Value>(
         _ token: Token, _ body: () async throws(ReplicaError) -> Value
     ) async throws(ReplicaError) -> Value {
@@ -349,7 +348,6 @@ package final class PaxosReplica: @unchecked Sendable {
         return UInt32(truncatingIfNeeded: node ^ decision.ballot.tie ^ UInt64(decision.ballot.microseconds))
     }
 
-    /// Reads the stored state of a partition.
     func read(
         _ table: UUID, _ key: [UInt8], _ token: Token
     ) async throws(ReplicaError) -> PaxosTable.Stored {

@@ -105,8 +105,6 @@ package struct PrepareRound: ParticipantResponses, Sendable {
 
     private func bit(_ position: Int) -> UInt64 { 1 << UInt64(position & 63) }
 
-    // MARK: Evaluation
-
     /// An earlier proposal that may have been decided. It must be finished before anything else is proposed.
     package var unfinished: PaxosProposal? { ifUndecided(lastAccepted) }
 

@@ -22,7 +22,7 @@ final class PaxosRun: @unchecked Sendable {
     /// Whether the request spent half its time in local queues, or yielded to an older one at a replica. Only then does
     /// a retry inherit its age: a request that fails despite having priority must not keep that priority.
     var hasYielded: Bool = false
-    /// The proposals of this request whose fate is not known.
+    /// The proposals of this request whose outcome is not known.
     var attempts: [PaxosProposal] = []
     /// The number of successful responses to the last message.
     var received = 0
@@ -50,8 +50,6 @@ final class PaxosRun: @unchecked Sendable {
 
     var trace: RequestTrace? { request.trace }
 
-    /// Switches to a new replica plan.
-    ///
     /// - Throws: if the previous replicas may have accepted a value. A majority of the new ones cannot tell for
     ///   certain.
     func switchPlan(_ plan: ReplicaPlan, local: NodeID) throws(CoordinationFailure) {
@@ -73,8 +71,6 @@ final class PaxosRun: @unchecked Sendable {
         deadlineNanoseconds = request.timeouts.contentionDeadline(time)
     }
 
-    // MARK: Local partition lock
-
     /// - Throws: if the deadline passes first.
     func enter(_ time: any TimeSource, on loop: any Loop) async throws(CoordinationFailure) {
         holdsLock = await locks.enter(request.token, since: since, within: remainingTime(time), on: loop)
@@ -93,8 +89,6 @@ final class PaxosRun: @unchecked Sendable {
         if holdsLock { locks.leave(request.token) }
         holdsLock = false
     }
-
-    // MARK: Failures
 
     /// The error to return to the client when the deadline has passed.
     var failure: CoordinationFailure {

@@ -1,9 +1,11 @@
 import DataModel
 
-/// The ages of requests that have failed after giving way to older ones, for their retries.
+/// Remembers the start times of requests that failed after yielding to older ones, so that their retries keep that
+/// priority.
 ///
-/// Under overload, a request that is the youngest at each attempt reaches the front only as its time ends. A node cannot tell
-/// a retry from a new request, so the next request on the same partitions inherits the age. A transaction's ID counts as a partition.
+/// Under overload, a request that is the youngest at each attempt reaches the front of the queue only at its deadline.
+/// A node cannot tell a retry from a new request, so the next request on the same partitions inherits the age. A
+/// transaction's ID counts as a partition.
 struct RetrySeniority {
     private struct Entry {
         let since: Int64

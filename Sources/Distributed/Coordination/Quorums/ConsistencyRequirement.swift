@@ -39,7 +39,6 @@ public final class ConsistencyRequirement: Sendable {
     /// Replicas beyond this count are not tracked individually; no consistency level needs that.
     package static let maximumReplicaCount = 64
 
-    /// Whether enough replicas have responded.
     @inlinable
     public func isMet(by answered: UInt64) -> Bool {
         guard first.isMet(by: answered) else { return false }

@@ -8,7 +8,8 @@ import Storage
 /// Partition and range deletions come first, so that nothing they cover is visible in between. A row is split into
 /// cells only if it alone exceeds the limit. A cell is never split, so a piece with one cell can exceed the limit.
 package struct MutationSplitter {
-    /// Table, token, key length, flags and two counts; the lengths in a row; the lengths and the deletion of a range.
+    /// The fixed bytes of a mutation (table, token, key length, flags, two counts), a row (lengths) and a range
+    /// tombstone (lengths, deletion).
     private static let overhead: (mutation: Int, row: Int, range: Int) = (35, 8, 24)
 
     private let table: UUID
@@ -79,7 +80,7 @@ package struct MutationSplitter {
         var isEmpty: Bool = reader.marker == nil && reader.deletion.isNone
         var offset: Int = reader.offset
         while let cell = try reader.next() {
-            // In a row with another base timestamp, the cell may need eight bytes for its own.
+            // The cell may need eight more bytes for its timestamp in a row with a different base timestamp.
             if isEmpty || output.count + reader.offset - offset + 8 > byteLimit {
                 writer.finish(&output)
                 if !isEmpty { bodies.append(output.array()) }

@@ -24,7 +24,7 @@ extension ReadCoordinator {
         whole.request.omitsDeadRows = false
         whole.request.rowLimit = Int(UInt32.max)
         if policy.repairs {
-            // A static row is in every part.
+            // Repair the static row first, because every part includes it.
             whole.request.command.slices = []
             if try await merge(unread, rule, whole, policy, alive) == nil { return nil }
         }

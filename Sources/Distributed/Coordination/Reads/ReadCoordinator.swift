@@ -279,7 +279,7 @@ package final class ReadCoordinator: @unchecked Sendable {
             .readRange, for: collector, tag: UInt64(position), timeoutMilliseconds: round.timeoutMilliseconds,
             placement: round.plan.placement, trace: round.trace)
         guard outcome == .ready else {
-            // Defer the failure, because the gather's own `fail` may have made this call.
+            // Defer the failure, because the collector's own `fail` may have made this call.
             loop.execute { collector.fail(position, .nodeDown) }
             return
         }

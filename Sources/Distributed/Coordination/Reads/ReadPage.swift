@@ -258,7 +258,6 @@ extension ReadCommand {
 }
 
 extension ClusteringSlice {
-    /// Returns the parts of `slices` that are within `bound`.
     static func intersection(_ slices: [ClusteringSlice], _ bound: ClusteringSlice) -> [ClusteringSlice] {
         slices.compactMap { slice in
             let start: [UInt8] = ByteOrder.precedes(slice.start, bound.start) ? bound.start : slice.start

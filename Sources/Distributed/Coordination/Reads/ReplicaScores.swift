@@ -12,7 +12,6 @@ package struct ReplicaScores: Sendable {
 
     package init() {}
 
-    /// Records the latency of a response.
     package mutating func recordLatency(_ node: NodeID, after nanoseconds: UInt64) {
         let latency = Int64(clamping: nanoseconds)
         let (index, isKnown): (Int, Bool) = search(of: node)

@@ -28,7 +28,6 @@ public struct RowDigest: Hashable, Sendable {
         self.init(low: UInt64(bigEndian: halves.0), high: UInt64(bigEndian: halves.1))
     }
 
-    /// Whether `bytes` encode this digest.
     @inline(__always)
     func isEncoded(by bytes: RawSpan) -> Bool { bytes.byteCount == 16 && RowDigest(bytes) == self }
 

@@ -29,7 +29,6 @@ public final class DurabilityQueue {
 
     private var entries: [Entry] = []
     private var first = 0
-    /// The number of ticks so far.
     package private(set) var tick: UInt64 = 0
 
     /// A timeout in ticks that never expires.

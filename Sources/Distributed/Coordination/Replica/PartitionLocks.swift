@@ -42,7 +42,6 @@ package final class PartitionLocks {
         }
     }
 
-    /// Acquires the lock only if it is free.
     func enterIfFree(_ token: Token) -> Bool {
         guard waiting[token] == nil else { return false }
         waiting[token] = []

@@ -362,10 +362,10 @@ public final class ReplicaShard: @unchecked Sendable {
 
     /// Waits for the schema of a hint's sender, and returns whether the hint is for a dropped table whose ID is in use again.
     ///
-    /// A hint that is passed on gets this node's schema epoch, so its replica could not tell.
+    /// A forwarded hint gets this node's schema epoch, so its replica could not detect this.
     func isForFormerTable(_ hint: Hint) async throws(ReplicaError) -> Bool {
         guard let epoch = hint.sent?.schemaEpoch else { return false }
-        // A hint that is passed on must not meet the creation of its table afterwards.
+        // The table must not be created here after the hint has been forwarded.
         try await waitForSchema(epoch)
         guard let id = hint.table, let table = store.table(id) else { return false }
         return epoch < table.incarnation
@@ -373,7 +373,7 @@ public final class ReplicaShard: @unchecked Sendable {
 
     /// As `writeImmediately`, for a table that is known to have no views.
     ///
-    /// - Throws: `.needsRead` if it has.
+    /// - Throws: `.needsRead` if the table has views.
     public func write(
         _ mutation: RawSpan, to table: TableStore, _ ticket: WriteTicket
     ) throws(ReplicaError) -> LogPosition {

@@ -22,7 +22,6 @@ struct RequestPool<Request: PooledRequest> {
 
     var count: Int { all.count }
     var inUse: ArraySlice<Request> { all[..<usedCount] }
-    /// Whether the pool has grown beyond `keptCount`.
     var isLarge: Bool { count > Self.keptCount }
 
     mutating func acquire(orMake make: () -> Request) -> Request {

@@ -4,7 +4,6 @@ package import Storage
 
 /// Trace events for a replica's reads and writes.
 extension RequestTrace {
-    /// Traces a local write.
     package func addWrite(to table: TableStore) {
         add("Appending to commitlog")
         add("Adding to \(table.definition.name) memtable")

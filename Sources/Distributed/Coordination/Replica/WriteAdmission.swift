@@ -72,8 +72,6 @@ final class WriteAdmission {
         isSoleReplica ? epoch == view.placementEpoch : epoch >= view.messages.requiredEpoch
     }
 
-    // MARK: Schema
-
     /// Checks a mutation that may have been encoded for an older schema than this shard's.
     @inline(never)
     func checkOlderSchema(_ mutation: RawSpan, _ table: TableStore, _ ticket: WriteTicket) throws(ReplicaError) {
@@ -111,8 +109,6 @@ final class WriteAdmission {
         }
         return true
     }
-
-    // MARK: Deletions
 
     @inline(never)
     private func checkTruncation(_ table: TableStore, _ known: Int64) throws(ReplicaError) {
@@ -172,7 +168,8 @@ final class WriteAdmission {
             return
         }
         guard createdAtMicroseconds > stamp else { throw .obsolete }
-        // The sender's clock may be ahead. It gets the time to do its part of the truncation, and then decides itself.
+        // The sender's clock may be ahead. Give it time to do its part of the truncation, after which it filters its
+        // own hints.
         if ticket.truncation != nil, let began = truncations.time(of: table.id),
             view.clock.current &- began < WriteAdmission.truncationMicroseconds
         {

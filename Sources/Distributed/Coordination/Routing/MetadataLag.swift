@@ -41,7 +41,8 @@ package final class MetadataLag: Sendable {
     private static let applyingNanoseconds: UInt64 = 250_000_000
     /// How long an observed epoch counts. A member that is ahead repeats its epoch in every message, including gossip.
     private static let evidenceNanoseconds: UInt64 = 10_000_000_000
-    /// A metadata change does not wait for a silent node for longer than 300 ms, and it takes two to replace a column.
+    /// The heartbeat gap that counts as a pause. A metadata change waits at most 300 ms for a silent node, and
+    /// replacing a column takes two changes.
     private static let pauseNanoseconds: UInt64 = 500_000_000
     /// How long a node that was paused reads what other nodes have sent meanwhile before it serves clients.
     private static let resumingNanoseconds: UInt64 = 100_000_000

@@ -50,7 +50,6 @@ package final class NodeCoordination: Sendable {
         package var clock: HybridClock
         package var hints: HintStore
         package var truncations: TruncationTimes
-        /// The batchlog table.
         package var batches: BatchTable
         /// Notified of dropped hints.
         package var missed: MissedWrites?
@@ -92,7 +91,6 @@ package final class NodeCoordination: Sendable {
                 counterWriteTimeout: counterWriteTimeout)
         }
 
-        /// Creates the hint sink of a shard.
         func makeHintWriter(_ replica: ReplicaShard) -> ShardHintWriter {
             ShardHintWriter(store: hints, replica: replica, missed: missed)
         }
@@ -198,7 +196,8 @@ package final class NodeCoordination: Sendable {
         await transactions.sweeper.stop()
     }
 
-    /// Records what a schema means for hints, batches and Paxos state. Called before statements see it.
+    /// Records the schema's recreated tables as truncations, for hints, batches and Paxos state. Called before
+    /// statements see the schema.
     package func prepare(for schema: Schema) async throws {
         let shared: [TableDefinition] = schema.sortedKeyspaces.filter { !$0.isLocal }.flatMap(\.sortedTables)
         let services: Services = self.services

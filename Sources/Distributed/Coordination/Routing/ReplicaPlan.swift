@@ -180,12 +180,12 @@ public final class ReplicaPlan {
     }
 }
 
-/// Hot: once per request. Callers that pass the liveness themselves retain it, and all shards share it.
+/// Hot: once per request. These spare the caller from retaining `liveness`, whose reference count all shards share.
 extension ClusterView {
     @inline(never)
     package func alive(of plan: ReplicaPlan) -> UInt64 { plan.alive(liveness) }
 
-    /// The owners that are up and show no sign of trouble.
+    /// The natural replicas that are up and are not a last resort.
     package func preferredReaders(of plan: ReplicaPlan) -> UInt64 {
         alive(of: plan) & plan.positions { !isLastResort(plan.set.natural[$0]) }
     }

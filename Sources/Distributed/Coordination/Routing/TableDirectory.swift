@@ -9,7 +9,6 @@ package final class TableDirectory: Sendable {
 
     package init() {}
 
-    /// Replaces all entries.
     package func replaceAll(_ tables: [UUID: TableReplication]) {
         self.tables.withLock { $0 = tables }
     }

@@ -31,7 +31,6 @@ package struct TableReplication: Sendable {
 package typealias TableLookup = @Sendable (UUID) -> TableReplication?
 
 extension ClusterView {
-    /// The plan for a partition of a table.
     package func plan(for table: TableReplication, _ token: Token) throws(ReplicationError) -> ReplicaPlan {
         plan(for: try placement(of: table).replicas(of: token), table.counts)
     }

@@ -80,7 +80,7 @@ package final class IntentSweeper: Sendable {
     private func runSweepLoop(on index: Int, _ report: @Sendable (any Error) -> Void) async {
         let host: Host = resolver.host
         while true {
-            // The replicas of an intent should not all begin at once.
+            // The jitter keeps the replicas of an intent from all resolving it at once.
             let pause: Duration = .milliseconds(1_000 + Int64(host.entropy.next() % 1_000))
             do { try await host.time.sleep(for: pause) } catch { return }
             let failures: [any Error] = await sweep(resolver.shards[index])

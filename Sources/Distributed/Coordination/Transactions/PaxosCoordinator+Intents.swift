@@ -49,7 +49,7 @@ extension PaxosCoordinator {
         guard let last = round.latestCommit, let record = last.transaction, last.origin != run.settledOrigin else {
             return false
         }
-        // LOCAL_SERIAL must not depend on another datacenter, which may be the reason why its clients are here.
+        // LOCAL_SERIAL must not depend on another datacenter: its clients may be here because it is down.
         if run.request.serial == .localSerial, let home = record.datacenter, home != run.plan.set.local.datacenter {
             return false
         }

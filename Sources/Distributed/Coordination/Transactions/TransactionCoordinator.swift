@@ -74,7 +74,7 @@ package final class TransactionCoordinator: Sendable {
             if isLikelyToAbort(snapshots) { continue }
             let choice: Result<(effects: [PartitionEffect], Value), any Error> = Result { try body(snapshots) }
             guard case .success(let (effects, value)) = choice, !effects.allSatisfy(\.isEmpty) else {
-                // An error, too, may come from rows that never existed at the same time.
+                // Validate after an error too: it may come from rows that never existed at the same time.
                 if try await each(parts, { try await $0.validate() }).contains(false) { continue }
                 return try choice.get().1
             }
@@ -85,7 +85,7 @@ package final class TransactionCoordinator: Sendable {
     /// Whether another request came between the prepare rounds. Preparing again costs less than an abort.
     private func isLikelyToAbort(_ snapshots: [PartitionSnapshot]) -> Bool {
         #if PLANTS
-        // It would hide nearly all effects of this bug.
+        // This check would hide nearly all effects of the injected bug.
         if InjectedBug.isEnabled(.readWithoutIntent) { return false }
         #endif
         return snapshots.count > 1 && snapshots.contains(where: \.wasContended)

@@ -4,7 +4,7 @@ import Environment
 import Primitives
 import Storage
 
-/// A coordinator's ballots in one partition of its transaction.
+/// The coordinator's Paxos state for one partition of a transaction.
 ///
 /// Confined to the partition's loop; `Sendable` is unchecked for that reason.
 final class TransactionPart: @unchecked Sendable {

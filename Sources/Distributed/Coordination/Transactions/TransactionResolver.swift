@@ -13,7 +13,7 @@ import Synchronization
 ///
 /// It takes no locks and never resolves a second transaction recursively, so resolvers cannot deadlock.
 final class TransactionResolver: Sendable {
-    /// The ballots in one participant. `Sendable` is unchecked because it is used on its partition's loop only.
+    /// The resolution state of one participant. `Sendable` is unchecked because it is confined to its partition's loop.
     private final class Inspection: @unchecked Sendable {
         let participant: TransactionRecord.Participant
         /// Nil if the table has been dropped.
@@ -124,7 +124,7 @@ final class TransactionResolver: Sendable {
         return all.map(\.finding)
     }
 
-    /// Leaves no intent pending.
+    /// Commits or discards every pending intent.
     private func finish(_ all: [Inspection]) async throws {
         try await each(all) { inspection, paxos in
             guard let run = inspection.run else { return }

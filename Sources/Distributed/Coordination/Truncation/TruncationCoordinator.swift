@@ -134,8 +134,6 @@ package final class TruncationCoordinator: Sendable {
     }
 
     /// Empties a table, and then its views, on all members that have not left.
-    ///
-    /// - Throws: `TruncationFailure`.
     package func truncate(_ table: UUID, views: [UUID] = [], members: [Member], timeout: Duration)
         async throws(TruncationFailure)
     {
@@ -170,7 +168,8 @@ package final class TruncationCoordinator: Sendable {
     {
         countCoordinated(table, by: 1)
         defer { countCoordinated(table, by: -1) }
-        // Newer than those of all tables, because a write names only the newest stamp that its coordinator knows.
+        // The stamp must exceed those of all tables, because a write carries only the newest stamp that its coordinator
+        // knows.
         var newest: Int64 = times.newest
         for _ in 0..<TruncationCoordinator.attemptLimit {
             // After the timeout, the client may have truncated again and written new rows.
@@ -185,7 +184,8 @@ package final class TruncationCoordinator: Sendable {
 
     /// The stamp for a `CREATE TABLE … WITH ID`, which must be newer than the truncations of the dropped table.
     ///
-    /// - Returns: nil if this node's clock follows no other live member's, so that it may be behind stamps that it has forgotten.
+    /// - Returns: Nil if this node's clock cannot follow that of any other live member. It may then be behind stamps
+    ///   that this node has forgotten.
     package func recreationStamp(members: [Member]) -> Int64? {
         let others: [Member] = members.filter { $0.state != .left && $0.id != local && liveness.isAlive($0.id) }
         if !others.isEmpty, others.allSatisfy({ clock.cannotFollow($0.id) }) { return nil }

@@ -404,7 +404,8 @@ public final class WriteCoordinator: @unchecked Sendable {
         }
     }
 
-    /// Leaves imported rows to repair. They are older than their hint would be, so it could outlive the tombstones that cover them.
+    /// Hints only the tombstones of an import, and leaves its rows to repair. The rows are older than their hint would
+    /// be, so the hint could outlive the tombstones that shadow them.
     private func hintTombstones(of mutation: [UInt8], for node: NodeID, createdAtMicroseconds: Int64) {
         replica.missed?.note(mutation.span.bytes)
         // No replica accepts a mutation that cannot be decoded.

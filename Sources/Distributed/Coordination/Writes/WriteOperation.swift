@@ -164,7 +164,6 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         settle(quorum.replicaConfirmed(position))
     }
 
-    /// Handles a rejection by the local replica.
     func recordLocalFailure(_ error: ReplicaError, generation: UInt64) {
         guard isActive, generation == self.generation, let plan else { return }
         if case .truncated(let stamp) = error { return handleTruncation(stamp, at: plan.localPosition) }
@@ -239,7 +238,6 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         releaseIfComplete()
     }
 
-    /// Whether this node is a replica and its local write is still pending.
     private var isLocalWritePending: Bool {
         guard let position = plan?.localPosition, position >= 0 else { return false }
         return quorum.silent >> UInt64(position) & 1 != 0
