@@ -12,7 +12,7 @@ package struct JavaCallContext: Sendable {
     }
 }
 
-/// The resource limits of one call. A body cannot catch the failure when it exceeds one.
+/// The resource limits of one call. A user-defined function cannot catch a limit violation.
 package struct JavaLimits: Sendable {
     /// The maximum length of a body and of a string constant, in UTF-16 code units.
     static let sourceLength: Int = 65_535

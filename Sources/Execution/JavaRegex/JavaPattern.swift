@@ -244,7 +244,7 @@ package struct JavaPattern {
         }
     }
 
-    /// Throws if the escape after a backslash is not in the subset, and only that is accepted.
+    /// In subset mode, throws if the escape after a backslash is not supported.
     func checkEscape() throws(Malformed) {
         guard isSubset else { return }
         guard let letter = rest.first else { throw .syntax("Unexpected end") }

@@ -17,7 +17,7 @@ package struct SearchTranslation {
         /// Reverts the latest `closeGroup`, `enterLoop` or `endIteration`, and fails.
         case undo
         case startOfText
-        /// Otherwise a lookbehind, of which PCRE2 allows only 2,000 in a pattern.
+        /// Replaces a lookbehind, because PCRE2 allows only 2,000 of them in a pattern.
         case endOfLastLine
         case wordBoundary(isExpected: Bool)
     }
@@ -26,7 +26,7 @@ package struct SearchTranslation {
     static let firstCalloutCode: UInt32 = 0x10000
     /// The largest count of a repetition in PCRE2.
     private static let maximumCount: Int = 65_535
-    /// The most characters that PCRE2 may compare in vain between two callouts.
+    /// The maximum number of characters that a failing match may compare between two callouts.
     private static let runLength: Int = 16
     /// A heavier character class gets a callout in each iteration, because PCRE2 searches its members one by one.
     private static let maximumRunWeight: Int = 8

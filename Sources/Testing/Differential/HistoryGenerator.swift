@@ -184,7 +184,6 @@ struct HistoryGenerator {
         return relations
     }
 
-    /// A relation on the value of a column.
     mutating func filter(on column: ModelColumn) -> ModelRelation {
         switch column.type {
         case .list(let element), .set(let element): .contains(column, pools.part(element))

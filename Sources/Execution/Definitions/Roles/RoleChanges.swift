@@ -110,7 +110,6 @@ package final class RoleChanges: RoleStatements {
         var generated: String?
         var hash: String?
 
-        /// Whether the hash has yet to be computed.
         var needsHash: Bool { password != nil && hash == nil }
 
         /// The hash or, until it is computed, a placeholder that matches no role's hash.

@@ -124,7 +124,6 @@ struct SchemaChangeApplier {
         return keyspace
     }
 
-    /// Returns an outcome that changes nothing.
     func noChange(_ keyspace: String) -> Outcome {
         Outcome(keyspace: schema.keyspaces[keyspace], event: SchemaChange(.updated, keyspace: keyspace))
     }

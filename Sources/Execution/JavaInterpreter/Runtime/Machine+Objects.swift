@@ -111,7 +111,6 @@ extension Machine {
         }
     }
 
-    /// Joins `count` parts.
     func join(_ count: Int, _ open: String, _ separator: Text, _ close: String, part: (Int) throws -> Text) throws
         -> Text
     {

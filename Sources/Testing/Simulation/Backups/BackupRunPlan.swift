@@ -11,7 +11,6 @@ struct BackupRunPlan {
     let faults: FaultPlan
     /// The maximum latency of an object store request. A slow store makes jobs overlap faults.
     let storeDelay: Duration
-    /// The statement that creates the schedule.
     let schedule: String
     /// When the rows are truncated, if they are.
     let truncationMilliseconds: Int?

@@ -64,8 +64,6 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
 
     func expectRecovery() { checker.mayHaveRecovered = checker.lastQuorumLoss != nil }
 
-    // MARK: Writers
-
     private func write(_ client: WorkloadClient) async {
         let writes: [FeedWrite] = drawWrites(&client.generator)
         var text: String = writes.map(\.statement).joined(separator: "; ")
@@ -121,8 +119,6 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
         lastCounterUpdate = write.slot + 1 < FeedTable.slotCount ? write : nil
         return write
     }
-
-    // MARK: Readers
 
     /// Runs one SELECT, and returns whether the reader has caught up.
     @discardableResult

@@ -66,8 +66,6 @@ package struct AccessChecker: Sendable {
         return nil
     }
 
-    // MARK: The rules
-
     /// - Parameter holds: whether a fact has a given value. The result is monotonic: more true facts never permit less.
     private func isPermitted(_ attempt: AccessAttempt, _ holds: (AccessFact, Int) -> Bool) -> Bool {
         switch attempt {
@@ -104,8 +102,6 @@ package struct AccessChecker: Sendable {
                 + groups.flatMap { [.member(user, of: $0), .permission($0, right)] }
         }
     }
-
-    // MARK: What a node knows
 
     /// Returns the values of a fact that a node may use at any time between two moments.
     private func values(of fact: AccessFact, at node: Int, from start: Moment, to end: Moment) -> Set<Int> {
@@ -153,8 +149,6 @@ package struct AccessChecker: Sendable {
         if !statement.action.isRestricting, faultTimeline.isFaultFree(from: start, to: moment) { return moment }
         return faultTimeline.endOfFaultFreePeriod(after: moment, lasting: AccessChecker.propagationNanoseconds) ?? .max
     }
-
-    // MARK: Reports
 
     /// Describes the attempt and, for each fact that it depends on, the last statement that the node must have known.
     private func history(of attempt: Operation<AccessAttempt, AccessOutcome>) -> [String] {

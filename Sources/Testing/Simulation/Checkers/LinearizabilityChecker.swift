@@ -45,8 +45,6 @@ package struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
         return search.hasReachedStepLimit ? nil : false
     }
 
-    // MARK: Shrinking
-
     private func shortest(_ history: History, from initial: Model.State) -> Counterexample {
         let ended: History = shortestPrefix(history, from: initial)
         let trimmed: Counterexample = latestStart(ended, from: initial)

@@ -85,8 +85,6 @@ package struct QuorumVisibilityChecker: Sendable {
         return oldest
     }
 
-    // MARK: Violations
-
     private func unwrittenValueViolation(_ read: Operation<RowAction, RowResult>, _ subject: String) -> Violation {
         Violation(
             .nothingFromNowhere, subject: subject,

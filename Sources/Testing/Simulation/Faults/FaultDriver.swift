@@ -142,20 +142,15 @@ package final class FaultDriver: @unchecked Sendable {
         }
     }
 
-    // MARK: Clocks
-
     private func set(_ node: Int, _ change: (SimulatedTime) -> Void) {
         noteClock(of: node)
         change(machines[node].time)
         noteClock(of: node)
     }
 
-    /// Records a node's current wall clock time.
     private func noteClock(of node: Int) {
         clocks[node].note(machines[node].time.wallMicroseconds, at: cluster.world.nowNanoseconds)
     }
-
-    // MARK: Network
 
     private func split(_ nodes: [Int]) {
         let others: [SimulatedMachine] = machines.indices.filter { !nodes.contains($0) }.map { machines[$0] }

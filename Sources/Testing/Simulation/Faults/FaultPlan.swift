@@ -25,10 +25,8 @@ package struct FaultPlan: Sendable, Equatable {
         self.events = events.sorted { $0.startMilliseconds < $1.startMilliseconds }
     }
 
-    /// Whether any fault terminates a node.
     package var terminatesNodes: Bool { events.contains { $0.fault.terminatesNodes } }
 
-    /// Whether the plan has only clock faults.
     package var hasOnlyClockFaults: Bool { events.allSatisfy(\.fault.affectsClock) }
 
     var hasCorrectClocks: Bool { !events.contains(where: \.fault.affectsClock) }

@@ -22,7 +22,6 @@ package struct FaultTimeline: Sendable {
         end(at: moment)
     }
 
-    /// Whether there was no fault between two moments.
     package func isFaultFree(from start: UInt64, to end: UInt64) -> Bool {
         spans.allSatisfy { $0.start > end || $0.end ?? .max < start }
     }

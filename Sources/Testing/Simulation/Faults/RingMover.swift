@@ -99,8 +99,6 @@ final class RingMover: @unchecked Sendable {
         return found.isEmpty ? nil : found[generator.below(found.count)]
     }
 
-    // MARK: Ring operations
-
     private func join(_ node: Int) async {
         clock.note("node\(node + 1) comes")
         cluster.addMember(node)
@@ -191,8 +189,6 @@ final class RingMover: @unchecked Sendable {
         cluster.nodes[node].kill()
         return id
     }
-
-    // MARK: Ring state
 
     private func isLiveOwner(_ node: Int) -> Bool {
         let found: SimulatedNode = cluster.nodes[node]

@@ -40,7 +40,6 @@ package struct Operation<Action: Sendable, Result: Sendable>: Sendable {
         self.result = result
     }
 
-    /// Whether the outcome is unknown.
     package var isUnknown: Bool { result == nil }
 
     package mutating func end(_ result: Result, at moment: Moment) {

@@ -75,7 +75,7 @@ final class OperatorSite: @unchecked Sendable {
         Array(cluster.present.shuffled(using: &generator).prefix(count)).sorted()
     }
 
-    /// Configures the next spare machine, which the keeper then starts.
+    /// Configures the next spare machine, which the supervisor then starts.
     func addNode(in datacenter: String, _ settings: [(String, String)] = []) throws {
         let node: Int = nodeDatacenters.count
         nodeDatacenters.append(datacenter)
@@ -99,7 +99,7 @@ final class OperatorSite: @unchecked Sendable {
         return nodeDatacenters.count - 1
     }
 
-    /// Kills a node's process and keeps the keeper from restarting it.
+    /// Kills a node's process and keeps the supervisor from restarting it.
     func retire(_ node: Int) {
         cluster.removeMember(node)
         cluster.nodes[node].kill()

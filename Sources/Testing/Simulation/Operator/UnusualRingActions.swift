@@ -51,7 +51,7 @@ struct UnusualRingActions {
         // A command with an unknown outcome may still be in flight.
         await console.sleep(milliseconds: OperatorConsole.drainMilliseconds)
         try await console.wait(until: "the change ends") {
-            // Only its driver knows of a change that is waiting to start.
+            // Only its coordinator knows of a change that is waiting to start.
             let isDriving: Bool = driver == subject.node && !ring.hasLeft(subject.id)
             for node in site.cluster.present where node != subject.node || isDriving {
                 if let change = try await console.ringChanges(at: node).first { return "\(change)" }

@@ -184,7 +184,6 @@ package final class SimulationRun: @unchecked Sendable {
             nanoseconds: cluster.world.nowNanoseconds)
     }
 
-    /// The log lines of all nodes.
     private var nodeLines: [String] {
         cluster.nodes.flatMap { node in node.logLines.map { "\(node.machine.name): \($0)" } }
     }

@@ -56,8 +56,6 @@ struct AccessDirectory: Sendable {
         }
     }
 
-    // MARK: Statements
-
     private func holds(_ fact: AccessFact) -> Bool { facts[fact] == 1 }
 
     private func toggle(_ right: AccessPermission, of role: String) -> AccessStatement {
@@ -114,7 +112,6 @@ struct AccessDirectory: Sendable {
         AccessStatement("DROP ROLE \(role)", factsOfMissingRole(of: role), isRestricting: true)
     }
 
-    /// Returns the facts about a role that does not exist.
     private func factsOfMissingRole(of role: String) -> [AccessFact: Int] {
         var effects: [AccessFact: Int] = [
             .exists(role): 0, .mayLogIn(role): 0, .isSuperuser(role): 0, .password(role): -1,

@@ -69,7 +69,6 @@ package final class BatchWorkload: Workload, @unchecked Sendable {
         return rows.isEmpty ? partialBatchViolations() : rows
     }
 
-    /// Returns a violation for each partially applied batch.
     private func partialBatchViolations() -> [Violation] {
         batches.compactMap { batch in
             var history: [String] = []
@@ -89,8 +88,6 @@ package final class BatchWorkload: Workload, @unchecked Sendable {
     }
 
     private static func number(of key: Int) -> Int { key / partitionsPerEra }
-
-    // MARK: Requests
 
     private func write(_ client: WorkloadClient) async {
         let number: Int = batches.count

@@ -54,8 +54,6 @@ package final class ColumnWorkload: Workload, @unchecked Sendable {
         }
     }
 
-    // MARK: Requests
-
     private func alter(_ client: WorkloadClient) async {
         let index: Int = client.generator.below(columnExists.count)
         let column: Int = index + 1

@@ -91,8 +91,6 @@ package final class ExpiryWorkload: Workload, @unchecked Sendable {
             invoked: operation.invoked, returned: operation.returned, result: operation.result)
     }
 
-    // MARK: Requests
-
     private func write(_ key: Int, _ client: WorkloadClient) async {
         nextValue += 1
         let value: Int64 = nextValue

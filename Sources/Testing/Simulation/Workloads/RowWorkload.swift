@@ -180,7 +180,6 @@ package final class RowWorkload: Workload, @unchecked Sendable {
 
     // MARK: Changes
 
-    /// Returns a value that has not been written before.
     func makeUniqueValue() -> Int64 {
         nextValue += 1
         return nextValue

@@ -93,8 +93,6 @@ package final class SchemaWorkload: Workload, @unchecked Sendable {
         return violations
     }
 
-    // MARK: Changes
-
     private func create(_ number: Int, _ client: WorkloadClient) async {
         let text = "CREATE TABLE IF NOT EXISTS sim.t\(number) (k int PRIMARY KEY, v text)"
         let first: Int = client.nextNode()

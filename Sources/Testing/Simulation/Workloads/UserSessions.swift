@@ -36,8 +36,6 @@ final class UserSessions: @unchecked Sendable {
     /// Whether no login is in progress.
     var isQuiet: Bool { loginCount == 0 }
 
-    // MARK: Logging in
-
     /// Logs a user in. It runs in the background, because the response to a rejected login is delayed.
     ///
     /// - Parameter stays: whether to keep and use the connection. Otherwise it only tests the login.
@@ -77,8 +75,6 @@ final class UserSessions: @unchecked Sendable {
         }
         return nil
     }
-
-    // MARK: Using tables
 
     /// Reads or writes a table as a user.
     ///

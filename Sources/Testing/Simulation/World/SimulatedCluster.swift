@@ -29,7 +29,6 @@ package final class SimulatedCluster: @unchecked Sendable {
         recordMomentaryFault()
     }
 
-    /// Marks a node as not being a member.
     func removeMember(_ node: Int) {
         absent.insert(node)
         recordMomentaryFault()

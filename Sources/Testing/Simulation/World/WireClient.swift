@@ -116,7 +116,6 @@ package final class WireClient: ConnectionHandler, @unchecked Sendable {
         return try await next()
     }
 
-    /// Prepares a statement.
     package func prepare(_ text: String) async throws -> PreparedResult {
         let version: ProtocolVersion = self.version
         send(message(.prepare, stream: 0) { $0.writePrepare(text, version: version) })
@@ -164,7 +163,6 @@ package final class WireClient: ConnectionHandler, @unchecked Sendable {
         return Array(responses[taken..<end])
     }
 
-    /// Returns when the connection has closed.
     package func waitUntilClosed() async {
         await wait { [unowned self] in isClosed }
     }
