@@ -4,7 +4,7 @@
 ///
 /// `Sendable` is unchecked because every use is on the waiter's loop.
 open class Awaited<End>: @unchecked Sendable {
-    private var waiting: UnsafeContinuation<Void, Never>?
+    private var waiter: UnsafeContinuation<Void, Never>?
     /// Nil until `finish` is called.
     public private(set) final var end: End?
 
@@ -13,15 +13,15 @@ open class Awaited<End>: @unchecked Sendable {
     public final func finish(_ end: End) {
         guard self.end == nil else { return }
         self.end = end
-        waiting?.resume()
-        waiting = nil
+        waiter?.resume()
+        waiter = nil
     }
 
     /// Waits for the result. Only one task may wait at a time.
     public final func wait() async -> End {
         while true {
             if let end { return end }
-            await withUnsafeContinuation { waiting = $0 }
+            await withUnsafeContinuation { waiter = $0 }
         }
     }
 }

@@ -29,7 +29,7 @@ package final class ByteThrottle: Sendable {
     /// With `bursty` pacing, how far in the future a reservation may start.
     private static let longestBacklogNanoseconds: UInt64 = 4_000_000_000
     /// The pause before a refused reservation is tried again.
-    private static let retryPause: Duration = .seconds(1)
+    private static let retryDelay: Duration = .seconds(1)
 
     private let state: Mutex<State>
     private let pacing: Pacing
@@ -88,14 +88,14 @@ package final class ByteThrottle: Sendable {
     ///
     /// - Parameter shareCount: the number of nodes among which the rate is divided.
     package func acquire(_ byteCount: Int, sharedBy shareCount: Int = 1) async throws(CancellationError) {
-        var left: Int = byteCount
-        while left > 0 {
+        var remaining: Int = byteCount
+        while remaining > 0 {
             if pacing == .bursty, Task.isCancelled { throw CancellationError() }
-            let part: Int = limit(left)
+            let part: Int = limit(remaining)
             let wait: Duration? = reserve(part, sharedBy: shareCount)
-            if wait != .zero { try await time.sleep(for: wait ?? ByteThrottle.retryPause) }
+            if wait != .zero { try await time.sleep(for: wait ?? ByteThrottle.retryDelay) }
             guard wait != nil else { continue }
-            left -= part
+            remaining -= part
             state.withLock { $0.acquiredByteCount &+= part }
         }
     }
@@ -117,7 +117,7 @@ package final class ByteThrottle: Sendable {
             let part: Int = limit(debt)
             let wait: Duration? = reserve(part)
             if wait != nil { state.withLock { $0.debt -= part } }
-            if wait != .zero { try await time.sleep(for: wait ?? ByteThrottle.retryPause) }
+            if wait != .zero { try await time.sleep(for: wait ?? ByteThrottle.retryDelay) }
             if wait != nil, part == debt { return true }
         }
         return false

@@ -54,7 +54,7 @@ package enum InjectedBug: String, CaseIterable, Sendable {
     /// The enabled bug. Set only by the simulator, on its single thread, before a simulation starts.
     package nonisolated(unsafe) static var active: InjectedBug?
 
-    package static func isEnabled(_ plant: InjectedBug) -> Bool { active == plant }
+    package static func isEnabled(_ bug: InjectedBug) -> Bool { active == bug }
 
     package var summary: String {
         switch self {

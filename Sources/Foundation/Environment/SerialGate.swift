@@ -4,25 +4,25 @@
 ///
 /// `Sendable` is unchecked because every use is on the loop of the object that owns the gate.
 package final class SerialGate: @unchecked Sendable {
-    private var isTaken = false
-    private var waiting: [UnsafeContinuation<Void, Never>] = []
+    private var isLocked = false
+    private var waiters: [UnsafeContinuation<Void, Never>] = []
 
     package init() {}
 
     /// Waits for all earlier callers. Must be followed by `leave`.
     package func enter() async {
-        guard isTaken else {
-            isTaken = true
+        guard isLocked else {
+            isLocked = true
             return
         }
-        await withUnsafeContinuation { waiting.append($0) }
+        await withUnsafeContinuation { waiters.append($0) }
     }
 
     package func leave() {
-        if waiting.isEmpty {
-            isTaken = false
+        if waiters.isEmpty {
+            isLocked = false
         } else {
-            waiting.removeFirst().resume()
+            waiters.removeFirst().resume()
         }
     }
 }

@@ -9,12 +9,12 @@ package struct YAMLReader {
     private static let valueLimit = 200_000
 
     /// A value and the number of nodes in it.
-    private struct Part {
+    private struct Node {
         var value: YAMLValue
         var count: Int
     }
 
-    private enum Start {
+    private enum Event {
         case scalar(YAMLValue)
         case alias(String)
         case list
@@ -25,7 +25,7 @@ package struct YAMLReader {
 
     private let parser: UnsafeMutablePointer<yaml_parser_t>
     private let source: [UInt8]
-    private var anchors: [String: Part] = [:]
+    private var anchors: [String: Node] = [:]
     /// The line of the last event, starting at 1.
     private var line = 1
     /// The line on which the latest document begins.
@@ -60,9 +60,9 @@ package struct YAMLReader {
 
     private mutating func document() throws(YAMLSyntaxError) -> YAMLValue? {
         var anchor: String?
-        let start: Start = try next(&anchor)
+        let start: Event = try next(&anchor)
         if case .end = start { return nil }
-        let value: YAMLValue = try part(start, anchor, depth: 1).value
+        let value: YAMLValue = try node(start, anchor, depth: 1).value
         try requireEnd()
         return value
     }
@@ -73,7 +73,7 @@ package struct YAMLReader {
         let firstLine: Int = uncheckedLine
         while !isAtEnd {
             var anchor: String?
-            let start: Start
+            let start: Event
             do throws(YAMLSyntaxError) {
                 start = try next(&anchor)
             } catch {
@@ -92,66 +92,66 @@ package struct YAMLReader {
         }
     }
 
-    private mutating func part(_ start: Start, _ anchor: String?, depth: Int) throws(YAMLSyntaxError) -> Part {
-        guard depth <= Self.depthLimit else { throw fault("values are nested deeper than \(Self.depthLimit) levels") }
-        var part: Part
+    private mutating func node(_ start: Event, _ anchor: String?, depth: Int) throws(YAMLSyntaxError) -> Node {
+        guard depth <= Self.depthLimit else { throw syntaxError("values are nested deeper than \(Self.depthLimit) levels") }
+        var node: Node
         switch start {
-        case .scalar(let value): part = Part(value: value, count: 1)
+        case .scalar(let value): node = Node(value: value, count: 1)
         case .alias(let name):
-            guard let named = anchors[name] else {
-                throw fault("the alias *\(name) refers to no earlier anchor")
+            guard let anchored = anchors[name] else {
+                throw syntaxError("the alias *\(name) refers to no earlier anchor")
             }
-            return named
-        case .list: part = try list(depth)
-        case .mapping: part = try mapping(depth)
-        case .end: throw fault("a value is missing")
+            return anchored
+        case .list: node = try list(depth)
+        case .mapping: node = try mapping(depth)
+        case .end: throw syntaxError("a value is missing")
         }
-        guard part.count <= Self.valueLimit else { throw fault("there are more than \(Self.valueLimit) values") }
-        if let anchor { anchors[anchor] = part }
-        return part
+        guard node.count <= Self.valueLimit else { throw syntaxError("there are more than \(Self.valueLimit) values") }
+        if let anchor { anchors[anchor] = node }
+        return node
     }
 
-    private mutating func list(_ depth: Int) throws(YAMLSyntaxError) -> Part {
+    private mutating func list(_ depth: Int) throws(YAMLSyntaxError) -> Node {
         var values: [YAMLValue] = []
         var count = 1
-        while let part = try inner(depth) {
-            values.append(part.value)
-            count += part.count
+        while let node = try nextChild(depth) {
+            values.append(node.value)
+            count += node.count
             guard count <= Self.valueLimit else { break }
         }
-        return Part(value: .list(values), count: count)
+        return Node(value: .list(values), count: count)
     }
 
-    private mutating func mapping(_ depth: Int) throws(YAMLSyntaxError) -> Part {
+    private mutating func mapping(_ depth: Int) throws(YAMLSyntaxError) -> Node {
         var entries: [YAMLValue.Entry] = []
         var names: Set<String> = []
         var count = 1
-        while let key = try inner(depth) {
+        while let key = try nextChild(depth) {
             if case .scalar(let name, _) = key.value, name != "<<", !names.insert(name).inserted {
-                throw fault("duplicate key \(name)")
+                throw syntaxError("duplicate key \(name)")
             }
             let keyLine: Int = line
-            guard let value = try inner(depth) else { throw fault("a key has no value") }
+            guard let value = try nextChild(depth) else { throw syntaxError("a key has no value") }
             entries.append(YAMLValue.Entry(key: key.value, value: value.value, line: keyLine))
             count += key.count + value.count
             guard count <= Self.valueLimit else { break }
         }
-        return Part(value: .mapping(entries), count: count)
+        return Node(value: .mapping(entries), count: count)
     }
 
     /// Reads the next value of a list or mapping. Returns nil at its end.
-    private mutating func inner(_ depth: Int) throws(YAMLSyntaxError) -> Part? {
+    private mutating func nextChild(_ depth: Int) throws(YAMLSyntaxError) -> Node? {
         var anchor: String?
-        let start: Start = try next(&anchor)
+        let start: Event = try next(&anchor)
         if case .end = start { return nil }
-        return try part(start, anchor, depth: depth + 1)
+        return try node(start, anchor, depth: depth + 1)
     }
 
     /// Reads events up to the next one that begins or ends a value.
-    private mutating func next(_ anchor: inout String?) throws(YAMLSyntaxError) -> Start {
+    private mutating func next(_ anchor: inout String?) throws(YAMLSyntaxError) -> Event {
         while true {
             var event = yaml_event_t()
-            guard yaml_parser_parse(parser, &event) == 1 else { throw parserFault() }
+            guard yaml_parser_parse(parser, &event) == 1 else { throw parserError() }
             defer { yaml_event_delete(&event) }
             line = Int(clamping: event.start_mark.line) + 1
             uncheckedLine = line
@@ -179,7 +179,7 @@ package struct YAMLReader {
         }
     }
 
-    private func parserFault() -> YAMLSyntaxError {
+    private func parserError() -> YAMLSyntaxError {
         let problem: String = parser.pointee.problem.map { String(cString: $0) } ?? "it cannot be read"
         if parser.pointee.error == YAML_READER_ERROR {
             // These errors have an offset and no line.
@@ -201,7 +201,7 @@ package struct YAMLReader {
             line: last, reason: isEarlier ? "\(problem) \(context) that begins on line \(first)" : problem)
     }
 
-    private func fault(_ reason: String) -> YAMLSyntaxError { YAMLSyntaxError(line: line, reason: reason) }
+    private func syntaxError(_ reason: String) -> YAMLSyntaxError { YAMLSyntaxError(line: line, reason: reason) }
 
     private static func text(_ anchor: UnsafeMutablePointer<yaml_char_t>?) -> String? {
         anchor.map { String(cString: $0) }

@@ -32,7 +32,7 @@ package struct TLSSecuring: ChannelSecuring {
         }
         return TLSSecurity(
             try TLSSecuring.context(configuration), side: .server(acceptsPlain: security.acceptsPlain),
-            handshakeLimit: handshakeTimeout, endSeconds: identity.endSeconds, objection: security.objection)
+            handshakeTimeout: handshakeTimeout, endSeconds: identity.endSeconds, objection: security.objection)
     }
 
     package func make(
@@ -48,20 +48,20 @@ package struct TLSSecuring: ChannelSecuring {
             configuration.trustRoots = .certificates(try TLSSecuring.authorities(trusted))
         }
         var endSeconds: Int64?
-        if let own = security.identity {
-            let identity = try LoadedIdentity(own, atSeconds: seconds)
+        if let clientIdentity = security.identity {
+            let identity = try LoadedIdentity(clientIdentity, atSeconds: seconds)
             configuration.certificateChain = identity.chain
             configuration.privateKey = .privateKey(identity.key)
             endSeconds = identity.endSeconds
         }
         return TLSSecurity(
             try TLSSecuring.context(configuration), side: .client(hostName: security.hostName),
-            handshakeLimit: handshakeTimeout, endSeconds: endSeconds)
+            handshakeTimeout: handshakeTimeout, endSeconds: endSeconds)
     }
 
     private static func authorities(_ bytes: [UInt8]) throws(SecurityFault) -> [NIOSSLCertificate] {
-        guard let found = try? NIOSSLCertificate.fromPEMBytes(bytes), !found.isEmpty else { throw .malformedTrust }
-        return found
+        guard let certificates = try? NIOSSLCertificate.fromPEMBytes(bytes), !certificates.isEmpty else { throw .malformedTrust }
+        return certificates
     }
 
     private static func context(_ base: TLSConfiguration) throws(SecurityFault) -> NIOSSLContext {
@@ -85,8 +85,8 @@ private struct LoadedIdentity {
     let endSeconds: Int64
 
     init(_ identity: TransportIdentity, atSeconds seconds: Int64) throws(SecurityFault) {
-        guard let found = try? NIOSSLCertificate.fromPEMBytes(identity.certificateChain),
-            let end = found.map(\.notValidAfter).min()
+        guard let certificates = try? NIOSSLCertificate.fromPEMBytes(identity.certificateChain),
+            let end = certificates.map(\.notValidAfter).min()
         else {
             throw .malformedCertificate
         }
@@ -94,12 +94,12 @@ private struct LoadedIdentity {
             let isLocked: Bool = String(decoding: identity.privateKey, as: UTF8.self).contains("ENCRYPTED")
             throw isLocked ? .lockedKey : .malformedKey
         }
-        for certificate in found {
+        for certificate in certificates {
             let (begin, end) = (Int64(certificate.notValidBefore), Int64(certificate.notValidAfter))
             if seconds > end { throw .expired(endSeconds: end) }
             if seconds < begin { throw .notYetValid(beginSeconds: begin) }
         }
-        self.chain = found.map { .certificate($0) }
+        self.chain = certificates.map { .certificate($0) }
         self.key = key
         self.endSeconds = Int64(end)
     }

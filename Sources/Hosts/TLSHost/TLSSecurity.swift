@@ -26,12 +26,12 @@ final class TLSSecurity: ChannelSecurity {
     private let handshakeTimeout: Duration
 
     init(
-        _ context: NIOSSLContext, side: Side, handshakeLimit: Duration, endSeconds: Int64?,
+        _ context: NIOSSLContext, side: Side, handshakeTimeout: Duration, endSeconds: Int64?,
         objection: ServerSecurity.Objection? = nil
     ) {
         self.contents = Mutex(Contents(context: context, endSeconds: endSeconds, objection: objection))
         self.side = side
-        self.handshakeTimeout = handshakeLimit
+        self.handshakeTimeout = handshakeTimeout
     }
 
     var endSeconds: Int64? { contents.withLock { $0.endSeconds } }
@@ -65,9 +65,9 @@ final class TLSSecurity: ChannelSecurity {
             try pipeline.addHandler(handler)
             try pipeline.addHandler(HandshakeMonitor(handler, requirements, limit: limit))
         case .server(acceptsPlain: true):
-            let watch = HandshakeMonitor(nil, requirements, limit: limit)
-            try pipeline.addHandler(TLSDetectionHandler(context, watch))
-            try pipeline.addHandler(watch)
+            let monitor = HandshakeMonitor(nil, requirements, limit: limit)
+            try pipeline.addHandler(TLSDetectionHandler(context, monitor))
+            try pipeline.addHandler(monitor)
         }
     }
 
@@ -83,11 +83,11 @@ private final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannel
     private static let handshake: UInt8 = 22
 
     private let security: NIOSSLContext
-    private let watch: HandshakeMonitor
+    private let monitor: HandshakeMonitor
 
-    init(_ security: NIOSSLContext, _ watch: HandshakeMonitor) {
+    init(_ security: NIOSSLContext, _ monitor: HandshakeMonitor) {
         self.security = security
-        self.watch = watch
+        self.monitor = monitor
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
@@ -101,7 +101,7 @@ private final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannel
                 context.close(promise: nil)
                 return
             }
-            watch.handler = handler
+            monitor.handler = handler
         } else {
             context.fireUserInboundEventTriggered(ChannelReady(encryptionProtocol: nil))
         }

@@ -56,7 +56,7 @@ struct CassandraFormat: Sendable {
 
     var hasStatisticsChecksums: Bool { !isCassandra3 }
     /// Whether chunks that compress poorly may be stored uncompressed.
-    var hasLargestCompressedLength: Bool { !isCassandra3 }
+    var hasMaximumCompressedLength: Bool { !isCassandra3 }
 
     /// Decodes a 32-bit deletion or expiration time. Returns `.max` for never.
     func seconds(_ stored: UInt32) -> Int64 {

@@ -12,7 +12,7 @@ package struct CassandraSSTable: Sendable {
     private let disk: any Disk
 
     /// `Statistics.db` is read entirely. It is normally a few kilobytes.
-    private static let largestStatisticsByteCount = 64 << 20
+    private static let maximumStatisticsByteCount = 64 << 20
     private static let upgradeAdvice: String =
         "Run nodetool upgradesstables on Cassandra 3.0 or 3.11, and take another snapshot."
 
@@ -58,7 +58,7 @@ package struct CassandraSSTable: Sendable {
 
     private static func readFile(_ path: String, _ disk: any Disk) async throws(CassandraFileError) -> [UInt8] {
         let file: any DiskFile = try await onDisk { () throws(DiskError) in try await disk.open(path, .read) }
-        guard file.byteCount <= largestStatisticsByteCount else {
+        guard file.byteCount <= maximumStatisticsByteCount else {
             throw .unsupported(path: path, what: "it has \(file.byteCount) bytes, far more than Cassandra writes.")
         }
         let bytes: [UInt8] = try await onDisk { () throws(DiskError) in try await file.read(file.byteCount, at: 0) }
@@ -119,7 +119,7 @@ package final class CassandraReader {
     private var unreadPartitionCount: Int64
 
     /// The maximum size of a row, which is also the limit of Martlet's SSTables.
-    private static let largestItemByteCount = 1 << 28
+    private static let maximumItemByteCount = 1 << 28
 
     init(_ blocks: DataBlocks, _ decoder: ItemDecoder, partitionCount: Int64) {
         self.unreadPartitionCount = max(0, partitionCount)
@@ -152,8 +152,8 @@ package final class CassandraReader {
             } catch {
                 guard case .truncated(_, let missingByteCount) = error else { throw corruptionError(error) }
                 missing = max(1, missingByteCount)
-                let left: Int = byteCount - windowStart - window.count
-                guard missing <= min(left, CassandraReader.largestItemByteCount) else { throw corruptionError(error) }
+                let unreadByteCount: Int = byteCount - windowStart - window.count
+                guard missing <= min(unreadByteCount, CassandraReader.maximumItemByteCount) else { throw corruptionError(error) }
             }
             try await load(missing)
         }

@@ -17,7 +17,7 @@ package struct CassandraStatistics: Sendable, Equatable {
     /// Milliseconds since 1970, or 0 if the data was never repaired.
     package var repairedAt: Int64 = 0
 
-    private static let largestHistogram = 1_000_000
+    private static let maximumBucketCount = 1_000_000
 
     init(_ reader: inout ByteReader, _ format: CassandraFormat) throws(DecodingError) {
         self.partitionCount = try CassandraStatistics.skipHistogram(&reader)
@@ -51,7 +51,7 @@ package struct CassandraStatistics: Sendable, Equatable {
     private static func count(_ reader: inout ByteReader) throws(DecodingError) -> Int {
         let start: Int = reader.offset
         let count = Int(try reader.readInt32())
-        guard (0...largestHistogram).contains(count) else {
+        guard (0...maximumBucketCount).contains(count) else {
             throw .invalid(offset: start, what: "a histogram with an invalid size")
         }
         return count
@@ -67,34 +67,34 @@ enum StatisticsFile {
     private static let statsKind: Int32 = 2
     private static let headerKind: Int32 = 3
     /// An upper bound on the number of component kinds in any version.
-    private static let largestCount = 64
+    private static let maximumComponentCount = 64
 
     static func parse(
         _ bytes: [UInt8], _ format: CassandraFormat
     ) throws(DecodingError) -> (CassandraStatistics, SerializationHeader) {
         var reader = ByteReader(bytes.span.bytes)
         let count = Int(try reader.readInt32())
-        guard (0...largestCount).contains(count) else {
+        guard (0...maximumComponentCount).contains(count) else {
             throw .invalid(offset: 0, what: "a table of contents with an invalid size")
         }
-        let isChecked: Bool = format.hasStatisticsChecksums
-        let sizeChecksum: UInt32 = isChecked ? try check(&reader, bytes, from: 0, seed: 0) : 0
+        let hasChecksums: Bool = format.hasStatisticsChecksums
+        let sizeChecksum: UInt32 = hasChecksums ? try verifyChecksum(&reader, bytes, from: 0, seed: 0) : 0
         let start: Int = reader.offset
         var offsets: [(kind: Int32, offset: Int)] = []
         for _ in 0..<count { offsets.append((try reader.readInt32(), Int(try reader.readInt32()))) }
-        if isChecked { _ = try check(&reader, bytes, from: start, seed: sizeChecksum) }
+        if hasChecksums { _ = try verifyChecksum(&reader, bytes, from: start, seed: sizeChecksum) }
         // ScyllaDB lists the components in any order.
         offsets.sort { $0.offset < $1.offset }
         var statistics: CassandraStatistics?
         var header: SerializationHeader?
         for (index, entry) in offsets.enumerated() {
             let next: Int = index + 1 < count ? offsets[index + 1].offset : bytes.count
-            let end: Int = isChecked ? next - 4 : next
+            let end: Int = hasChecksums ? next - 4 : next
             guard entry.offset >= reader.offset, end >= entry.offset, next <= bytes.count else {
                 throw .invalid(offset: start, what: "a component outside of the file")
             }
             try reader.skip(end - reader.offset)
-            if isChecked { _ = try check(&reader, bytes, from: entry.offset, seed: 0) }
+            if hasChecksums { _ = try verifyChecksum(&reader, bytes, from: entry.offset, seed: 0) }
             var component = ByteReader(bytes.span.bytes.extracting(entry.offset..<end))
             do throws(DecodingError) {
                 if entry.kind == statsKind { statistics = try CassandraStatistics(&component, format) }
@@ -108,7 +108,7 @@ enum StatisticsFile {
     }
 
     /// Reads a checksum and verifies it against the bytes since `start`.
-    private static func check(
+    private static func verifyChecksum(
         _ reader: inout ByteReader, _ bytes: [UInt8], from start: Int, seed: UInt32
     ) throws(DecodingError) -> UInt32 {
         let end: Int = reader.offset

@@ -62,7 +62,7 @@ struct ChunkIndex: Sendable {
     /// The uncompressed size of each chunk except the last.
     let chunkByteCount: Int
     /// Chunks that do not compress below this size are stored uncompressed.
-    let largestCompressedByteCount: Int
+    let maximumCompressedByteCount: Int
     let contentByteCount: Int
     /// The number of non-empty chunks. A compacted SSTable may have a trailing empty one.
     let chunkCount: Int
@@ -70,10 +70,10 @@ struct ChunkIndex: Sendable {
     let offsetsStart: Int
 
     /// Larger chunks are rejected. Cassandra's default is 16 KiB.
-    private static let largestChunkByteCount = 256 << 20
+    private static let maximumChunkByteCount = 256 << 20
 
     /// - Throws: `.truncated` if more of the file is needed.
-    init(_ bytes: RawSpan, _ format: CassandraFormat, unknown: inout String?) throws(DecodingError) {
+    init(_ bytes: RawSpan, _ format: CassandraFormat, unknownCompressor: inout String?) throws(DecodingError) {
         var reader = ByteReader(bytes)
         let name: String = try ChunkIndex.text(&reader)
         for _ in 0..<max(0, try reader.readInt32()) {
@@ -82,10 +82,10 @@ struct ChunkIndex: Sendable {
         }
         let start: Int = reader.offset
         let chunk = Int(try reader.readInt32())
-        self.largestCompressedByteCount = format.hasLargestCompressedLength ? Int(try reader.readInt32()) : .max
+        self.maximumCompressedByteCount = format.hasMaximumCompressedLength ? Int(try reader.readInt32()) : .max
         let content = Int(try reader.readInt64())
         self.offsetCount = Int(try reader.readInt32())
-        guard (1...ChunkIndex.largestChunkByteCount).contains(chunk), (0...(Int.max / 2)).contains(content),
+        guard (1...ChunkIndex.maximumChunkByteCount).contains(chunk), (0...(Int.max / 2)).contains(content),
             (content + chunk - 1) / chunk <= offsetCount
         else { throw .invalid(offset: start, what: "a number of chunks that does not fit the length of the data") }
         self.chunkCount = (content + chunk - 1) / chunk
@@ -93,7 +93,7 @@ struct ChunkIndex: Sendable {
         self.contentByteCount = content
         self.offsetsStart = reader.offset
         guard let compression = ChunkCompression(className: name) else {
-            unknown = name
+            unknownCompressor = name
             throw .invalid(offset: 0, what: "an unknown compressor")
         }
         self.compression = compression

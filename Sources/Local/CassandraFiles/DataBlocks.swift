@@ -6,7 +6,7 @@ import Primitives
 /// A compressed file has a checksum after each chunk that `CompressionInfo.db` lists. An uncompressed file has its
 /// checksums in `CRC.db`. A file with neither component is read without verification.
 final class DataBlocks {
-    private enum Form {
+    private enum Layout {
         case compressed(ChunkIndex)
         case plain(blockByteCount: Int, hasChecksums: Bool)
     }
@@ -14,14 +14,14 @@ final class DataBlocks {
     let path: String
     let contentByteCount: Int
     private let file: any DiskFile
-    private let form: Form
+    private let layout: Layout
     /// The chunk offsets of a compressed file, or the block checksums of an uncompressed one.
-    private var numbers: PagedIntegerArray?
+    private var blockEntries: PagedIntegerArray?
     private var index = 0
 
     /// The read size for an uncompressed file without `CRC.db`.
     private static let uncheckedByteCount = 65_536
-    private static let largestBlockByteCount = 256 << 20
+    private static let maximumBlockByteCount = 256 << 20
 
     /// - Parameters:
     ///   - isCompressed: whether the statistics mark the SSTable as compressed.
@@ -40,9 +40,9 @@ final class DataBlocks {
             let offsets: any DiskFile = try await onDisk { () throws(DiskError) in try await disk.open(infoPath, .read)
             }
             let info: ChunkIndex = try await DataBlocks.info(offsets, infoPath, version)
-            self.form = .compressed(info)
+            self.layout = .compressed(info)
             self.contentByteCount = info.contentByteCount
-            self.numbers = PagedIntegerArray(
+            self.blockEntries = PagedIntegerArray(
                 offsets, infoPath, from: info.offsetsStart, width: 8, count: info.offsetCount)
             return
         }
@@ -53,7 +53,7 @@ final class DataBlocks {
         }
         self.contentByteCount = file.byteCount
         guard try await exists(checksumPath) else {
-            self.form = .plain(blockByteCount: DataBlocks.uncheckedByteCount, hasChecksums: false)
+            self.layout = .plain(blockByteCount: DataBlocks.uncheckedByteCount, hasChecksums: false)
             return
         }
         let checksumFile: any DiskFile = try await onDisk { () throws(DiskError) in
@@ -61,11 +61,11 @@ final class DataBlocks {
         }
         let head = PagedIntegerArray(checksumFile, checksumPath, from: 0, width: 4, count: 1)
         let blockByteCount = Int(try await head.number(0))
-        guard (1...DataBlocks.largestBlockByteCount).contains(blockByteCount) else {
+        guard (1...DataBlocks.maximumBlockByteCount).contains(blockByteCount) else {
             throw .corrupt(path: checksumPath, offset: 0, part: .file, what: "the block size is invalid")
         }
-        self.form = .plain(blockByteCount: blockByteCount, hasChecksums: true)
-        self.numbers = PagedIntegerArray(
+        self.layout = .plain(blockByteCount: blockByteCount, hasChecksums: true)
+        self.blockEntries = PagedIntegerArray(
             checksumFile, checksumPath, from: 4, width: 4, count: (file.byteCount - 1) / blockByteCount + 1)
     }
 
@@ -76,7 +76,7 @@ final class DataBlocks {
         let header: [UInt8] = try await onDisk { () throws(DiskError) in try await file.read(65_536, at: 0) }
         var unknownCompressor: String?
         do throws(DecodingError) {
-            let info = try ChunkIndex(header.span.bytes, version, unknown: &unknownCompressor)
+            let info = try ChunkIndex(header.span.bytes, version, unknownCompressor: &unknownCompressor)
             guard info.offsetsStart + info.offsetCount * 8 <= file.byteCount else {
                 throw .truncated(
                     offset: file.byteCount, missing: info.offsetsStart + info.offsetCount * 8 - file.byteCount)
@@ -97,14 +97,14 @@ final class DataBlocks {
     /// Returns the next block, or nil after the last.
     func next() async throws(CassandraFileError) -> [UInt8]? {
         defer { index += 1 }
-        switch form {
+        switch layout {
         case .compressed(let info): return index < info.chunkCount ? try await chunk(info) : nil
         case .plain(let blockByteCount, let hasChecksums):
             let start: Int = index * blockByteCount
             guard start < contentByteCount else { return nil }
             let expectedByteCount: Int = min(blockByteCount, contentByteCount - start)
             let bytes: [UInt8] = try await read(expectedByteCount, at: start)
-            if hasChecksums, let numbers, try await numbers.number(index) != UInt64(Checksum.crc32(bytes.span.bytes)) {
+            if hasChecksums, let blockEntries, try await blockEntries.number(index) != UInt64(Checksum.crc32(bytes.span.bytes)) {
                 throw .corrupt(
                     path: path, offset: start, part: .file,
                     what: "the checksum of \(expectedByteCount) bytes is not the one in CRC.db")
@@ -114,10 +114,10 @@ final class DataBlocks {
     }
 
     private func chunk(_ info: ChunkIndex) async throws(CassandraFileError) -> [UInt8]? {
-        guard let numbers else { return nil }
-        let start: UInt64 = try await numbers.number(index)
+        guard let blockEntries else { return nil }
+        let start: UInt64 = try await blockEntries.number(index)
         let end: UInt64 =
-            index + 1 < info.offsetCount ? try await numbers.number(index + 1) : UInt64(file.byteCount)
+            index + 1 < info.offsetCount ? try await blockEntries.number(index + 1) : UInt64(file.byteCount)
         guard start <= end, end <= UInt64(file.byteCount), end - start >= 4 else {
             throw .corrupt(
                 path: path, offset: Int(clamping: start), part: .file, what: "a chunk is truncated")
@@ -139,7 +139,7 @@ final class DataBlocks {
                 what: "the checksum of a chunk of \(byteCount) bytes is wrong")
         }
         let expectedByteCount: Int = min(info.chunkByteCount, info.contentByteCount - index * info.chunkByteCount)
-        if byteCount >= info.largestCompressedByteCount {
+        if byteCount >= info.maximumCompressedByteCount {
             guard byteCount >= expectedByteCount else { throw decompressionError(start) }
             return Array(stored[..<expectedByteCount])
         }
@@ -170,7 +170,7 @@ final class DataBlocks {
 
     func close() async {
         await file.close()
-        await numbers?.close()
+        await blockEntries?.close()
     }
 }
 
@@ -184,7 +184,7 @@ final class PagedIntegerArray {
     private var page: [UInt8] = []
     private var first = 0
 
-    private static let pageCount = 8_192
+    private static let entriesPerPage = 8_192
 
     init(_ file: any DiskFile, _ path: String, from start: Int, width: Int, count: Int) {
         self.file = file
@@ -197,7 +197,7 @@ final class PagedIntegerArray {
     func number(_ index: Int) async throws(CassandraFileError) -> UInt64 {
         if index < first || (index - first + 1) * width > page.count {
             let (file, offset) = (file, start + index * width)
-            let expectedByteCount: Int = min(PagedIntegerArray.pageCount, count - index) * width
+            let expectedByteCount: Int = min(PagedIntegerArray.entriesPerPage, count - index) * width
             page = try await onDisk { () throws(DiskError) in try await file.read(expectedByteCount, at: offset) }
             first = index
             guard page.count >= width else {

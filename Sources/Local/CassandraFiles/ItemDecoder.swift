@@ -87,11 +87,11 @@ struct ItemDecoder: Sendable {
             guard flags == Flag.marker else { throw .invalid(offset: start, what: "unknown flags of a range") }
             return .marker(try marker(&reader))
         }
-        let more: UInt8 = flags & Flag.extended == 0 ? 0 : try reader.readUInt8()
-        guard more & ~(Flag.isStatic | Flag.shadowable) == 0 else {
+        let extendedFlags: UInt8 = flags & Flag.extended == 0 ? 0 : try reader.readUInt8()
+        guard extendedFlags & ~(Flag.isStatic | Flag.shadowable) == 0 else {
             throw .invalid(offset: start, what: "unknown flags of a row")
         }
-        var row = CassandraRow(isStatic: more & Flag.isStatic != 0)
+        var row = CassandraRow(isStatic: extendedFlags & Flag.isStatic != 0)
         if !row.isStatic { row.clustering = try clustering(&reader, count: header.clustering.count) }
         let bodyByteCount: Int = try reader.readLength()
         let bodyStart: Int = reader.offset
@@ -100,7 +100,7 @@ struct ItemDecoder: Sendable {
         do throws(DecodingError) {
             var bodyReader = ByteReader(body)
             _ = try bodyReader.readUnsignedVint()  // the length of the previous item
-            try fill(&row, flags, &bodyReader)
+            try readRowBody(&row, flags, &bodyReader)
             guard bodyReader.isAtEnd else {
                 throw .invalid(offset: bodyReader.offset, what: "trailing bytes after the last column of a row")
             }
@@ -193,7 +193,7 @@ struct ItemDecoder: Sendable {
 
     // MARK: Rows
 
-    private func fill(_ row: inout CassandraRow, _ flags: UInt8, _ reader: inout ByteReader) throws(DecodingError) {
+    private func readRowBody(_ row: inout CassandraRow, _ flags: UInt8, _ reader: inout ByteReader) throws(DecodingError) {
         if flags & Flag.timestamp != 0 {
             var marker = RowMarker(timestamp: try timestamp(&reader))
             if flags & Flag.ttl != 0 {
@@ -241,18 +241,18 @@ struct ItemDecoder: Sendable {
         }
         guard bits <= UInt64(count) else { throw .invalid(offset: start, what: "more missing columns than there are") }
         let missing = Int(bits)
-        let namesPresent: Bool = count - missing < count / 2
-        var named: [Int] = []
-        for _ in 0..<(namesPresent ? count - missing : missing) {
+        let listsPresentColumns: Bool = count - missing < count / 2
+        var listed: [Int] = []
+        for _ in 0..<(listsPresentColumns ? count - missing : missing) {
             let columnIndex: Int = try reader.readLength()
-            guard columnIndex < count, columnIndex > named.last ?? -1 else {
+            guard columnIndex < count, columnIndex > listed.last ?? -1 else {
                 throw .invalid(offset: start, what: "an invalid column")
             }
-            named.append(columnIndex)
+            listed.append(columnIndex)
         }
-        if namesPresent { return named }
-        let left: Set<Int> = Set(named)
-        return (0..<count).filter { !left.contains($0) }
+        if listsPresentColumns { return listed }
+        let missingColumns: Set<Int> = Set(listed)
+        return (0..<count).filter { !missingColumns.contains($0) }
     }
 
     private func cell(
@@ -285,8 +285,8 @@ struct ItemDecoder: Sendable {
             if isDeleted || isExpiring { cell.seconds = try seconds(&reader) }
             if isExpiring { cell.ttl = try ttl(&reader) }
         }
-        if hasPath { cell.path = try run(&reader, nil) }
-        if flags & CellFlag.empty == 0 { cell.value = try run(&reader, column.valueByteCount) }
+        if hasPath { cell.path = try skipBytes(&reader, nil) }
+        if flags & CellFlag.empty == 0 { cell.value = try skipBytes(&reader, column.valueByteCount) }
         if format.isCassandra3, case .userDefined = column.type {
             // The path of a field is its position as an i16, and an empty value is always flagged.
             guard cell.path?.count ?? 2 == 2, cell.value.isEmpty == (flags & CellFlag.empty != 0) else {
@@ -296,14 +296,14 @@ struct ItemDecoder: Sendable {
         row.cells.append(cell)
     }
 
-    private func length(_ reader: inout ByteReader, _ known: Int?) throws(DecodingError) -> Int {
-        if let known { return known }
+    private func length(_ reader: inout ByteReader, _ fixedLength: Int?) throws(DecodingError) -> Int {
+        if let fixedLength { return fixedLength }
         return try reader.readLength()
     }
 
-    /// Skips a byte string and returns its range. The string has a length prefix unless its length is `known`.
-    private func run(_ reader: inout ByteReader, _ known: Int?) throws(DecodingError) -> Range<Int> {
-        let byteCount: Int = try length(&reader, known)
+    /// Skips a byte string and returns its range. The string has a length prefix unless its length is `fixedLength`.
+    private func skipBytes(_ reader: inout ByteReader, _ fixedLength: Int?) throws(DecodingError) -> Range<Int> {
+        let byteCount: Int = try length(&reader, fixedLength)
         let start: Int = reader.offset
         try reader.skip(byteCount)
         return start..<(start + byteCount)

@@ -22,7 +22,7 @@ package final class MutationSource: PieceSource {
     private let isImport: Bool
     private var writer: PieceWriter
     /// The range tombstone that is currently open.
-    private var open: (start: CassandraMarker.Bound, deletion: Deletion)?
+    private var openRange: (start: CassandraMarker.Bound, deletion: Deletion)?
     /// The values of the last range tombstone bound.
     private var lastBound: [[UInt8]?] = []
 
@@ -64,7 +64,7 @@ package final class MutationSource: PieceSource {
     private func checkOrder(_ marker: CassandraMarker) throws(UnsupportedContents) {
         let (start, end): ([[UInt8]?], [[UInt8]?]) = (lastBound, marker.bound.clustering)
         lastBound = end
-        guard open != nil else { return }
+        guard openRange != nil else { return }
         let equalCount: Int = zip(start, end).prefix { $0 == $1 }.count
         let compared: ArraySlice<ColumnDefinition> =
             translation.table.clustering.prefix(max(start.count, end.count)).dropFirst(equalCount)
@@ -79,7 +79,7 @@ package final class MutationSource: PieceSource {
         case .row(let row): try add(row)
         case .marker(let marker): try add(marker)
         case .partitionEnd:
-            guard open == nil else { throw InvalidValue("a range tombstone without an end") }
+            guard openRange == nil else { throw InvalidValue("a range tombstone without an end") }
             return writer.end()
         }
         return writer.finishPieceIfFull()
@@ -107,16 +107,16 @@ package final class MutationSource: PieceSource {
     /// Martlet's ranges are half-open, so adjacent ranges share a bound.
     private func add(_ marker: CassandraMarker) throws {
         try checkOrder(marker)
-        guard marker.ending?.timestamp == open?.deletion.timestamp else {
+        guard marker.ending?.timestamp == openRange?.deletion.timestamp else {
             throw InvalidValue("a range tombstone bound that does not match the previous one")
         }
-        if let open {
+        if let openRange {
             let ranges: [(start: [UInt8], end: [UInt8])] =
                 isImport
-                ? try translation.ranges(from: open.start, to: marker.bound)
-                : [(try translation.bound(open.start), try translation.bound(marker.bound))]
-            for (start, end) in ranges { writer.range(RangeDeletion(start: start, end: end, deletion: open.deletion)) }
+                ? try translation.ranges(from: openRange.start, to: marker.bound)
+                : [(try translation.bound(openRange.start), try translation.bound(marker.bound))]
+            for (start, end) in ranges { writer.range(RangeDeletion(start: start, end: end, deletion: openRange.deletion)) }
         }
-        open = marker.beginning.map { (marker.bound, $0) }
+        openRange = marker.beginning.map { (marker.bound, $0) }
     }
 }

@@ -75,9 +75,9 @@ package struct PieceWriter: ~Copyable {
     package mutating func staticRow(_ body: RawSpan) throws(DecodingError) {
         guard !hasRows else { throw .invalid(offset: 0, what: "a static row after another row") }
         counts.staticRows += 1
-        let isOld: Bool = try count(body)
+        let needsNewGrace: Bool = try count(body)
         guard let start = mutation?.beginStaticRow(&writer) else { return }
-        if isOld { try writeRestartingGrace(body) } else { writer.write(body) }
+        if needsNewGrace { try writeRestartingGrace(body) } else { writer.write(body) }
         mutation?.endBody(start, &writer)
     }
 
@@ -85,9 +85,9 @@ package struct PieceWriter: ~Copyable {
         if !hasRows { mutation?.beginRows(&writer) }
         hasRows = true
         counts.rows += 1
-        let isOld: Bool = try count(body)
+        let needsNewGrace: Bool = try count(body)
         guard let start = mutation?.beginRow(clustering: clustering, to: &writer) else { return }
-        if isOld { try writeRestartingGrace(body) } else { writer.write(body) }
+        if needsNewGrace { try writeRestartingGrace(body) } else { writer.write(body) }
         mutation?.endBody(start, &writer)
     }
 

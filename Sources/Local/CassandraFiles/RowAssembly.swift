@@ -3,7 +3,7 @@ import Primitives
 
 /// Collects a row's cells and writes them in Martlet's order: by column ID, column tombstone first, then by path.
 struct RowAssembly {
-    private struct Piece {
+    private struct TranslatedCell {
         var column: UInt16
         var kind: CassandraCell.Kind
         var timestamp: Int64
@@ -16,7 +16,7 @@ struct RowAssembly {
 
     private var marker: RowMarker?
     private var deletion: Deletion
-    private var pieces: [Piece] = []
+    private var cells: [TranslatedCell] = []
     /// Whether the row may contain data that its own tombstones shadow.
     private var hasDeletions: Bool
 
@@ -28,7 +28,7 @@ struct RowAssembly {
 
     /// - Throws: `InvalidValue` or `UnsupportedContents`.
     mutating func add(_ cell: CassandraCell, of row: CassandraRow, _ target: ColumnTarget) throws {
-        var piece = Piece(
+        var translated = TranslatedCell(
             column: target.id, kind: cell.kind, timestamp: cell.timestamp, ttl: cell.ttl, seconds: cell.seconds,
             value: [])
         let value: RawSpan = row.bytes.span.bytes.extracting(cell.value)
@@ -36,7 +36,7 @@ struct RowAssembly {
         case .dropped: return
         case .row: return addRowCell(cell)
         case .value(let form):
-            piece.value = try ColumnTarget.normalized(value, form) ?? [UInt8](copying: value)
+            translated.value = try ColumnTarget.normalized(value, form) ?? [UInt8](copying: value)
         case .counter:
             if cell.kind == .live {
                 let counter = try CassandraCounter(value)
@@ -44,27 +44,27 @@ struct RowAssembly {
                     throw UnsupportedContents(
                         "a legacy counter shard, which cannot be merged with those of other replicas")
                 }
-                piece.value = counter.context
-                piece.isCounter = true
+                translated.value = counter.context
+                translated.isCounter = true
             }
         case .list, .set, .map, .fields:
             guard let path = cell.path else {
                 hasDeletions = true
                 break
             }
-            let written: RawSpan = row.bytes.span.bytes.extracting(path)
-            let element: (path: [UInt8], value: [UInt8]?) = try target.element(written, value)
-            piece.path = element.path
-            piece.value = element.value ?? [UInt8](copying: value)
+            let sourcePath: RawSpan = row.bytes.span.bytes.extracting(path)
+            let element: (path: [UInt8], value: [UInt8]?) = try target.element(sourcePath, value)
+            translated.path = element.path
+            translated.value = element.value ?? [UInt8](copying: value)
             if case .map(let key, _) = target.kind, key.hasDecimals, cell.kind == .live {
-                var kept: Piece = piece
-                kept.column = HiddenColumn.writtenValues
-                kept.path = HiddenColumn.path(of: element.path, in: target.id)
-                kept.value = [UInt8](copying: written)
-                pieces.append(kept)
+                var hiddenCell: TranslatedCell = translated
+                hiddenCell.column = HiddenColumn.writtenValues
+                hiddenCell.path = HiddenColumn.path(of: element.path, in: target.id)
+                hiddenCell.value = [UInt8](copying: sourcePath)
+                cells.append(hiddenCell)
             }
         }
-        pieces.append(piece)
+        cells.append(translated)
     }
 
     /// Adds the cell of a compact table's placeholder column, which stands for the row itself.
@@ -82,12 +82,12 @@ struct RowAssembly {
         guard forms.contains(where: \.hasDecimals) else { return }
         // The hidden cell must live as long as any part of the row.
         var latest: Int64? = marker?.timestamp
-        for piece in pieces where piece.kind == .live { latest = max(piece.timestamp, latest ?? .min) }
+        for translated in cells where translated.kind == .live { latest = max(translated.timestamp, latest ?? .min) }
         guard let latest else { return }
         for (position, form) in forms.enumerated() where form.hasDecimals {
             guard let value = clustering[position] else { continue }
-            pieces.append(
-                Piece(
+            cells.append(
+                TranslatedCell(
                     column: HiddenColumn.writtenValues, kind: .live, timestamp: latest, ttl: 0, seconds: .max,
                     path: HiddenColumn.path(ofKey: position), value: value))
         }
@@ -95,46 +95,46 @@ struct RowAssembly {
 
     /// Returns false and appends nothing if the row is empty.
     mutating func write(to writer: inout ByteWriter) throws(InvalidValue) -> Bool {
-        if marker == nil, deletion.isNone, pieces.isEmpty { return false }
-        for index in pieces.indices.dropFirst() where RowAssembly.precedes(pieces[index], pieces[index - 1]) {
-            pieces.sort(by: RowAssembly.precedes)
+        if marker == nil, deletion.isNone, cells.isEmpty { return false }
+        for index in cells.indices.dropFirst() where RowAssembly.precedes(cells[index], cells[index - 1]) {
+            cells.sort(by: RowAssembly.precedes)
             break
         }
         guard hasDeletions else {
             encode(to: &writer)
             return true
         }
-        var whole = ByteWriter()
-        encode(to: &whole)
+        var encodedRow = ByteWriter()
+        encode(to: &encodedRow)
         do throws(DecodingError) {
-            return try RowMerge.apply(.none, to: whole.span, writer: &writer)
+            return try RowMerge.apply(.none, to: encodedRow.span, writer: &writer)
         } catch { throw InvalidValue("a row that cannot be assembled: \(error)") }
     }
 
     private func encode(to writer: inout ByteWriter) {
-        let base: Int64 = pieces.first?.timestamp ?? deletion.timestamp
+        let base: Int64 = cells.first?.timestamp ?? deletion.timestamp
         var row = RowWriter(marker: marker, baseTimestamp: base, deletion: deletion, to: &writer)
-        for piece in pieces {
-            switch piece.kind {
+        for translated in cells {
+            switch translated.kind {
             case .columnDeletion:
                 row.columnDeletion(
-                    column: piece.column, Deletion(timestamp: piece.timestamp, localSeconds: piece.seconds), to: &writer
+                    column: translated.column, Deletion(timestamp: translated.timestamp, localSeconds: translated.seconds), to: &writer
                 )
             case .tombstone:
                 row.tombstone(
-                    column: piece.column, timestamp: piece.timestamp, deletedSeconds: piece.seconds,
-                    path: piece.path?.span.bytes, to: &writer)
+                    column: translated.column, timestamp: translated.timestamp, deletedSeconds: translated.seconds,
+                    path: translated.path?.span.bytes, to: &writer)
             case .live:
                 row.live(
-                    column: piece.column, timestamp: piece.timestamp, ttl: piece.ttl, expiresSeconds: piece.seconds,
-                    path: piece.path?.span.bytes, value: piece.value.span.bytes, isCounter: piece.isCounter, to: &writer
+                    column: translated.column, timestamp: translated.timestamp, ttl: translated.ttl, expiresSeconds: translated.seconds,
+                    path: translated.path?.span.bytes, value: translated.value.span.bytes, isCounter: translated.isCounter, to: &writer
                 )
             }
         }
         row.finish(&writer)
     }
 
-    private static func precedes(_ a: Piece, _ b: Piece) -> Bool {
+    private static func precedes(_ a: TranslatedCell, _ b: TranslatedCell) -> Bool {
         if a.column != b.column { return a.column < b.column }
         if (a.kind == .columnDeletion) != (b.kind == .columnDeletion) { return a.kind == .columnDeletion }
         return ByteOrder.precedes(a.path ?? [], b.path ?? [])

@@ -24,9 +24,9 @@ package enum SchemaInference {
         var columns: [ColumnDefinition] = keys(first.partitionKey.map { ($0, false) }, .partitionKey, "key")
         columns += keys(first.clustering.map { ($0.type, $0.isDescending) }, .clustering, "column")
         var nextID: UInt16 = 1
-        for (kind, found) in [(ColumnKind.static, \SerializationHeader.statics), (.regular, \.regulars)] {
+        for (kind, columnsPath) in [(ColumnKind.static, \SerializationHeader.statics), (.regular, \.regulars)] {
             var types: [String: CQLType] = [:]
-            for column in headers.flatMap({ $0[keyPath: found] }) where !column.isEmptyType && !column.isUnused {
+            for column in headers.flatMap({ $0[keyPath: columnsPath] }) where !column.isEmptyType && !column.isUnused {
                 // Later SSTables may have more fields in a type.
                 guard let known = types[column.name], !column.type.isCompatible(known) else {
                     types[column.name] = column.type

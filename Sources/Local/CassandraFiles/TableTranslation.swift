@@ -51,11 +51,11 @@ package struct TableTranslation: Sendable {
             dropped[column.name] = max(column.droppedAt, dropped[column.name] ?? .min)
         }
         func targets(
-            _ columns: [SerializationHeader.Column], _ own: [ColumnDefinition]
+            _ columns: [SerializationHeader.Column], _ tableColumns: [ColumnDefinition]
         ) throws(InvalidValue) -> [ColumnTarget] {
             try columns.map { column throws(InvalidValue) in
                 try TableTranslation.target(
-                    of: column, among: own, table, header.format, droppedAt: dropped[column.name])
+                    of: column, among: tableColumns, table, header.format, droppedAt: dropped[column.name])
             }
         }
         self.statics = try targets(header.statics, isStaticRowTheRow ? table.regulars : table.statics)
@@ -65,11 +65,11 @@ package struct TableTranslation: Sendable {
     }
 
     private static func target(
-        of column: SerializationHeader.Column, among own: [ColumnDefinition], _ table: TableDefinition,
+        of column: SerializationHeader.Column, among tableColumns: [ColumnDefinition], _ table: TableDefinition,
         _ format: CassandraFormat, droppedAt: Int64?
     ) throws(InvalidValue) -> ColumnTarget {
         if column.isUnused { return ColumnTarget(.dropped) }
-        if let match = own.first(where: { $0.name == column.name }) {
+        if let match = tableColumns.first(where: { $0.name == column.name }) {
             if match.type.isCompatible(column.type) || format.isCassandra3 && match.type.canBeAltered(from: column.type) {
                 return ColumnTarget(match, droppedAt: droppedAt ?? .min)
             }
@@ -110,20 +110,20 @@ package struct TableTranslation: Sendable {
                 "its partition key is (\(names(header.partitionKey))), and that of \(table.name) is (\(names(key))).")
         }
         if hasHiddenClustering { return }
-        let fits: Bool =
+        let isCompatible: Bool =
             table.clustering.count == header.clustering.count
             && zip(table.clustering, header.clustering).allSatisfy {
                 $0.type.isCompatible($1.type) && $0.isDescending == $1.isDescending
             }
-        guard fits else {
+        guard isCompatible else {
             func described(_ columns: [(CQLType, Bool)]) -> String {
                 columns.map { $0.cqlName + ($1 ? " DESC" : "") }.joined(separator: ", ")
             }
-            let (own, theirs) = (
+            let (inTable, inFile) = (
                 described(table.clustering.map { ($0.type, $0.isDescending) }),
                 described(header.clustering.map { ($0.type, $0.isDescending) })
             )
-            throw InvalidValue("its clustering columns are (\(theirs)), and those of \(table.name) are (\(own)).")
+            throw InvalidValue("its clustering columns are (\(inFile)), and those of \(table.name) are (\(inTable)).")
         }
     }
 
@@ -140,8 +140,8 @@ package struct TableTranslation: Sendable {
         }
         var writer = ByteWriter(capacity: key.count)
         for (part, form) in zip(parts, keyEncodings) {
-            let own: [UInt8] = try ColumnTarget.normalized(part.span.bytes, form) ?? part
-            PartitionKey.appendComponent(own.span.bytes, to: &writer)
+            let normalized: [UInt8] = try ColumnTarget.normalized(part.span.bytes, form) ?? part
+            PartitionKey.appendComponent(normalized.span.bytes, to: &writer)
         }
         return writer.array()
     }
@@ -167,9 +167,9 @@ package struct TableTranslation: Sendable {
                 }
                 continue
             }
-            let own: [UInt8] = try ColumnTarget.normalized(value.span.bytes, column.form) ?? value
+            let normalized: [UInt8] = try ColumnTarget.normalized(value.span.bytes, column.form) ?? value
             try ComparableEncoder.append(
-                own.span.bytes, form: column.form, descending: column.isDescending, to: &writer)
+                normalized.span.bytes, form: column.form, descending: column.isDescending, to: &writer)
         }
         return writer.array()
     }
@@ -276,7 +276,7 @@ extension CQLType {
         switch (self, other) {
         case (.text, .ascii), (.blob, .text), (.blob, .ascii), (.timestamp, .bigint), (.bigint, .timestamp): true
         case (.custom, .custom), (.blob, .custom): self == other || self == .blob
-        case (.vector(_, let own), .vector(_, let theirs)) where own != theirs: false
+        case (.vector(_, let dimension), .vector(_, let otherDimension)) where dimension != otherDimension: false
         case (.userDefined, .userDefined), (.tuple, .tuple), (.tuple, .userDefined):
             // Types can only gain fields.
             isMultiCell == other.isMultiCell && parts.count >= other.parts.count

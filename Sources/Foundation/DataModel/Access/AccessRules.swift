@@ -48,7 +48,7 @@ package struct AccessRules: Hashable, Sendable {
 
     /// Revokes all permissions on a dropped resource and its descendants.
     package mutating func revokeAll(_ resource: AccessResource) {
-        for known in grants.keys where known.chain.contains(resource) { grants[known] = nil }
+        for grantedResource in grants.keys where grantedResource.chain.contains(resource) { grants[grantedResource] = nil }
     }
 
     /// Returns the role and all roles it is a direct or indirect member of, sorted.
@@ -69,8 +69,8 @@ package struct AccessRules: Hashable, Sendable {
     /// Returns the union of the roles' permissions on a resource, including those inherited from its ancestors.
     package func permissions(of names: [String], on resource: AccessResource) -> PermissionSet {
         var permissions: PermissionSet = []
-        for step in resource.chain {
-            guard let granted = grants[step] else { continue }
+        for scope in resource.chain {
+            guard let granted = grants[scope] else { continue }
             for name in names { permissions.formUnion(granted[name] ?? []) }
         }
         return permissions

@@ -10,10 +10,10 @@ package struct AddressRange: Hashable, Sendable, CustomStringConvertible {
         guard let address = InternetAddressText.bytes(String(parts[0])) else { return nil }
         var count: Int = address.count * 8
         if parts.count == 2 {
-            guard let given = Int(parts[1]), parts[1].first?.isNumber ?? false, (0...count).contains(given) else {
+            guard let prefixLength = Int(parts[1]), parts[1].first?.isNumber ?? false, (0...count).contains(prefixLength) else {
                 return nil
             }
-            count = given
+            count = prefixLength
         }
         self.prefixBitCount = count
         self.address = AddressRange.masked(address, count)
@@ -27,8 +27,8 @@ package struct AddressRange: Hashable, Sendable, CustomStringConvertible {
 
     private static func masked(_ address: [UInt8], _ bitCount: Int) -> [UInt8] {
         address.enumerated().map { index, byte in
-            let kept: Int = min(8, max(0, bitCount - index * 8))
-            return byte & ~UInt8(truncatingIfNeeded: 0xFF >> kept)
+            let prefixBits: Int = min(8, max(0, bitCount - index * 8))
+            return byte & ~UInt8(truncatingIfNeeded: 0xFF >> prefixBits)
         }
     }
 }

@@ -28,7 +28,7 @@ enum EnglishWords {
             ("icate", "ic"), ("ative", ""), ("alize", "al"), ("iciti", "ic"), ("ical", "ic"), ("ful", ""), ("ness", ""),
         ])
         stem.removeEnding()
-        stem.tidy()
+        stem.removeFinalLetter()
         return stem.letters
     }
 
@@ -54,7 +54,7 @@ enum EnglishWords {
 
         private func hasVowel(_ count: Int) -> Bool { (0..<count).contains { !isConsonant($0) } }
 
-        private func ends(_ ending: String) -> Int? {
+        private func startOfSuffix(_ ending: String) -> Int? {
             let bytes: String.UTF8View = ending.utf8
             guard letters.count >= bytes.count, letters.suffix(bytes.count).elementsEqual(bytes) else { return nil }
             return letters.count - bytes.count
@@ -73,23 +73,23 @@ enum EnglishWords {
             return !"wxy".utf8.contains(letters[count - 1])
         }
 
-        private mutating func cut(_ count: Int, _ ending: String = "") {
+        private mutating func replaceSuffix(_ count: Int, _ ending: String = "") {
             letters.removeSubrange(count...)
             letters += Array(ending.utf8)
         }
 
         mutating func removePlural() {
-            if let start = ends("sses") { return cut(start, "ss") }
-            if let start = ends("ies") { return cut(start, "i") }
-            if ends("ss") == nil, let start = ends("s") { cut(start) }
+            if let start = startOfSuffix("sses") { return replaceSuffix(start, "ss") }
+            if let start = startOfSuffix("ies") { return replaceSuffix(start, "i") }
+            if startOfSuffix("ss") == nil, let start = startOfSuffix("s") { replaceSuffix(start) }
         }
 
         mutating func removeTense() {
-            if let start = ends("eed") {
-                if measure(start) > 0 { cut(start, "ee") }
-            } else if let start = ends("ed") ?? ends("ing"), hasVowel(start) {
-                cut(start)
-                if ends("at") != nil || ends("bl") != nil || ends("iz") != nil {
+            if let start = startOfSuffix("eed") {
+                if measure(start) > 0 { replaceSuffix(start, "ee") }
+            } else if let start = startOfSuffix("ed") ?? startOfSuffix("ing"), hasVowel(start) {
+                replaceSuffix(start)
+                if startOfSuffix("at") != nil || startOfSuffix("bl") != nil || startOfSuffix("iz") != nil {
                     letters.append(UInt8(ascii: "e"))
                 } else if endsInDouble, let last = letters.last, !"lsz".utf8.contains(last) {
                     letters.removeLast()
@@ -97,14 +97,14 @@ enum EnglishWords {
                     letters.append(UInt8(ascii: "e"))
                 }
             }
-            if let start = ends("y"), hasVowel(start) { cut(start, "i") }
+            if let start = startOfSuffix("y"), hasVowel(start) { replaceSuffix(start, "i") }
         }
 
         /// Replaces the first matching suffix.
         mutating func replace(_ endings: [(String, String)]) {
             for (ending, other) in endings {
-                guard let start = ends(ending) else { continue }
-                if measure(start) > 0 { cut(start, other) }
+                guard let start = startOfSuffix(ending) else { continue }
+                if measure(start) > 0 { replaceSuffix(start, other) }
                 return
             }
         }
@@ -115,15 +115,15 @@ enum EnglishWords {
                 "ize", "al", "er", "ic", "ou",
             ]
             for ending in endings {
-                guard let start = ends(ending) else { continue }
+                guard let start = startOfSuffix(ending) else { continue }
                 let isCut: Bool = ending != "ion" || start > 0 && "st".utf8.contains(letters[start - 1])
-                if measure(start) > 1, isCut { cut(start) }
+                if measure(start) > 1, isCut { replaceSuffix(start) }
                 return
             }
         }
 
-        mutating func tidy() {
-            if let start = ends("e"), measure(start) > 1 || measure(start) == 1 && !endsShort(start) { cut(start) }
+        mutating func removeFinalLetter() {
+            if let start = startOfSuffix("e"), measure(start) > 1 || measure(start) == 1 && !endsShort(start) { replaceSuffix(start) }
             if endsInDouble, letters.last == UInt8(ascii: "l"), measure(letters.count) > 1 { letters.removeLast() }
         }
     }

@@ -18,7 +18,7 @@ public struct TextAnalysis: Hashable, Sendable {
     /// Applies Unicode normalization form C.
     var normalizes = false
     /// Removes diacritics.
-    var foldsMarks = false
+    var removesDiacritics = false
     var stems = false
     var skipsStopWords = false
 
@@ -33,7 +33,7 @@ public struct TextAnalysis: Hashable, Sendable {
         case .attached:
             if index.options["case_sensitive"]?.lowercased() == "false" { letters = .lowercase }
             normalizes = isOn("normalize")
-            foldsMarks = isOn("ascii")
+            removesDiacritics = isOn("ascii")
         case .sasi:
             guard let name = index.options["analyzer_class"]?.split(separator: ".").last else {
                 if !isOn("analyzed") { return nil }
@@ -85,16 +85,16 @@ public struct TextAnalysis: Hashable, Sendable {
         case .uppercase: text = text.uppercased()
         }
         if normalizes { text = String(String.UnicodeScalarView(text._nfc)) }
-        if foldsMarks { text = TextAnalysis.withoutMarks(text) }
+        if removesDiacritics { text = TextAnalysis.withoutDiacritics(text) }
         return text
     }
 
     /// Removes diacritics from Latin letters and expands ligatures.
-    private static func withoutMarks(_ text: String) -> String {
+    private static func withoutDiacritics(_ text: String) -> String {
         if text.utf8.allSatisfy({ $0 < 0x80 }) { return text }
         var plain = String.UnicodeScalarView()
         for scalar in text._nfd {
-            if let letters = joined[scalar] {
+            if let letters = asciiEquivalents[scalar] {
                 plain.append(contentsOf: letters.unicodeScalars)
             } else if scalar.properties.canonicalCombiningClass == .notReordered || plain.last?.isASCII != true {
                 plain.append(scalar)
@@ -103,7 +103,7 @@ public struct TextAnalysis: Hashable, Sendable {
         return String(plain)
     }
 
-    private static let joined: [Unicode.Scalar: String] = [
+    private static let asciiEquivalents: [Unicode.Scalar: String] = [
         "Æ": "AE", "æ": "ae", "Œ": "OE", "œ": "oe", "ß": "ss", "ẞ": "SS", "Ø": "O", "ø": "o", "Ł": "L", "ł": "l",
         "Đ": "D", "đ": "d", "Ð": "D", "ð": "d", "Þ": "TH", "þ": "th", "Ħ": "H", "ħ": "h", "ı": "i", "ĸ": "q",
         "Ŋ": "N", "ŋ": "n", "Ŧ": "T", "ŧ": "t", "ﬁ": "fi", "ﬂ": "fl", "‘": "'", "’": "'", "“": "\"", "”": "\"",

@@ -11,7 +11,7 @@ public enum CounterContext {
 
     /// Returns the sum of all shards. Wraps on overflow, as in Cassandra.
     public static func total(of context: RawSpan) throws(DecodingError) -> Int64 {
-        try checkShape(context)
+        try checkLength(context)
         var sum: Int64 = 0
         var offset = 24
         while offset < context.byteCount {
@@ -24,8 +24,8 @@ public enum CounterContext {
 
     /// Merges two contexts and appends the result.
     public static func merge(_ left: RawSpan, _ right: RawSpan, to writer: inout ByteWriter) throws(DecodingError) {
-        try checkShape(left)
-        try checkShape(right)
+        try checkLength(left)
+        try checkLength(right)
         var leftOffset = 0
         var rightOffset = 0
         while leftOffset < left.byteCount || rightOffset < right.byteCount {
@@ -65,7 +65,7 @@ public enum CounterContext {
 
     /// Returns a node's shard, or nil if it has none.
     public static func shard(of node: UUID, in context: RawSpan) throws(DecodingError) -> Shard? {
-        try checkShape(context)
+        try checkLength(context)
         var reader = ByteReader(context)
         while !reader.isAtEnd {
             let high: UInt64 = try reader.readUInt64()
@@ -86,7 +86,7 @@ public enum CounterContext {
     public static func increment(
         _ context: RawSpan, node: UUID, delta: Int64, to writer: inout ByteWriter
     ) throws(DecodingError) {
-        try checkShape(context)
+        try checkLength(context)
         var reader = ByteReader(context)
         var isDone = false
         while !reader.isAtEnd {
@@ -94,14 +94,14 @@ public enum CounterContext {
             let low = try reader.readUInt64()
             let clock = try reader.readInt64()
             let count = try reader.readInt64()
-            let isOwn: Bool = high == node.high && low == node.low
-            if !isDone, !isOwn, (node.high, node.low) < (high, low) {
+            let isLocalShard: Bool = high == node.high && low == node.low
+            if !isDone, !isLocalShard, (node.high, node.low) < (high, low) {
                 writeShard(node, clock: 1, count: delta, to: &writer)
                 isDone = true
             }
             let shard = UUID(high: high, low: low)
-            writeShard(shard, clock: isOwn ? clock &+ 1 : clock, count: isOwn ? count &+ delta : count, to: &writer)
-            if isOwn { isDone = true }
+            writeShard(shard, clock: isLocalShard ? clock &+ 1 : clock, count: isLocalShard ? count &+ delta : count, to: &writer)
+            if isLocalShard { isDone = true }
         }
         if !isDone { writeShard(node, clock: 1, count: delta, to: &writer) }
     }
@@ -122,7 +122,7 @@ public enum CounterContext {
         return leftCount >= rightCount
     }
 
-    private static func checkShape(_ context: RawSpan) throws(DecodingError) {
+    private static func checkLength(_ context: RawSpan) throws(DecodingError) {
         guard context.byteCount % shardByteCount == 0 else {
             throw .invalid(offset: 0, what: "a counter context with a partial shard")
         }

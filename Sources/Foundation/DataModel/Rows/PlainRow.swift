@@ -28,13 +28,13 @@ public struct PlainRow {
         guard bytes.count >= 9, let start = bytes.baseAddress else { return nil }
         let flags = RowFlags(rawValue: unsafe start.load(as: UInt8.self))
         guard flags.isSubset(of: [.marker, .markerExpires, .mortal]) else { return nil }
-        var headByteCount = 9
+        var headerByteCount = 9
         var expires: Int64 = .max
         if flags.contains(.markerExpires) {
             guard bytes.count >= 21, flags.contains(.marker) else { return nil }
             guard unsafe start.loadUnaligned(fromByteOffset: 9, as: UInt32.self) != 0 else { return nil }
             expires = Int64(bigEndian: unsafe start.loadUnaligned(fromByteOffset: 13, as: Int64.self))
-            headByteCount = 21
+            headerByteCount = 21
         }
         self.flags = flags
         self.baseTimestamp = Int64(bigEndian: unsafe start.loadUnaligned(fromByteOffset: 1, as: Int64.self))
@@ -42,7 +42,7 @@ public struct PlainRow {
         self.column = -1
         self.cellFlags = CellFlags(rawValue: 0)
         self.timestamp = baseTimestamp
-        self.cursor = unsafe start + headByteCount
+        self.cursor = unsafe start + headerByteCount
         self.end = unsafe start + bytes.count
         self.sawDeletionTime = flags.contains(.markerExpires)
     }
@@ -51,10 +51,10 @@ public struct PlainRow {
     @inlinable
     @inline(__always)
     public mutating func next() -> Bool {
-        let left: Int = unsafe end - cursor
-        guard left >= 3 else {
+        let remaining: Int = unsafe end - cursor
+        guard remaining >= 3 else {
             // The flags must be those that a merge would write.
-            return stop(left == 0 && sawDeletionTime == flags.contains(.mortal))
+            return stop(remaining == 0 && sawDeletionTime == flags.contains(.mortal))
         }
         let next = Int(UInt16(bigEndian: unsafe cursor.loadUnaligned(as: UInt16.self)))
         let cell: UInt8 = unsafe cursor.load(fromByteOffset: 2, as: UInt8.self)
@@ -65,21 +65,21 @@ public struct PlainRow {
         timestamp = baseTimestamp
         var offset = 3
         if cell != 0 {
-            offset = readTimes(cell, left)
+            offset = readTimes(cell, remaining)
             if offset == 0 { return stop(false) }
         }
         if cell & 0x01 == 0 {
-            guard left > offset else { return stop(false) }
+            guard remaining > offset else { return stop(false) }
             var length = Int(unsafe cursor.load(fromByteOffset: offset, as: UInt8.self))
             offset &+= 1
             if length >= 0x80 {
-                guard length < 0xC0, left > offset else { return stop(false) }
+                guard length < 0xC0, remaining > offset else { return stop(false) }
                 length = (length & 0x3F) << 8 | Int(unsafe cursor.load(fromByteOffset: offset, as: UInt8.self))
                 offset &+= 1
                 guard length >= 0x80 else { return stop(false) }
             }
             offset &+= length
-            guard left >= offset else { return stop(false) }
+            guard remaining >= offset else { return stop(false) }
         }
         unsafe cursor += offset
         return true
@@ -87,11 +87,11 @@ public struct PlainRow {
 
     /// Reads a cell's time fields. Returns the offset after them, or 0 if they are truncated.
     @inlinable
-    mutating func readTimes(_ cell: UInt8, _ left: Int) -> Int {
+    mutating func readTimes(_ cell: UInt8, _ remaining: Int) -> Int {
         let hasOwnTimestamp: Bool = cell & 0x04 != 0
         let hasDeletionTime: Bool = cell & 0x03 != 0
         let needed: Int = 3 &+ (hasOwnTimestamp ? 8 : 0) &+ (cell & 0x02 != 0 ? 4 : 0) &+ (hasDeletionTime ? 8 : 0)
-        guard left >= needed else { return 0 }
+        guard remaining >= needed else { return 0 }
         if hasOwnTimestamp {
             timestamp = Int64(bigEndian: unsafe cursor.loadUnaligned(fromByteOffset: 3, as: Int64.self))
             // A merge would not repeat the row's base timestamp.
@@ -106,8 +106,8 @@ public struct PlainRow {
 
     @inlinable
     @inline(__always)
-    mutating func stop(_ isWhole: Bool) -> Bool {
-        isPlain = isWhole
+    mutating func stop(_ isComplete: Bool) -> Bool {
+        isPlain = isComplete
         return false
     }
 

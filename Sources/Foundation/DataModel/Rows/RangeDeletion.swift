@@ -67,10 +67,10 @@ public struct RangeDeletions: Equatable, Sendable {
             }
             let start: [UInt8] = RangeDeletions.greater(old.start, position)
             RangeDeletions.append(RangeDeletion(start: position, end: start, deletion: range.deletion), to: &pieces)
-            let shared: [UInt8] = RangeDeletions.lesser(old.end, range.end)
-            let stronger: Deletion = old.deletion.merged(with: range.deletion)
-            RangeDeletions.append(RangeDeletion(start: start, end: shared, deletion: stronger), to: &pieces)
-            position = RangeDeletions.greater(position, shared)
+            let overlapEnd: [UInt8] = RangeDeletions.lesser(old.end, range.end)
+            let newerDeletion: Deletion = old.deletion.merged(with: range.deletion)
+            RangeDeletions.append(RangeDeletion(start: start, end: overlapEnd, deletion: newerDeletion), to: &pieces)
+            position = RangeDeletions.greater(position, overlapEnd)
             let rest: [UInt8] = RangeDeletions.greater(old.start, range.end)
             RangeDeletions.append(RangeDeletion(start: rest, end: old.end, deletion: old.deletion), to: &pieces)
             if ByteOrder.precedes(range.end, old.end) { position = range.end }
@@ -143,17 +143,17 @@ public struct RangeDeletions: Equatable, Sendable {
         return ranges[first..<max(first, last)]
     }
 
-    public mutating func removeAll(where isGone: (RangeDeletion) -> Bool) {
-        ranges.removeAll(where: isGone)
+    public mutating func removeAll(where shouldRemove: (RangeDeletion) -> Bool) {
+        ranges.removeAll(where: shouldRemove)
     }
 
-    /// Binary search. `isLate` must be false for a prefix of the ranges and true for the rest.
-    private func firstIndex(where isLate: (RangeDeletion) -> Bool) -> Int {
+    /// Binary search. `predicate` must be false for a prefix of the ranges and true for the rest.
+    private func firstIndex(where predicate: (RangeDeletion) -> Bool) -> Int {
         var low = 0
         var high: Int = ranges.count
         while low < high {
             let middle: Int = (low + high) / 2
-            if isLate(ranges[middle]) { high = middle } else { low = middle + 1 }
+            if predicate(ranges[middle]) { high = middle } else { low = middle + 1 }
         }
         return low
     }

@@ -18,8 +18,8 @@ public enum RowMerge {
         let deletion: Deletion = leftRow.deletion.merged(with: rightRow.deletion)
         let covering: Deletion = deletion.merged(with: shadow)
         let marker: RowMarker? = uncovered(later(leftRow.marker, rightRow.marker), covering)
-        let kept: Deletion = shadow.timestamp >= deletion.timestamp ? .none : deletion
-        var output = CellOutput(marker: marker, deletion: kept, covering: covering, writer: &writer)
+        let rowDeletion: Deletion = shadow.timestamp >= deletion.timestamp ? .none : deletion
+        var output = CellOutput(marker: marker, deletion: rowDeletion, covering: covering, writer: &writer)
         var leftCell: Cell? = try leftRow.next()
         var rightCell: Cell? = try rightRow.next()
         while true {
@@ -39,7 +39,7 @@ public enum RowMerge {
                 } else if order > 0 {
                     output.add(b, right, &writer)
                 } else {
-                    try output.addBoth(a, left, b, right, &writer)
+                    try output.addReconciled(a, left, b, right, &writer)
                 }
                 if order <= 0 { leftCell = try leftRow.next() }
                 if order >= 0 { rightCell = try rightRow.next() }
@@ -54,9 +54,9 @@ public enum RowMerge {
     {
         var source = try RowReader(row)
         let covering: Deletion = source.deletion.merged(with: shadow)
-        let kept: Deletion = shadow.timestamp >= source.deletion.timestamp ? .none : source.deletion
+        let rowDeletion: Deletion = shadow.timestamp >= source.deletion.timestamp ? .none : source.deletion
         var output = CellOutput(
-            marker: uncovered(source.marker, covering), deletion: kept, covering: covering, writer: &writer)
+            marker: uncovered(source.marker, covering), deletion: rowDeletion, covering: covering, writer: &writer)
         while let cell = try source.next() { output.add(cell, row, &writer) }
         return output.finish(&writer)
     }
@@ -124,7 +124,7 @@ private struct CellOutput {
         row?.copy(cell, from: source, to: &writer)
     }
 
-    mutating func addBoth(
+    mutating func addReconciled(
         _ a: Cell, _ left: RawSpan, _ b: Cell, _ right: RawSpan, _ writer: inout ByteWriter
     ) throws(DecodingError) {
         if a.flags.contains(.columnDeletion) {

@@ -43,7 +43,7 @@ public enum RowPurge {
                 marker: marker, baseTimestamp: marker?.timestamp ?? timestamp, deletion: deletion, to: &writer)
         }
         let start: Int = writer.count
-        var isAnything: Bool = marker != nil || !deletion.isNone
+        var hasContent: Bool = marker != nil || !deletion.isNone
         var hasLeftView: Bool = false
         while let cell = try source.next() {
             let isLive: Bool = cell.isLive(at: now)
@@ -54,7 +54,7 @@ public enum RowPurge {
             // The cells of a row that has left a view are purged together with the tombstone that hid them.
             if hasLeftView, isLive { continue }
             // Preserved key values alone do not keep a row.
-            if cell.column != HiddenColumn.writtenValues { isAnything = true } else if !isAnything { break }
+            if cell.column != HiddenColumn.writtenValues { hasContent = true } else if !hasContent { break }
             begin(cell.timestamp, &writer)
             if isLive || cell.isTombstone {
                 output?.copy(cell, from: row, to: &writer)
@@ -65,7 +65,7 @@ public enum RowPurge {
                     path: cell.flags.contains(.path) ? path : nil, to: &writer)
             }
         }
-        guard isAnything else {
+        guard hasContent else {
             writer.truncate(to: start)
             return false
         }

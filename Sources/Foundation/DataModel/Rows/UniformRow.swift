@@ -42,17 +42,17 @@ public struct UniformRow {
     public mutating func next() -> Bool {
         var start: UnsafeRawPointer = unsafe cursor + 4
         guard unsafe start <= end else { return false }
-        let head = UInt32(bigEndian: unsafe cursor.loadUnaligned(as: UInt32.self))
+        let header = UInt32(bigEndian: unsafe cursor.loadUnaligned(as: UInt32.self))
         // The flags, which must be zero, and the first byte of the length.
-        var length = Int(head & 0xFFFF)
+        var length = Int(header & 0xFFFF)
         if length >= 0x80 {
             guard length < 0xC0, unsafe start < end else { return false }
             length = (length & 0x3F) &<< 8 | Int(unsafe start.load(as: UInt8.self))
             guard length >= 0x80 else { return false }
             unsafe start += 1
         }
-        guard unsafe start + length <= end, Int(head &>> 16) > column else { return false }
-        column = Int(head &>> 16)
+        guard unsafe start + length <= end, Int(header &>> 16) > column else { return false }
+        column = Int(header &>> 16)
         valueByteCount = length
         unsafe cursor = start + length
         return true
@@ -75,11 +75,11 @@ public struct UniformRow {
         let shared: Int = unsafe min(end - cursor, older.end - older.cursor)
         var offset = 0
         while offset <= shared &- 4 {
-            let head: UInt32 = unsafe cursor.loadUnaligned(fromByteOffset: offset, as: UInt32.self)
-            guard unsafe head == older.cursor.loadUnaligned(fromByteOffset: offset, as: UInt32.self),
-                UInt32(littleEndian: head) & 0x80FF_0000 == 0
+            let header: UInt32 = unsafe cursor.loadUnaligned(fromByteOffset: offset, as: UInt32.self)
+            guard unsafe header == older.cursor.loadUnaligned(fromByteOffset: offset, as: UInt32.self),
+                UInt32(littleEndian: header) & 0x80FF_0000 == 0
             else { break }
-            offset &+= 4 &+ Int(UInt32(littleEndian: head) >> 24)
+            offset &+= 4 &+ Int(UInt32(littleEndian: header) >> 24)
         }
         if unsafe cursor + offset == end, unsafe older.cursor + offset == older.end { return true }
         while next() {

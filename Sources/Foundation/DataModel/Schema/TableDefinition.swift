@@ -23,7 +23,7 @@ public struct TableDefinition: Hashable, Sendable {
     @usableFromInline
     final class Shared: Sendable {
         @usableFromInline let content: Content
-        private let knownDigest = Mutex<UUID?>(nil)
+        private let cachedDigest = Mutex<UUID?>(nil)
 
         init(_ content: Content) {
             self.content = content
@@ -31,9 +31,9 @@ public struct TableDefinition: Hashable, Sendable {
 
         /// - Parameter make: computes the digest on first use.
         func digest(_ make: () -> UUID) -> UUID {
-            knownDigest.withLock { known in
-                let digest: UUID = known ?? make()
-                known = digest
+            cachedDigest.withLock { cached in
+                let digest: UUID = cached ?? make()
+                cached = digest
                 return digest
             }
         }
@@ -45,16 +45,16 @@ public struct TableDefinition: Hashable, Sendable {
         keyspace: String, name: String, id: UUID, columns: [ColumnDefinition], droppedColumns: [DroppedColumn] = [],
         options: TableOptions = TableOptions(), nextColumnID: UInt16
     ) {
-        func named(_ kind: ColumnKind) -> [ColumnDefinition] {
+        func sortedByName(_ kind: ColumnKind) -> [ColumnDefinition] {
             columns.filter { $0.kind == kind }.sorted { TableDefinition.precedes($0.name, $1.name) }
         }
-        func placed(_ kind: ColumnKind) -> [ColumnDefinition] {
+        func sortedByPosition(_ kind: ColumnKind) -> [ColumnDefinition] {
             columns.filter { $0.kind == kind }.sorted { $0.position < $1.position }
         }
         self.shared = Shared(
             Content(
-                keyspace: keyspace, name: name, id: id, partitionKey: placed(.partitionKey),
-                clustering: placed(.clustering), statics: named(.static), regulars: named(.regular),
+                keyspace: keyspace, name: name, id: id, partitionKey: sortedByPosition(.partitionKey),
+                clustering: sortedByPosition(.clustering), statics: sortedByName(.static), regulars: sortedByName(.regular),
                 droppedColumns: droppedColumns, options: options, nextColumnID: nextColumnID))
     }
 

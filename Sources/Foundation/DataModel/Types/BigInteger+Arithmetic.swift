@@ -211,11 +211,11 @@ extension BigInteger {
     private static func divide(_ dividend: [UInt32], _ divisor: [UInt32]) -> ([UInt32], [UInt32]) {
         let size: Int = divisor.count
         let shift: Int = divisor[size - 1].leadingZeroBitCount
-        let below: [UInt32] = shifted(divisor, by: shift, count: size)
+        let normalizedDivisor: [UInt32] = shifted(divisor, by: shift, count: size)
         var rest: [UInt32] = shifted(dividend, by: shift, count: dividend.count + 1)
         var quotient: [UInt32] = Array(repeating: 0, count: dividend.count - size + 1)
-        let top = UInt64(below[size - 1])
-        let second = UInt64(below[size - 2])
+        let top = UInt64(normalizedDivisor[size - 1])
+        let second = UInt64(normalizedDivisor[size - 2])
         for limbIndex in quotient.indices.reversed() {
             let high: UInt64 = UInt64(rest[limbIndex + size]) << 32 | UInt64(rest[limbIndex + size - 1])
             var guess: UInt64 = high / top
@@ -225,9 +225,9 @@ extension BigInteger {
                 left += top
                 if left >> 32 != 0 { break }
             }
-            if subtract(below, times: guess, from: &rest, at: limbIndex) {
+            if subtract(normalizedDivisor, times: guess, from: &rest, at: limbIndex) {
                 guess -= 1
-                addBack(below, to: &rest, at: limbIndex)
+                addBack(normalizedDivisor, to: &rest, at: limbIndex)
             }
             quotient[limbIndex] = UInt32(truncatingIfNeeded: guess)
         }

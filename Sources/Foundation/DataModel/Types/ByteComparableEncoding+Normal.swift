@@ -49,7 +49,7 @@ extension ByteComparableEncoding {
                 if isMap { _ = try behind.next() }
             }
             isFirst = false
-            if isMap, let held = try ahead.next(), !parts[1].isNormal(held) { return false }
+            if isMap, let entryValue = try ahead.next(), !parts[1].isNormal(entryValue) { return false }
         }
         return true
     }
@@ -86,8 +86,8 @@ extension ByteComparableEncoding {
         var entries: [(key: [UInt8], value: [UInt8])] = []
         while let key = try reader.next() {
             let normalKey: [UInt8] = try parts[0].normal(key)
-            guard let held = try reader.next() else { break }
-            entries.append((key: normalKey, value: try parts[1].normal(held)))
+            guard let entryValue = try reader.next() else { break }
+            entries.append((key: normalKey, value: try parts[1].normal(entryValue)))
         }
         return CollectionValue.map(entries, keyForm: parts[0])
     }

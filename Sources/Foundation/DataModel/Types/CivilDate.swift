@@ -127,9 +127,9 @@ struct DateScanner {
     mutating func date(isStrict: Bool = false) -> CivilDate? {
         let isNegative: Bool = accept("-")
         let hasSign: Bool = isNegative || accept("+")
-        let short: Int = isStrict ? 2 : 1
-        guard let year = digits(4...(isStrict && !hasSign ? 4 : 9)), accept("-"), let month = digits(short...2),
-            accept("-"), let day = digits(short...2)
+        let minimumDigitCount: Int = isStrict ? 2 : 1
+        guard let year = digits(4...(isStrict && !hasSign ? 4 : 9)), accept("-"), let month = digits(minimumDigitCount...2),
+            accept("-"), let day = digits(minimumDigitCount...2)
         else { return nil }
         let date = CivilDate(year: isNegative ? -year : year, month: month, day: day)
         return date.isValid ? date : nil

@@ -231,16 +231,16 @@ public enum ComparableDecoder {
     private static func decodeDecimal(
         _ reader: inout ByteReader, mask: UInt8, into writer: inout ByteWriter
     ) throws(DecodingError) {
-        guard let inner = try readDecimalSign(&reader, mask: mask) else {
+        guard let digitMask = try readDecimalSign(&reader, mask: mask) else {
             writer.write(Int32(0))
             return writer.write(UInt8(0))
         }
         let start: Int = reader.offset
-        let exponent: [UInt8] = try decodeInteger(&reader, mask: inner)
+        let exponent: [UInt8] = try decodeInteger(&reader, mask: digitMask)
         var digits: [UInt8] = []
         while true {
             let offset: Int = reader.offset
-            let pair: UInt8 = try reader.readUInt8() ^ inner
+            let pair: UInt8 = try reader.readUInt8() ^ digitMask
             if pair == ComparableEncoder.terminator { break }
             guard pair <= 100, digits.count <= DecimalNumber.maximumDigitCount else {
                 throw .invalid(offset: offset, what: "a decimal with impossible digits")
@@ -248,16 +248,16 @@ public enum ComparableDecoder {
             digits.append((pair - 1) / 10)
             digits.append((pair - 1) % 10)
         }
-        guard let places = BigInteger.int64(exponent.span.bytes),
-            let value = DecimalNumber(isNegative: inner != mask, digits: digits, exponent: places).valueBytes
+        guard let exponentValue = BigInteger.int64(exponent.span.bytes),
+            let value = DecimalNumber(isNegative: digitMask != mask, digits: digits, exponent: exponentValue).valueBytes
         else { throw .invalid(offset: start, what: "a decimal with an impossible exponent") }
         writer.write(value)
     }
 
     private static func skipDecimal(_ reader: inout ByteReader, mask: UInt8) throws(DecodingError) {
-        guard let inner = try readDecimalSign(&reader, mask: mask) else { return }
-        try skipInteger(&reader, mask: inner)
-        while try reader.readUInt8() ^ inner != ComparableEncoder.terminator {}
+        guard let digitMask = try readDecimalSign(&reader, mask: mask) else { return }
+        try skipInteger(&reader, mask: digitMask)
+        while try reader.readUInt8() ^ digitMask != ComparableEncoder.terminator {}
     }
 
     // MARK: Compound types

@@ -144,17 +144,17 @@ public enum ComparableEncoder {
     private static func appendDecimal(_ number: DecimalNumber, mask: UInt8, to writer: inout ByteWriter) {
         if number.digits.isEmpty { return writer.write(0x02 ^ mask) }
         writer.write((number.isNegative ? 0x01 : 0x03) ^ mask)
-        let inner: UInt8 = number.isNegative ? ~mask : mask
+        let digitMask: UInt8 = number.isNegative ? ~mask : mask
         let exponent: [UInt8] = BigInteger.bytes(of: number.exponent)
-        appendInteger(exponent.span.bytes, mask: inner, to: &writer)
+        appendInteger(exponent.span.bytes, mask: digitMask, to: &writer)
         var index = 0
         while index < number.digits.count {
             let first: UInt8 = number.digits[index]
             let second: UInt8 = index + 1 < number.digits.count ? number.digits[index + 1] : 0
-            writer.write((first * 10 + second + 1) ^ inner)
+            writer.write((first * 10 + second + 1) ^ digitMask)
             index += 2
         }
-        writer.write(terminator ^ inner)
+        writer.write(terminator ^ digitMask)
     }
 
     private static func appendParts(

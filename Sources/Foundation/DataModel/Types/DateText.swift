@@ -48,8 +48,8 @@ package enum TimeOfDay {
         else { return nil }
         var fraction = 0
         if scanner.accept(".") {
-            guard let read = scanner.fraction(places: 9, atMost: 9) else { return nil }
-            fraction = read
+            guard let parsed = scanner.fraction(places: 9, atMost: 9) else { return nil }
+            fraction = parsed
         }
         guard scanner.isAtEnd else { return nil }
         return Int64((hour * 60 + minute) * 60 + second) * 1_000_000_000 + Int64(fraction)
@@ -100,28 +100,28 @@ package enum TimestampText {
     private static func parse(_ text: String) -> Int64? {
         var scanner = DateScanner(text)
         guard let date = scanner.date() else { return nil }
-        var ofDay = 0
+        var millisecondOfDay = 0
         var isBeforeZone = scanner.next == UInt8(ascii: " ")
         if scanner.accept("T") || isBeforeZone && scanner.accept(" ") {
             let isTime: Bool = scanner.next.map { $0 >= UInt8(ascii: "0") && $0 <= UInt8(ascii: "9") } ?? false
             if isTime || !isBeforeZone {
-                guard let read = timeOfDay(&scanner) else { return nil }
-                ofDay = read
+                guard let parsed = timeOfDay(&scanner) else { return nil }
+                millisecondOfDay = parsed
                 isBeforeZone = scanner.accept(" ")
             }
         }
         let zoneSeconds: Int
         if !scanner.isAtEnd {
-            guard let read = zoneMinutes(&scanner), scanner.isAtEnd else { return nil }
-            zoneSeconds = read * 60
+            guard let parsed = zoneMinutes(&scanner), scanner.isAtEnd else { return nil }
+            zoneSeconds = parsed * 60
         } else if isBeforeZone {
             return nil
         } else {
-            let shown: Int = date.daysSinceEpoch * 86_400 + ofDay / 1_000
-            zoneSeconds = LocalZone.secondsAheadOfUTC(whenShowing: Int64(shown))
+            let localSeconds: Int = date.daysSinceEpoch * 86_400 + millisecondOfDay / 1_000
+            zoneSeconds = LocalZone.secondsAheadOfUTC(whenShowing: Int64(localSeconds))
         }
         let days: Int128 = Int128(date.daysSinceEpoch) * Int128(millisecondsPerDay)
-        return Int64(exactly: days + Int128(ofDay - zoneSeconds * 1_000))
+        return Int64(exactly: days + Int128(millisecondOfDay - zoneSeconds * 1_000))
     }
 
     /// Reads `HH:MM[:SS[.fff]]` into milliseconds.
@@ -154,8 +154,8 @@ package enum TimestampText {
         var hours: Int = first
         var minutes = 0
         if scanner.accept(":") {
-            guard let read = scanner.digits(2...2) else { return nil }
-            minutes = read
+            guard let parsed = scanner.digits(2...2) else { return nil }
+            minutes = parsed
         } else if first > 99 {
             hours = first / 100
             minutes = first % 100
@@ -179,13 +179,13 @@ package enum TimestampText {
     /// - Parameter separator: goes between date and time: `T` in CQL, a space in JSON.
     package static func text(_ milliseconds: Int64, separator: String = "T") -> String {
         var days: Int64 = milliseconds / millisecondsPerDay
-        var ofDay: Int64 = milliseconds % millisecondsPerDay
-        if ofDay < 0 {
-            ofDay += millisecondsPerDay
+        var millisecondOfDay: Int64 = milliseconds % millisecondsPerDay
+        if millisecondOfDay < 0 {
+            millisecondOfDay += millisecondsPerDay
             days -= 1
         }
         let date: String = CivilDate(daysSinceEpoch: Int(days)).text(marksLongYears: false)
-        let clock: String = TimeOfDay.clock(Int(ofDay / 1_000))
-        return "\(date)\(separator)\(clock).\(CivilDate.padded(Int(ofDay % 1_000), 3))Z"
+        let clock: String = TimeOfDay.clock(Int(millisecondOfDay / 1_000))
+        return "\(date)\(separator)\(clock).\(CivilDate.padded(Int(millisecondOfDay % 1_000), 3))Z"
     }
 }

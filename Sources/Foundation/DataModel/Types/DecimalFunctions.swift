@@ -15,11 +15,11 @@ package enum DecimalFunctions {
             throw ArithmeticFailure(number.unscaled.isNegative ? "Underflow" : "Overflow")
         }
         let digitCount: Int = resultDigitCount(number)
-        let space = FixedPoint(digitCount: digitCount + guardDigitCount + 11)
-        let argument: BigInteger = space.fixed(number)
-        let power: Int64 = space.flooredQuotient(argument, space.logarithmOfTen)
-        let rest: BigInteger = argument - space.logarithmOfTen * BigInteger(power)
-        return DecimalValue(space.exponential(rest), scale: space.digitCount - Int(power)).rounded(toDigits: digitCount)
+        let fixedPoint = FixedPoint(digitCount: digitCount + guardDigitCount + 11)
+        let argument: BigInteger = fixedPoint.fixed(number)
+        let power: Int64 = fixedPoint.flooredQuotient(argument, fixedPoint.logarithmOfTen)
+        let rest: BigInteger = argument - fixedPoint.logarithmOfTen * BigInteger(power)
+        return DecimalValue(fixedPoint.exponential(rest), scale: fixedPoint.digitCount - Int(power)).rounded(toDigits: digitCount)
     }
 
     /// The natural logarithm.
@@ -39,10 +39,10 @@ package enum DecimalFunctions {
         try check(number)
         let (fixed, digitCount) = fixedLogarithm(number)
         if fixed.isZero { return fixed }
-        let space = FixedPoint(digitCount: digitCount + guardDigitCount)
-        let ten = DecimalValue(space.logarithmOfTen, scale: space.digitCount)
+        let fixedPoint = FixedPoint(digitCount: digitCount + guardDigitCount)
+        let logarithmOfTen = DecimalValue(fixedPoint.logarithmOfTen, scale: fixedPoint.digitCount)
         let places: Int = digitCount + guardDigitCount / 2 - fixed.leadingExponent
-        return try fixed.divided(by: ten, scale: places, roundsHalfToEven: true).rounded(toDigits: digitCount)
+        return try fixed.divided(by: logarithmOfTen, scale: places, roundsHalfToEven: true).rounded(toDigits: digitCount)
     }
 
     private static func check(_ number: DecimalValue) throws(ArithmeticFailure) {
@@ -63,11 +63,11 @@ package enum DecimalFunctions {
         let fromOne: DecimalValue = number.subtracting(DecimalValue(.one, scale: 0))
         if fromOne.isZero { return (.zero, digitCount) }
         let zeros: Int = max(0, -fromOne.leadingExponent)
-        let space = FixedPoint(digitCount: digitCount + guardDigitCount + 11 + zeros)
+        let fixedPoint = FixedPoint(digitCount: digitCount + guardDigitCount + 11 + zeros)
         let significand = DecimalValue(number.unscaled, scale: number.digitCount - 1)
-        let part: BigInteger = space.logarithm(space.fixed(significand), near: significand.doubleValue)
-        let whole: BigInteger = part + space.logarithmOfTen * BigInteger(Int64(exponent))
-        return (DecimalValue(whole, scale: space.digitCount), digitCount)
+        let part: BigInteger = fixedPoint.logarithm(fixedPoint.fixed(significand), near: significand.doubleValue)
+        let whole: BigInteger = part + fixedPoint.logarithmOfTen * BigInteger(Int64(exponent))
+        return (DecimalValue(whole, scale: fixedPoint.digitCount), digitCount)
     }
 }
 
@@ -90,12 +90,12 @@ private struct FixedPoint {
     private static let longLogarithmOfTen: BigInteger = {
         let one: BigInteger = .powerOfTen(longDigitCount)
         // ln 10 = 46 artanh 1/31 + 34 artanh 1/49 + 20 artanh 1/161
-        return inverseTangent(31, one) * BigInteger(46) + inverseTangent(49, one) * BigInteger(34)
-            + inverseTangent(161, one) * BigInteger(20)
+        return inverseHyperbolicTangent(31, one) * BigInteger(46) + inverseHyperbolicTangent(49, one) * BigInteger(34)
+            + inverseHyperbolicTangent(161, one) * BigInteger(20)
     }()
 
     /// Returns artanh(1/n).
-    private static func inverseTangent(_ n: Int64, _ one: BigInteger) -> BigInteger {
+    private static func inverseHyperbolicTangent(_ n: Int64, _ one: BigInteger) -> BigInteger {
         let square = BigInteger(n * n)
         var power: BigInteger = quotient(one, BigInteger(n))
         var sum = BigInteger.zero

@@ -121,13 +121,13 @@ enum DecimalText {
             fraction = rest[rest.index(after: point)...]
             rest = rest[..<point]
         }
-        guard let whole = BigInteger.digitValues(rest), let places = BigInteger.digitValues(fraction),
-            whole.count + places.count > 0, whole.count + places.count <= BigInteger.maximumDigitCount
+        guard let whole = BigInteger.digitValues(rest), let fractionDigits = BigInteger.digitValues(fraction),
+            whole.count + fractionDigits.count > 0, whole.count + fractionDigits.count <= BigInteger.maximumDigitCount
         else { return nil }
-        let (wide, overflows) = Int64(places.count).subtractingReportingOverflow(exponent)
-        guard !overflows, let scale = Int32(exactly: wide) else { return nil }
+        let (wideScale, overflows) = Int64(fractionDigits.count).subtractingReportingOverflow(exponent)
+        guard !overflows, let scale = Int32(exactly: wideScale) else { return nil }
         let bits = UInt32(bitPattern: scale)
-        let unscaled = BigInteger(isNegative: isNegative, digits: whole + places)
+        let unscaled = BigInteger(isNegative: isNegative, digits: whole + fractionDigits)
         return [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: bits >> $0) } + unscaled.twosComplement
     }
 

@@ -65,8 +65,8 @@ package struct DecimalValue: Hashable, Sendable {
     }
 
     package func valueBytes() throws(ArithmeticFailure) -> [UInt8] {
-        guard let short = Int32(exactly: scale) else { throw ArithmeticFailure(scale > 0 ? "Underflow" : "Overflow") }
-        let bits = UInt32(bitPattern: short)
+        guard let storedScale = Int32(exactly: scale) else { throw ArithmeticFailure(scale > 0 ? "Underflow" : "Overflow") }
+        let bits = UInt32(bitPattern: storedScale)
         return [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: bits >> $0) } + unscaled.twosComplement
     }
 
@@ -85,9 +85,9 @@ package struct DecimalValue: Hashable, Sendable {
         if isZero || other.isZero { return isZero && other.isZero ? 0 : isZero ? -1 : 1 }
         let sign: Int = unscaled.isNegative ? -1 : 1
         if leadingExponent != other.leadingExponent { return leadingExponent < other.leadingExponent ? -sign : sign }
-        let common: Int = max(scale, other.scale)
-        return unscaled.multiplied(byPowerOfTen: common - scale)
-            .order(other.unscaled.multiplied(byPowerOfTen: common - other.scale))
+        let commonScale: Int = max(scale, other.scale)
+        return unscaled.multiplied(byPowerOfTen: commonScale - scale)
+            .order(other.unscaled.multiplied(byPowerOfTen: commonScale - other.scale))
     }
 
     // MARK: Addition and multiplication
@@ -95,12 +95,12 @@ package struct DecimalValue: Hashable, Sendable {
     package func adding(_ other: DecimalValue) -> DecimalValue {
         if isZero || other.isZero { return sumWithZero(other) }
         let (coarse, fine) = scale <= other.scale ? (self, other) : (other, self)
-        let near: DecimalValue = DecimalValue.clampedAddend(fine, to: coarse)
-        let common: Int = max(coarse.scale, near.scale)
+        let addend: DecimalValue = DecimalValue.clampedAddend(fine, to: coarse)
+        let commonScale: Int = max(coarse.scale, addend.scale)
         let sum: BigInteger =
-            coarse.unscaled.multiplied(byPowerOfTen: common - coarse.scale)
-            + near.unscaled.multiplied(byPowerOfTen: common - near.scale)
-        return DecimalValue(sum, scale: common).rounded(toDigits: DecimalValue.maximumDigitCount)
+            coarse.unscaled.multiplied(byPowerOfTen: commonScale - coarse.scale)
+            + addend.unscaled.multiplied(byPowerOfTen: commonScale - addend.scale)
+        return DecimalValue(sum, scale: commonScale).rounded(toDigits: DecimalValue.maximumDigitCount)
     }
 
     package func subtracting(_ other: DecimalValue) -> DecimalValue { adding(other.negated) }
@@ -167,19 +167,19 @@ package struct DecimalValue: Hashable, Sendable {
     /// Returns the remainder of an integer division, which has the sign of the dividend.
     package func remainder(dividingBy other: DecimalValue) throws(ArithmeticFailure) -> DecimalValue {
         if other.isZero { throw ArithmeticFailure("Division by zero") }
-        let common: Int = max(scale, other.scale)
+        let commonScale: Int = max(scale, other.scale)
         if isZero || leadingExponent < other.leadingExponent { return self }
-        guard common - scale <= DecimalValue.maximumDigitCount, common - other.scale <= DecimalValue.maximumDigitCount
+        guard commonScale - scale <= DecimalValue.maximumDigitCount, commonScale - other.scale <= DecimalValue.maximumDigitCount
         else { throw ArithmeticFailure("the quotient has more than \(DecimalValue.maximumDigitCount) digits") }
-        let dividend: BigInteger = unscaled.multiplied(byPowerOfTen: common - scale)
-        let divisor: BigInteger = other.unscaled.multiplied(byPowerOfTen: common - other.scale)
+        let dividend: BigInteger = unscaled.multiplied(byPowerOfTen: commonScale - scale)
+        let divisor: BigInteger = other.unscaled.multiplied(byPowerOfTen: commonScale - other.scale)
         let (quotient, rest) = dividend.quotientAndRemainder(dividingBy: divisor)
         if quotient.isZero { return self }
         // Java subtracts the divisor times the quotient without its trailing zeros, and keeps the resulting scale.
         let stripped: Int = DecimalValue(quotient, scale: 0)
             .strippingZeros(downTo: min(0, scale - other.scale)).scale
-        let kept: Int = max(scale, other.scale + stripped)
-        return DecimalValue(rest.quotientAndRemainder(dividingBy: .powerOfTen(common - kept)).quotient, scale: kept)
+        let resultScale: Int = max(scale, other.scale + stripped)
+        return DecimalValue(rest.quotientAndRemainder(dividingBy: .powerOfTen(commonScale - resultScale)).quotient, scale: resultScale)
     }
 
     // MARK: Rounding
@@ -216,9 +216,9 @@ package struct DecimalValue: Hashable, Sendable {
     /// Removes trailing zeros. Zero gets scale zero.
     package func strippingZeros() -> DecimalValue { isZero ? .zero : strippingZeros(downTo: .min) }
 
-    private func strippingZeros(downTo least: Int) -> DecimalValue {
+    private func strippingZeros(downTo minimumScale: Int) -> DecimalValue {
         let zeros: Int = unscaled.digits.reversed().prefix { $0 == 0 }.count
-        let count: Int = least == .min ? zeros : min(zeros, max(0, scale - least))
+        let count: Int = minimumScale == .min ? zeros : min(zeros, max(0, scale - minimumScale))
         if count == 0 { return self }
         return DecimalValue(
             unscaled.quotientAndRemainder(dividingBy: .powerOfTen(count)).quotient, scale: scale - count)

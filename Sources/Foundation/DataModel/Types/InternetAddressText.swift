@@ -5,8 +5,8 @@ package enum InternetAddressText {
     /// As in Java, an IPv4-mapped address (`::ffff:1.2.3.4`) becomes a four-byte address.
     package static func bytes(_ text: String) -> [UInt8]? {
         guard text.utf8.count <= 64 else { return nil }
-        guard text.utf8.contains(UInt8(ascii: ":")) else { return dotted(Substring(text).utf8) }
-        guard let bytes = colons(text) else { return nil }
+        guard text.utf8.contains(UInt8(ascii: ":")) else { return parseIPv4(Substring(text).utf8) }
+        guard let bytes = parseIPv6(text) else { return nil }
         return isMapped(bytes) ? Array(bytes[12...]) : bytes
     }
 
@@ -24,7 +24,7 @@ package enum InternetAddressText {
         bytes.count == 16 && bytes[..<10].allSatisfy { $0 == 0 } && bytes[10] == 0xFF && bytes[11] == 0xFF
     }
 
-    private static func dotted(_ text: Substring.UTF8View) -> [UInt8]? {
+    private static func parseIPv4(_ text: Substring.UTF8View) -> [UInt8]? {
         let parts = text.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
         guard parts.count == 4 else { return nil }
         var bytes: [UInt8] = []
@@ -37,7 +37,7 @@ package enum InternetAddressText {
         return bytes
     }
 
-    private static func colons(_ text: String) -> [UInt8]? {
+    private static func parseIPv6(_ text: String) -> [UInt8]? {
         var front: [UInt8] = []
         var back: [UInt8]?
         var rest = Substring(text).utf8
@@ -54,7 +54,7 @@ package enum InternetAddressText {
             }
             let group = rest.prefix { $0 != UInt8(ascii: ":") }
             rest = rest.dropFirst(group.count)
-            guard let bytes = rest.isEmpty ? lastGroup(group) : pair(group) else { return nil }
+            guard let bytes = rest.isEmpty ? parseLastGroup(group) : parseGroup(group) else { return nil }
             if back == nil { front += bytes } else { back? += bytes }
             guard front.count + (back?.count ?? 0) <= 16 else { return nil }
             if rest.first == UInt8(ascii: ":") {
@@ -67,11 +67,11 @@ package enum InternetAddressText {
         return missing >= 2 ? front + [UInt8](repeating: 0, count: missing) + tail : nil
     }
 
-    private static func lastGroup(_ group: Substring.UTF8View) -> [UInt8]? {
-        group.contains(UInt8(ascii: ".")) ? dotted(group) : pair(group)
+    private static func parseLastGroup(_ group: Substring.UTF8View) -> [UInt8]? {
+        group.contains(UInt8(ascii: ".")) ? parseIPv4(group) : parseGroup(group)
     }
 
-    private static func pair(_ group: Substring.UTF8View) -> [UInt8]? {
+    private static func parseGroup(_ group: Substring.UTF8View) -> [UInt8]? {
         guard group.count >= 1, group.count <= 4, group.allSatisfy({ Hexadecimal.value(of: $0) != nil }),
             let number = UInt16(String(Substring(group)), radix: 16)
         else { return nil }

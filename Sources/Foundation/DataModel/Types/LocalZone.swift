@@ -5,16 +5,16 @@ import Primitives
 /// The setting applies to all nodes in the process.
 package enum LocalZone {
     /// Returns the zone's UTC offset in seconds at a local time, given as seconds since 1970.
-    package typealias Difference = @Sendable (_ shown: Int64) -> Int
+    package typealias Difference = @Sendable (_ localSeconds: Int64) -> Int
 
-    private static let difference = Hook<Difference>()
+    private static let utcOffset = Hook<Difference>()
 
     /// Sets the default zone. Nil restores UTC.
-    package static func use(_ difference: Difference?) {
-        LocalZone.difference.set(difference)
+    package static func use(_ utcOffset: Difference?) {
+        LocalZone.utcOffset.set(utcOffset)
     }
 
-    static func secondsAheadOfUTC(whenShowing shown: Int64) -> Int {
-        difference.function?(shown) ?? 0
+    static func secondsAheadOfUTC(whenShowing localSeconds: Int64) -> Int {
+        utcOffset.function?(localSeconds) ?? 0
     }
 }

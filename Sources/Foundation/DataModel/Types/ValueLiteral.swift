@@ -100,9 +100,9 @@ extension CQLType {
     }
 
     private static func integer<Number: FixedWidthInteger>(
-        _ text: String, _ type: Number.Type, _ refusal: String
+        _ text: String, _ type: Number.Type, _ errorPrefix: String
     ) throws(InvalidValue) -> [UInt8] {
-        guard let number = Number(text) else { throw InvalidValue("\(refusal)\(text.prefix(256))'") }
+        guard let number = Number(text) else { throw InvalidValue("\(errorPrefix)\(text.prefix(256))'") }
         return bytes(number)
     }
 
@@ -120,8 +120,8 @@ extension CQLType {
     }
 
     private static func blob(_ text: String) throws(InvalidValue) -> [UInt8] {
-        let hasMark: Bool = text.hasPrefix("0x") || text.hasPrefix("0X")
-        let digits: Substring = text.dropFirst(hasMark ? 2 : 0)
+        let hasHexPrefix: Bool = text.hasPrefix("0x") || text.hasPrefix("0X")
+        let digits: Substring = text.dropFirst(hasHexPrefix ? 2 : 0)
         guard let bytes = Hexadecimal.bytes(of: digits.utf8) else {
             throw InvalidValue("cannot parse '\(digits.prefix(256))' as hex bytes")
         }

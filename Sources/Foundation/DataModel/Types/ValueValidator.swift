@@ -88,7 +88,7 @@ public struct ValueValidator: Sendable {
 
     private func checkCollection(_ bytes: RawSpan) throws(InvalidValue) {
         var failure: InvalidValue?
-        var isCut = false
+        var isTruncated = false
         var hasNull = false
         var index = 0
         var extraByteCount = 0
@@ -110,11 +110,11 @@ public struct ValueValidator: Sendable {
             }
             extraByteCount = reader.remainingByteCount
         } catch {
-            if case .invalid(let offset, _) = error, offset > 0 { hasNull = true } else { isCut = true }
+            if case .invalid(let offset, _) = error, offset > 0 { hasNull = true } else { isTruncated = true }
         }
         if let failure { throw failure }
         let name: String = kind == .list ? "list" : kind == .set ? "set" : "map"
-        if isCut { throw InvalidValue("Not enough bytes to read a \(name)") }
+        if isTruncated { throw InvalidValue("Not enough bytes to read a \(name)") }
         if hasNull { throw InvalidValue("null is not supported inside collections") }
         if extraByteCount > 0 { throw InvalidValue("Unexpected extraneous bytes after \(name) value") }
     }
@@ -140,7 +140,7 @@ public struct ValueValidator: Sendable {
     private func checkVector(_ bytes: RawSpan) throws(InvalidValue) {
         if bytes.byteCount == 0 { return }
         var failure: InvalidValue?
-        var isCut = false
+        var isTruncated = false
         var extraByteCount = 0
         do throws(DecodingError) {
             var reader = VectorReader(bytes, elementByteCount: elementByteCount, dimension: dimension)
@@ -154,10 +154,10 @@ public struct ValueValidator: Sendable {
             }
             extraByteCount = reader.remainingByteCount
         } catch {
-            isCut = true
+            isTruncated = true
         }
         if let failure { throw failure }
-        if isCut { throw InvalidValue("Not enough bytes to read a vector") }
+        if isTruncated { throw InvalidValue("Not enough bytes to read a vector") }
         if extraByteCount > 0 { throw InvalidValue("Unexpected extraneous bytes after vector value") }
     }
 

@@ -97,11 +97,11 @@ package enum Snappy {
             let lastStart = source.count - 4
             var misses = 32
             while position <= lastStart {
-                let four = source.loadUnaligned(fromByteOffset: position, as: UInt32.self)
-                let slot = Int((four &* 0x1E35_A7BD) >> (32 - tableBits))
+                let word = source.loadUnaligned(fromByteOffset: position, as: UInt32.self)
+                let slot = Int((word &* 0x1E35_A7BD) >> (32 - tableBits))
                 let candidate = Int(table[slot])
                 table[slot] = UInt16(truncatingIfNeeded: position)
-                guard candidate < position, source.loadUnaligned(fromByteOffset: candidate, as: UInt32.self) == four
+                guard candidate < position, source.loadUnaligned(fromByteOffset: candidate, as: UInt32.self) == word
                 else {
                     // The step grows while nothing matches, so that incompressible data is skipped quickly.
                     position += misses >> 5
@@ -141,12 +141,12 @@ package enum Snappy {
 
     /// Writes copies with two-byte offsets, each covering 1 to 64 bytes.
     private static func writeCopy(offset: Int, length: Int, into writer: inout ByteWriter) {
-        var left = length
-        while left > 0 {
-            let count = min(left, 64)
+        var remaining = length
+        while remaining > 0 {
+            let count = min(remaining, 64)
             writer.write(UInt8(truncatingIfNeeded: (count - 1) << 2 | 2))
             writer.write(UInt16(truncatingIfNeeded: offset).byteSwapped)
-            left -= count
+            remaining -= count
         }
     }
 }

@@ -66,13 +66,13 @@ public enum SHA2 {
     }
 
     private static func digest<Word: FixedWidthInteger & UnsignedInteger>(
-        _ message: [UInt8], _ start: [Word], _ constants: [Word], _ turns: Rotations
+        _ message: [UInt8], _ start: [Word], _ constants: [Word], _ rotations: Rotations
     ) -> [UInt8] {
         let blockByteCount: Int = Word.bitWidth * 2
         let padded: [UInt8] = padded(message, blockByteCount: blockByteCount)
         var state: [Word] = start
         for offset in stride(from: 0, to: padded.count, by: blockByteCount) {
-            absorb(padded, at: offset, into: &state, constants, turns)
+            absorb(padded, at: offset, into: &state, constants, rotations)
         }
         return state.flatMap { word in
             stride(from: Word.bitWidth - 8, through: 0, by: -8).map { UInt8(truncatingIfNeeded: word >> Word($0)) }
@@ -80,28 +80,28 @@ public enum SHA2 {
     }
 
     private static func absorb<Word: FixedWidthInteger & UnsignedInteger>(
-        _ padded: [UInt8], at start: Int, into state: inout [Word], _ constants: [Word], _ turns: Rotations
+        _ padded: [UInt8], at start: Int, into state: inout [Word], _ constants: [Word], _ rotations: Rotations
     ) {
         var words: [Word] = words(padded, at: start)
         for index in 16..<constants.count {
             let early: Word = words[index - 15]
             let late: Word = words[index - 2]
             let first: Word =
-                rotatedRight(early, turns.early.0) ^ rotatedRight(early, turns.early.1) ^ early >> Word(turns.early.2)
+                rotatedRight(early, rotations.early.0) ^ rotatedRight(early, rotations.early.1) ^ early >> Word(rotations.early.2)
             let second: Word =
-                rotatedRight(late, turns.late.0) ^ rotatedRight(late, turns.late.1) ^ late >> Word(turns.late.2)
+                rotatedRight(late, rotations.late.0) ^ rotatedRight(late, rotations.late.1) ^ late >> Word(rotations.late.2)
             words.append(words[index - 16] &+ first &+ words[index - 7] &+ second)
         }
         var v: [Word] = state
         for index in constants.indices {
             let second: Word =
-                rotatedRight(v[4], turns.second.0) ^ rotatedRight(v[4], turns.second.1)
-                ^ rotatedRight(v[4], turns.second.2)
+                rotatedRight(v[4], rotations.second.0) ^ rotatedRight(v[4], rotations.second.1)
+                ^ rotatedRight(v[4], rotations.second.2)
             let choice: Word = (v[4] & v[5]) ^ (~v[4] & v[6])
             let one: Word = v[7] &+ second &+ choice &+ constants[index] &+ words[index]
             let first: Word =
-                rotatedRight(v[0], turns.first.0) ^ rotatedRight(v[0], turns.first.1)
-                ^ rotatedRight(v[0], turns.first.2)
+                rotatedRight(v[0], rotations.first.0) ^ rotatedRight(v[0], rotations.first.1)
+                ^ rotatedRight(v[0], rotations.first.2)
             let majority: Word = (v[0] & v[1]) ^ (v[0] & v[2]) ^ (v[1] & v[2])
             v = [one &+ first &+ majority, v[0], v[1], v[2], v[3] &+ one, v[4], v[5], v[6]]
         }

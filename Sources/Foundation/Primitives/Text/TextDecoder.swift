@@ -46,8 +46,8 @@ package struct TextDecoder {
     /// Decodes the next chunk.
     ///
     /// - Parameter isLast: whether this is the last chunk, in which case an incomplete character is an error.
-    package mutating func decode(_ more: [UInt8], isLast: Bool) throws(UndecodableText) -> [UInt8] {
-        var bytes: [UInt8] = pending.isEmpty ? more : pending + more
+    package mutating func decode(_ chunk: [UInt8], isLast: Bool) throws(UndecodableText) -> [UInt8] {
+        var bytes: [UInt8] = pending.isEmpty ? chunk : pending + chunk
         pending = []
         if !hasStarted {
             guard isLast || !TextDecoder.needsMoreToDetectEncoding(bytes) else {
@@ -55,7 +55,7 @@ package struct TextDecoder {
                 return []
             }
             hasStarted = true
-            try start(&bytes)
+            try detectEncoding(&bytes)
         }
         switch encoding {
         case .utf8: return try decodeUTF8(bytes, isLast: isLast)
@@ -72,7 +72,7 @@ package struct TextDecoder {
     }
 
     /// Detects and removes the byte order mark.
-    private mutating func start(_ bytes: inout [UInt8]) throws(UndecodableText) {
+    private mutating func detectEncoding(_ bytes: inout [UInt8]) throws(UndecodableText) {
         if bytes.starts(with: [0xEF, 0xBB, 0xBF]) {
             encoding = .utf8
             bytes.removeFirst(3)
@@ -85,8 +85,8 @@ package struct TextDecoder {
         } else if !isEncodingExplicit, bytes.count >= 4 {
             // ASCII in UTF-16 without a byte order mark is valid UTF-8, with a NUL next to each character.
             let isZero: [Bool] = bytes.prefix(4).map { $0 == 0 }
-            if isZero == [false, true, false, true] { throw fault(0, .utf16LittleEndian) }
-            if isZero == [true, false, true, false] { throw fault(0, .utf16BigEndian) }
+            if isZero == [false, true, false, true] { throw decodingError(0, .utf16LittleEndian) }
+            if isZero == [true, false, true, false] { throw decodingError(0, .utf16BigEndian) }
         }
     }
 
@@ -97,7 +97,7 @@ package struct TextDecoder {
         if let offset = TextDecoder.firstInvalidOffset(bytes[..<end]) {
             let byte: UInt8 = bytes[offset]
             advance(bytes[..<offset])
-            throw fault(byte, TextDecoder.guessEncoding(bytes, at: offset))
+            throw decodingError(byte, TextDecoder.guessEncoding(bytes, at: offset))
         }
         advance(bytes[..<end])
         if end == bytes.count { return bytes }
@@ -154,7 +154,7 @@ package struct TextDecoder {
         (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(byte | 0x20)
     }
 
-    private func fault(_ byte: UInt8, _ likely: TextEncoding?) -> UndecodableText {
+    private func decodingError(_ byte: UInt8, _ likely: TextEncoding?) -> UndecodableText {
         UndecodableText(line: line, column: column, byte: byte, encoding: encoding, likelyEncoding: likely)
     }
 
@@ -182,14 +182,14 @@ package struct TextDecoder {
             }
             guard let scalar = Unicode.Scalar(code) else {
                 advance(text[...])
-                throw fault(bytes[offset + highIndex], nil)
+                throw decodingError(bytes[offset + highIndex], nil)
             }
             text.append(contentsOf: UTF8.encode(scalar) ?? UTF8.encodedReplacementCharacter)
             offset += byteCount
         }
         advance(text[...])
         if offset < bytes.count {
-            guard !isLast else { throw fault(bytes[offset], nil) }
+            guard !isLast else { throw decodingError(bytes[offset], nil) }
             pending = Array(bytes[offset...])
         }
         return text
@@ -207,7 +207,7 @@ package struct TextDecoder {
             let letter: [UInt8] = upperHalf[Int(byte) - 0x80]
             if letter.isEmpty {
                 advance(text[...])
-                throw fault(byte, nil)
+                throw decodingError(byte, nil)
             }
             text.append(contentsOf: letter)
         }

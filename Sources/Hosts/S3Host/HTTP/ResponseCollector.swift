@@ -6,7 +6,7 @@ final class ResponseCollector {
     private static let headerByteLimit: Int = 64 << 10
     private static let reservationByteLimit: Int = 64 << 20
     /// A transfer that never stalls still ends after this time, plus the time for its bytes at the minimum rate.
-    private static let grace: Duration = .seconds(900)
+    private static let baseTimeout: Duration = .seconds(900)
     private static let minimumBytesPerSecond: Int64 = 16 << 10
 
     private(set) var response: HTTPTransfer.Response = HTTPTransfer.Response()
@@ -15,7 +15,7 @@ final class ResponseCollector {
     private let transfer: HTTPTransfer
     private let cancellation: HTTPTransfer.Cancellation
     private let time: any TimeSource
-    private let beganNanoseconds: UInt64
+    private let startNanoseconds: UInt64
     private var lastProgress: (byteCount: Int64, elapsed: Duration) = (0, .zero)
     private var headerByteCount: Int = 0
 
@@ -23,7 +23,7 @@ final class ResponseCollector {
         self.transfer = transfer
         self.cancellation = cancellation
         self.time = time
-        self.beganNanoseconds = time.monotonicNanoseconds
+        self.startNanoseconds = time.monotonicNanoseconds
     }
 
     func received(header bytes: UnsafeBufferPointer<UInt8>) {
@@ -52,13 +52,13 @@ final class ResponseCollector {
     }
 
     func progressed(toByteCount byteCount: Int64) {
-        let elapsed: Duration = .nanoseconds(time.monotonicNanoseconds - beganNanoseconds)
+        let elapsed: Duration = .nanoseconds(time.monotonicNanoseconds - startNanoseconds)
         if byteCount != lastProgress.byteCount { lastProgress = (byteCount, elapsed) }
         if cancellation.isRequested.load(ordering: .relaxed) {
             failure = AttemptFailure(.permanent, ObjectStoreError.cancelled.description)
         } else if elapsed - lastProgress.elapsed > transfer.stallTimeout {
             failure = AttemptFailure(.transient, "No data was transferred for \(transfer.stallTimeout).")
-        } else if elapsed > Self.grace + .seconds(byteCount / Self.minimumBytesPerSecond) {
+        } else if elapsed > Self.baseTimeout + .seconds(byteCount / Self.minimumBytesPerSecond) {
             failure = AttemptFailure(.transient, "The transfer is too slow: \(byteCount) bytes in \(elapsed).")
         }
     }

@@ -181,15 +181,15 @@ final class StoredFile {
             return
         }
         var start = 0
-        var isCut = false
+        var isSectorLost = false
         while start < bytes.count {
             let end: Int = min(bytes.count, start + sectorByteCount - (offset + start) % sectorByteCount)
             if style == 1 {
-                isCut = generator.oneIn(2)  // any subset of the sectors
-            } else if !isCut {
-                isCut = generator.oneIn(1 + bytes.count / sectorByteCount)  // a prefix of the sectors
+                isSectorLost = generator.oneIn(2)  // any subset of the sectors
+            } else if !isSectorLost {
+                isSectorLost = generator.oneIn(1 + bytes.count / sectorByteCount)  // a prefix of the sectors
             }
-            if !isCut {
+            if !isSectorLost {
                 let part: Range<Int> = start..<end
                 bytes.withUnsafeBytes {
                     durable.write(UnsafeRawBufferPointer(rebasing: $0[part]), at: offset + part.lowerBound)

@@ -152,19 +152,19 @@ package final class SimulatedDisk: @unchecked Sendable {
             if isKept { pending.makeDurable() }
         }
         pendingNames = []
-        var settled: Set<ObjectIdentifier> = []
-        losePower(root, mode, &settled)
+        var visited: Set<ObjectIdentifier> = []
+        losePower(root, mode, &visited)
         processEnded()
     }
 
-    private func losePower(_ directory: StoredDirectory, _ mode: PowerLoss, _ settled: inout Set<ObjectIdentifier>) {
-        guard settled.insert(ObjectIdentifier(directory)).inserted else { return }
+    private func losePower(_ directory: StoredDirectory, _ mode: PowerLoss, _ visited: inout Set<ObjectIdentifier>) {
+        guard visited.insert(ObjectIdentifier(directory)).inserted else { return }
         directory.names = directory.durableNames
         for name in directory.sortedNames {
             switch directory.names[name] {
             case .file(let file):
-                if settled.insert(ObjectIdentifier(file)).inserted { file.losePower(mode, &generator) }
-            case .directory(let child): losePower(child, mode, &settled)
+                if visited.insert(ObjectIdentifier(file)).inserted { file.losePower(mode, &generator) }
+            case .directory(let child): losePower(child, mode, &visited)
             case nil: break
             }
         }

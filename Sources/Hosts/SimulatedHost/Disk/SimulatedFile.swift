@@ -9,7 +9,7 @@ final class SimulatedFile: DiskFile, @unchecked Sendable {
     private let file: StoredFile
     private let isWritable: Bool
     private let mount: MountedDisk
-    private let number: Int
+    private let handleNumber: Int
     private var isClosed = false
 
     init(path: String, file: StoredFile, isWritable: Bool, mount: MountedDisk) {
@@ -17,7 +17,7 @@ final class SimulatedFile: DiskFile, @unchecked Sendable {
         self.file = file
         self.isWritable = isWritable
         self.mount = mount
-        self.number = mount.disk.opened(file, at: path)
+        self.handleNumber = mount.disk.opened(file, at: path)
     }
 
     var byteCount: Int { file.content.byteCount }
@@ -82,7 +82,7 @@ final class SimulatedFile: DiskFile, @unchecked Sendable {
         guard !isClosed else { return }
         isClosed = true
         if mount.process.hasEnded { await neverReturn() }
-        mount.disk.closed(number)
+        mount.disk.closed(handleNumber)
     }
 
     private func checkOpen() throws(DiskError) {
@@ -106,7 +106,7 @@ final class SimulatedLogFile: LogFile, @unchecked Sendable {
     private let file: StoredFile
     private let access: LogAccess
     private let mount: MountedDisk
-    private let number: Int
+    private let handleNumber: Int
     private var isClosed = false
     private var isWriting = false
 
@@ -116,7 +116,7 @@ final class SimulatedLogFile: LogFile, @unchecked Sendable {
         self.byteCount = byteCount
         self.access = access
         self.mount = mount
-        self.number = mount.disk.opened(file, at: path)
+        self.handleNumber = mount.disk.opened(file, at: path)
     }
 
     func store(_ bytes: UnsafeRawBufferPointer, at offset: Int) {
@@ -192,7 +192,7 @@ final class SimulatedLogFile: LogFile, @unchecked Sendable {
         guard !isClosed else { return }
         isClosed = true
         if mount.process.hasEnded { await neverReturn() }
-        mount.disk.closed(number)
+        mount.disk.closed(handleNumber)
     }
 
     private func checkOpen() throws(DiskError) {

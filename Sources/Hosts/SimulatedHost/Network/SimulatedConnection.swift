@@ -22,7 +22,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     private var isClosing = false
     private var isOutputClosed = false
     private var hasSentEnd = false
-    private var isLeaving = false
+    private var isEndScheduled = false
     /// Whether this end's process is gone, so that incoming data gets no response.
     private var hasVanished = false
 
@@ -30,7 +30,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     /// The number of bytes at the front of `unsent` that have already been sent.
     private var unsentStart = 0
     /// Whether `drained` is owed, because some bytes could not be sent or the owner has seen unsent bytes.
-    private var hadUnsent = false
+    private var needsDrainedCall = false
     /// The number of bytes sent that the peer has not read.
     private var windowUsedByteCount = 0
     /// The arrival time of the last packet at the peer. Packets never overtake each other.
@@ -59,7 +59,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     private var queuedByteCount: Int { unsent.count - unsentStart }
 
     var unsentByteCount: Int {
-        if queuedByteCount > 0 { hadUnsent = true }
+        if queuedByteCount > 0 { needsDrainedCall = true }
         return queuedByteCount
     }
 
@@ -118,27 +118,27 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
             if world.network.generator.chance(link.splitProbability) {
                 count = 1 + world.network.generator.below(count)
             }
-            let piece: [UInt8] = takeUnsent(count)
+            let packet: [UInt8] = takeUnsent(count)
             windowUsedByteCount += count
             deliver(to: peer) { [self] in
-                if $0.hasEnded { $0.sendReset(self) } else { $0.arrive(piece) }
+                if $0.hasEnded { $0.sendReset(self) } else { $0.arrive(packet) }
             }
         }
         guard queuedByteCount == 0 else {
-            hadUnsent = true
+            needsDrainedCall = true
             if hasReportedInputEnd, peer.hasEnded { peer.sendReset(self) }
             return
         }
-        if hadUnsent {
-            hadUnsent = false
+        if needsDrainedCall {
+            needsDrainedCall = false
             world.enqueue(.closure { [self] in if !hasEnded { handler?.drained() } }, on: lane)
         }
         if isClosing || isOutputClosed, !hasSentEnd {
             hasSentEnd = true
             deliver(to: peer) { $0.peerEnded() }
         }
-        if isClosing, !isLeaving {
-            isLeaving = true
+        if isClosing, !isEndScheduled {
+            isEndScheduled = true
             world.enqueue(.closure { [self] in end(nil) }, on: lane)
         }
     }
@@ -148,14 +148,14 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
             defer { unsent = [] }
             return unsent
         }
-        let piece: [UInt8] = Array(unsent[unsentStart..<(unsentStart + count)])
+        let packet: [UInt8] = Array(unsent[unsentStart..<(unsentStart + count)])
         unsentStart += count
         // Compact the queue rarely, so that a long queue is not moved for every packet.
         if unsentStart * 2 >= unsent.count {
             unsent.removeFirst(unsentStart)
             unsentStart = 0
         }
-        return piece
+        return packet
     }
 
     /// Resets both ends of the connection immediately.
@@ -185,11 +185,11 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
 
     // MARK: Receiving
 
-    private func deliver(to peer: SimulatedConnection, _ news: @escaping (SimulatedConnection) -> Void) {
+    private func deliver(to peer: SimulatedConnection, _ onArrival: @escaping (SimulatedConnection) -> Void) {
         let latency: UInt64 = world.network.latencyNanoseconds(from: localMachine, to: remoteMachine)
         let arrival: UInt64 = max(lastArrivalNanoseconds, world.nowNanoseconds &+ latency)
         lastArrivalNanoseconds = arrival
-        _ = world.schedule(afterNanoseconds: arrival - world.nowNanoseconds, on: peer.lane) { news(peer) }
+        _ = world.schedule(afterNanoseconds: arrival - world.nowNanoseconds, on: peer.lane) { onArrival(peer) }
     }
 
     /// Sends a reset to the other end, after all data sent earlier.
@@ -197,9 +197,9 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         if !hasVanished { deliver(to: sender) { $0.resetLocalEnd(afterNanoseconds: 0) } }
     }
 
-    private func arrive(_ piece: [UInt8]) {
+    private func arrive(_ packet: [UInt8]) {
         guard !hasEnded else { return }
-        arrived.append(piece)
+        arrived.append(packet)
         read()
     }
 
@@ -215,21 +215,21 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         guard handler != nil, !isReading, !hasEnded else { return }
         isReading = true
         var readByteCount = 0
-        var hasHandedOver = false
+        var hasDeliveredInput = false
         if redelivers, arrived.isEmpty, !unconsumed.isEmpty, !isPaused, !isClosing {
-            hasHandedOver = true
+            hasDeliveredInput = true
             deliverToHandler()
         }
         while !arrived.isEmpty, !isPaused || isClosing, !hasEnded {
-            let piece: [UInt8] = arrived.removeFirst()
-            readByteCount += piece.count
+            let packet: [UInt8] = arrived.removeFirst()
+            readByteCount += packet.count
             if isClosing { continue }  // discard input while closing
-            unconsumed.append(contentsOf: piece)
-            hasHandedOver = true
+            unconsumed.append(contentsOf: packet)
+            hasDeliveredInput = true
             deliverToHandler()
         }
         let isRedelivery: Bool = redelivers && hasReportedInputEnd && !isPaused
-        if hasHandedOver || isRedelivery, !hasEnded, !isClosing { handler?.receiveCompleted() }
+        if hasDeliveredInput || isRedelivery, !hasEnded, !isClosing { handler?.receiveCompleted() }
         isReading = false
         if queuedByteCount > 0 || isClosing { pump() }
         if readByteCount > 0 { acknowledge(readByteCount) }

@@ -25,7 +25,7 @@ package final class SimulatedNetwork: @unchecked Sendable {
     package var defaultLink = LinkBehavior()
 
     var generator: SeededGenerator
-    private var ports: [MachineInterface] = []
+    private var interfaces: [MachineInterface] = []
     private var links: [Direction: LinkBehavior] = [:]
     private var cuts: Set<Direction> = []
     /// Both ends of all open connections, in creation order.
@@ -90,22 +90,22 @@ package final class SimulatedNetwork: @unchecked Sendable {
 
     // MARK: Interface for other parts of the world
 
-    func attach(_ port: MachineInterface) {
-        if port.number <= ports.count {
-            ports[port.number - 1] = port
+    func attach(_ interface: MachineInterface) {
+        if interface.number <= interfaces.count {
+            interfaces[interface.number - 1] = interface
         } else {
-            ports.append(port)
+            interfaces.append(interface)
         }
     }
 
     /// Returns the machine that has an address, as seen from `origin`.
-    func port(of host: [UInt8], from origin: MachineInterface) -> MachineInterface? {
-        if let port = ports.first(where: { $0.host == host }) { return port }
-        return MachineInterface.isLoopback(host) || MachineInterface.isAny(host) ? ports[origin.number - 1] : nil
+    func interface(of host: [UInt8], from origin: MachineInterface) -> MachineInterface? {
+        if let interface = interfaces.first(where: { $0.host == host }) { return interface }
+        return MachineInterface.isLoopback(host) || MachineInterface.isAny(host) ? interfaces[origin.number - 1] : nil
     }
 
-    func port(named name: String) -> MachineInterface? {
-        ports.first { $0.name == name }
+    func interface(named name: String) -> MachineInterface? {
+        interfaces.first { $0.name == name }
     }
 
     func link(from source: Int, to target: Int) -> LinkBehavior {
@@ -135,8 +135,8 @@ package final class SimulatedNetwork: @unchecked Sendable {
 
     /// Closes all connections of a process that has ended. The peers get a reset unless `silently` is set.
     func processEnded(on machine: Int, silently: Bool) {
-        ports[machine - 1].state = silently ? .off : .killed
-        ports[machine - 1].listeners = []
+        interfaces[machine - 1].state = silently ? .off : .killed
+        interfaces[machine - 1].listeners = []
         for connection in connections where connection.localMachine == machine {
             let other: SimulatedConnection? = connection.peer
             connection.vanish()
@@ -195,27 +195,27 @@ final class SimulatedListener: Listener, @unchecked Sendable {
     let address: SocketAddress
     let makeHandler: @Sendable (any Loop) -> any ConnectionHandler
     private let loops: [any Loop]
-    private let port: MachineInterface
-    private var accepted = 0
+    private let interface: MachineInterface
+    private var acceptedCount = 0
 
     init(
-        address: SocketAddress, loops: [any Loop], port: MachineInterface,
+        address: SocketAddress, loops: [any Loop], interface: MachineInterface,
         makeHandler: @escaping @Sendable (any Loop) -> any ConnectionHandler
     ) {
         self.address = address
         self.loops = loops
-        self.port = port
+        self.interface = interface
         self.makeHandler = makeHandler
     }
 
     func close() async {
-        port.listeners.removeAll { $0 === self }
+        interface.listeners.removeAll { $0 === self }
     }
 
     /// Returns the loop for the next connection, round-robin.
     func nextLoop() -> any Loop {
-        accepted += 1
-        return loops[(accepted - 1) % loops.count]
+        acceptedCount += 1
+        return loops[(acceptedCount - 1) % loops.count]
     }
 
     /// Whether this listener conflicts with another one at `other`.

@@ -67,9 +67,9 @@ package final class SimulatedMachine: @unchecked Sendable {
         self.disk = disk
         let time = SimulatedTime(world: world, lane: process.clockLane)
         self.time = time
-        let port = MachineInterface(number: number, name: name, host: host)
-        world.network.attach(port)
-        self.host = SimulatedMachine.makeHost(world: world, process: process, disk: disk, time: time, port: port)
+        let interface = MachineInterface(number: number, name: name, host: host)
+        world.network.attach(interface)
+        self.host = SimulatedMachine.makeHost(world: world, process: process, disk: disk, time: time, interface: interface)
         disk.stopMachine = { [weak self] in self?.crashFromDiskFault() }
     }
 
@@ -121,10 +121,10 @@ package final class SimulatedMachine: @unchecked Sendable {
         let next = ProcessLifetime(loopCount: loopCount, world: world)
         process = next
         time.move(to: next.clockLane)
-        let port = MachineInterface(number: number, name: name, host: hostAddress)
-        world.network.attach(port)
+        let interface = MachineInterface(number: number, name: name, host: hostAddress)
+        world.network.attach(interface)
         world.network.processStarted(on: number)
-        host = SimulatedMachine.makeHost(world: world, process: next, disk: disk, time: time, port: port)
+        host = SimulatedMachine.makeHost(world: world, process: next, disk: disk, time: time, interface: interface)
         state = .running
         return host
     }
@@ -141,7 +141,7 @@ package final class SimulatedMachine: @unchecked Sendable {
     }
 
     private static func makeHost(
-        world: SimulatedWorld, process: ProcessLifetime, disk: SimulatedDisk, time: SimulatedTime, port: MachineInterface
+        world: SimulatedWorld, process: ProcessLifetime, disk: SimulatedDisk, time: SimulatedTime, interface: MachineInterface
     ) -> Host {
         var loops: [any Loop] = []
         for (index, lane) in process.loopLanes.enumerated() {
@@ -150,10 +150,10 @@ package final class SimulatedMachine: @unchecked Sendable {
         return Host(
             time: time, entropy: SeededEntropy(generator: world.makeGenerator()),
             disk: MountedDisk(disk: disk, process: process, world: world),
-            network: MachineNetwork(port: port, process: process, world: world),
+            network: MachineNetwork(interface: interface, process: process, world: world),
             background: SimulatedBackground(world: world), loops: loops,
             passwords: SimulatedPasswordHashing(time: time),
-            objects: SimulatedObjectService(objects: world.objects, machine: port.name, process: process, time: time))
+            objects: SimulatedObjectService(objects: world.objects, machine: interface.name, process: process, time: time))
     }
 }
 

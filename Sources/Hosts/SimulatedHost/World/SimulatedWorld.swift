@@ -26,8 +26,8 @@ package final class SimulatedWorld: @unchecked Sendable {
     /// The names of the machines crashed by `SimulatedDisk.crashAfterOperation`, in order.
     package internal(set) var crashedMachineNames: [String] = []
 
-    private var scheduling: SeededGenerator
-    private var splitting: SeededGenerator
+    private var schedulingGenerator: SeededGenerator
+    private var rootGenerator: SeededGenerator
     private var trace: TraceHash
     private var ready: [Lane] = []
     private var timers = TimerHeap()
@@ -39,19 +39,19 @@ package final class SimulatedWorld: @unchecked Sendable {
 
     package init(seed: UInt64) {
         self.seed = seed
-        self.splitting = SeededGenerator(seed: seed)
-        self.scheduling = splitting.split()
+        self.rootGenerator = SeededGenerator(seed: seed)
+        self.schedulingGenerator = rootGenerator.split()
         self.trace = TraceHash(seed: seed)
         self.objects = SimulatedObjects(seed: seed)
-        self.network = SimulatedNetwork(generator: splitting.split())
+        self.network = SimulatedNetwork(generator: rootGenerator.split())
     }
 
     /// A digest of the history so far: the order of jobs, their times, and what disks and networks did.
     package var traceHash: UInt64 { trace.value }
 
     /// Adds a string to the history.
-    package func record(_ words: String) {
-        trace.mix(words)
+    package func record(_ text: String) {
+        trace.mix(text)
     }
 
     /// Adds a number to the history.
@@ -61,7 +61,7 @@ package final class SimulatedWorld: @unchecked Sendable {
 
     /// Returns a generator determined by the seed and by the number of generators created before it.
     package func makeGenerator() -> SeededGenerator {
-        splitting.split()
+        rootGenerator.split()
     }
 
     /// Adds a machine. Without an address it gets 10.0.0.1, 10.0.0.2 and so on.
@@ -142,7 +142,7 @@ package final class SimulatedWorld: @unchecked Sendable {
         // Timers of a suspended lane fire without making it ready, so keep advancing.
         while ready.isEmpty, nextDueNanoseconds != nil { advance() }
         guard !ready.isEmpty else { return false }
-        let index: Int = ready.count == 1 ? 0 : scheduling.below(ready.count)
+        let index: Int = ready.count == 1 ? 0 : schedulingGenerator.below(ready.count)
         let lane: Lane = ready[index]
         guard let job = lane.removeFirst() else { return true }
         if lane.isEmpty {

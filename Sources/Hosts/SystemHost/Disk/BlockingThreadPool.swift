@@ -24,7 +24,7 @@ package final class BlockingThreadPool: @unchecked Sendable {
     private let purpose: Purpose
     private let lock: UnsafeMutablePointer<pthread_mutex_t>
     /// A semaphore, because signaling a condition variable can block on a previously woken thread that has no CPU yet.
-    private let work: UnsafeMutablePointer<sem_t>
+    private let semaphore: UnsafeMutablePointer<sem_t>
     private let limit: Int
     private var jobs: [Job] = []
     private var nextJob = 0
@@ -37,15 +37,15 @@ package final class BlockingThreadPool: @unchecked Sendable {
         self.purpose = purpose
         self.limit = limit
         self.lock = .allocate(capacity: 1)
-        self.work = .allocate(capacity: 1)
+        self.semaphore = .allocate(capacity: 1)
         pthread_mutex_init(lock, nil)
-        sem_init(work, 0, 0)
+        sem_init(semaphore, 0, 0)
     }
 
     deinit {
-        sem_destroy(work)
+        sem_destroy(semaphore)
         pthread_mutex_destroy(lock)
-        work.deallocate()
+        semaphore.deallocate()
         lock.deallocate()
     }
 
@@ -61,31 +61,31 @@ package final class BlockingThreadPool: @unchecked Sendable {
     /// Runs `job` on a thread of the pool without waiting for it.
     func submit(_ job: @escaping @Sendable () -> Void) {
         pthread_mutex_lock(lock)
-        var isTaken = false
-        let wakes: Bool = idleCount > 0
+        var isQueued = false
+        let hasIdleThread: Bool = idleCount > 0
         if !isStopping {
             jobs.append(Job(run: job))
-            isTaken = true
-            if wakes {
+            isQueued = true
+            if hasIdleThread {
                 idleCount -= 1
             } else if threads.count < limit {
-                isTaken = startThread() || !threads.isEmpty
-                if !isTaken { jobs.removeLast() }
+                isQueued = startThread() || !threads.isEmpty
+                if !isQueued { jobs.removeLast() }
             }
         }
         pthread_mutex_unlock(lock)
         // Wake the thread after unlocking, or it would immediately block on the lock.
-        if wakes { sem_post(work) }
+        if hasIdleThread { sem_post(semaphore) }
         // If no thread is available, run the job on the caller's thread. That is slower, but loses no work.
-        if !isTaken { job() }
+        if !isQueued { job() }
     }
 
     /// Finishes the submitted jobs and stops the threads.
     func shutdown() async {
-        let ending: [pthread_t] = stop()
+        let stoppingThreads: [pthread_t] = stop()
         await withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
             // Join on a separate thread, because a thread cannot join itself.
-            let joiner = Joiner(threads: ending) { continuation.resume() }
+            let joiner = Joiner(threads: stoppingThreads) { continuation.resume() }
             if !joiner.start() { continuation.resume() }
         }
     }
@@ -94,11 +94,11 @@ package final class BlockingThreadPool: @unchecked Sendable {
         pthread_mutex_lock(lock)
         defer { pthread_mutex_unlock(lock) }
         isStopping = true
-        for _ in 0..<idleCount { sem_post(work) }
+        for _ in 0..<idleCount { sem_post(semaphore) }
         idleCount = 0
-        let ending: [pthread_t] = threads
+        let stoppingThreads: [pthread_t] = threads
         threads = []
-        return ending
+        return stoppingThreads
     }
 
     /// Starts a thread, or returns false if the system cannot create one. The lock must be held.
@@ -140,7 +140,7 @@ package final class BlockingThreadPool: @unchecked Sendable {
             if isStopping { return nil }
             idleCount += 1
             pthread_mutex_unlock(lock)
-            _ = retrying { sem_wait(work) }
+            _ = retrying { sem_wait(semaphore) }
             pthread_mutex_lock(lock)
         }
         let job: Job = jobs[nextJob]

@@ -17,7 +17,7 @@ final class LoopQueue: @unchecked Sendable {
         case done
     }
 
-    private struct Arrived {
+    private struct Inbox {
         var jobs: [Job] = []
         /// Whether a time slice is scheduled to run them.
         var isScheduled = false
@@ -30,24 +30,24 @@ final class LoopQueue: @unchecked Sendable {
 
     private let eventLoop: any EventLoop
     private let wakeup: LoopWakeup
-    private let watch: StallDetector
-    private let arrived = Mutex(Arrived())
+    private let stallDetector: StallDetector
+    private let inbox = Mutex(Inbox())
     private var dequeued: [Job] = []
     private var next = 0
     /// When a connection last delivered input, by the coarse clock.
     var lastReadNanoseconds: UInt64 = 0
 
-    init(eventLoop: any EventLoop, watch: StallDetector) {
+    init(eventLoop: any EventLoop, stallDetector: StallDetector) {
         self.eventLoop = eventLoop
-        self.watch = watch
+        self.stallDetector = stallDetector
         self.wakeup = LoopWakeup(eventLoop: eventLoop)
     }
 
     func add(_ job: Job) {
-        let isIdle: Bool = arrived.withLock { arrived in
-            arrived.jobs.append(job)
-            defer { arrived.isScheduled = true }
-            return !arrived.isScheduled
+        let isIdle: Bool = inbox.withLock { inbox in
+            inbox.jobs.append(job)
+            defer { inbox.isScheduled = true }
+            return !inbox.isScheduled
         }
         if isIdle { eventLoop.execute { self.runTimeSlice() } }
     }
@@ -55,28 +55,28 @@ final class LoopQueue: @unchecked Sendable {
     /// While clients are active, a time slice lasts as long as the preceding socket handling. Under light load slices
     /// are short and requests barely wait; under heavy load jobs get half of the time.
     ///
-    /// - Parameter paused: when the previous time slice ended, if it left jobs in the queue.
-    private func runTimeSlice(after paused: UInt64? = nil) {
+    /// - Parameter previousEnd: when the previous time slice ended, if it left jobs in the queue.
+    private func runTimeSlice(after previousEnd: UInt64? = nil) {
         let time = SystemTime()
-        var began: UInt64 = time.monotonicNanoseconds
+        var jobStart: UInt64 = time.monotonicNanoseconds
         let bounds: ClosedRange<UInt64> = LoopQueue.timeSliceNanoseconds
-        let hasRecentInput: Bool = began &- lastReadNanoseconds < LoopQueue.clientActivityNanoseconds
-        let share: UInt64 = hasRecentInput ? began &- (paused ?? began) : .max
-        let end: UInt64 = began &+ min(max(share, bounds.lowerBound), bounds.upperBound)
-        let latest: UInt64 = began &+ bounds.upperBound
+        let hasRecentInput: Bool = jobStart &- lastReadNanoseconds < LoopQueue.clientActivityNanoseconds
+        let socketNanoseconds: UInt64 = hasRecentInput ? jobStart &- (previousEnd ?? jobStart) : .max
+        let end: UInt64 = jobStart &+ min(max(socketNanoseconds, bounds.lowerBound), bounds.upperBound)
+        let hardDeadline: UInt64 = jobStart &+ bounds.upperBound
         while hasMore() {
             // Jobs that arrived together, such as those for the requests of one read, run together unless that takes
             // too long.
-            if began >= (next == 0 ? end : latest) {
-                return wakeup.runAfterPoll { [began] in self.runTimeSlice(after: began) }
+            if jobStart >= (next == 0 ? end : hardDeadline) {
+                return wakeup.runAfterPoll { [jobStart] in self.runTimeSlice(after: jobStart) }
             }
             var job = Job.done
             swap(&job, &dequeued[next])
             next += 1
             let name: StaticString = run(job)
             let now: UInt64 = time.monotonicNanoseconds
-            watch.check(name, now &- began)
-            began = now
+            stallDetector.check(name, now &- jobStart)
+            jobStart = now
         }
     }
 
@@ -86,10 +86,10 @@ final class LoopQueue: @unchecked Sendable {
         if next < dequeued.count { return true }
         dequeued.removeAll(keepingCapacity: dequeued.capacity <= 4_096)
         next = 0
-        return arrived.withLock { arrived in
-            swap(&arrived.jobs, &dequeued)
-            arrived.isScheduled = !dequeued.isEmpty
-            return arrived.isScheduled
+        return inbox.withLock { inbox in
+            swap(&inbox.jobs, &dequeued)
+            inbox.isScheduled = !dequeued.isEmpty
+            return inbox.isScheduled
         }
     }
 

@@ -35,7 +35,7 @@ final class LoopTimers: NIOScheduledCallbackHandler, Sendable {
         var heap: ContiguousArray<Entry> = []
         var addedCount: UInt64 = 0
         /// The pending event loop callbacks, earliest last. They are never canceled, so one may find nothing to do.
-        var calls: [NIODeadline] = []
+        var callbackDeadlines: [NIODeadline] = []
 
         mutating func add(_ timer: Timer, due: NIODeadline) {
             addedCount += 1
@@ -55,9 +55,9 @@ final class LoopTimers: NIOScheduledCallbackHandler, Sendable {
 
         /// Records and returns the time of an additional callback, or nil if a pending one is early enough.
         mutating func claimCallbackDeadline() -> NIODeadline? {
-            guard !heap.isEmpty, heap[0].order.due < calls.last ?? .distantFuture else { return nil }
-            calls.append(heap[0].order.due)
-            return calls.last
+            guard !heap.isEmpty, heap[0].order.due < callbackDeadlines.last ?? .distantFuture else { return nil }
+            callbackDeadlines.append(heap[0].order.due)
+            return callbackDeadlines.last
         }
 
         private mutating func restoreHeapOrder(_ start: Int) {
@@ -84,12 +84,12 @@ final class LoopTimers: NIOScheduledCallbackHandler, Sendable {
     }
 
     private let eventLoop: any EventLoop
-    private let watch: StallDetector
+    private let stallDetector: StallDetector
     private let state = Mutex(State())
 
-    init(eventLoop: any EventLoop, watch: StallDetector) {
+    init(eventLoop: any EventLoop, stallDetector: StallDetector) {
         self.eventLoop = eventLoop
-        self.watch = watch
+        self.stallDetector = stallDetector
     }
 
     /// May be called from any thread.
@@ -111,13 +111,13 @@ final class LoopTimers: NIOScheduledCallbackHandler, Sendable {
     func handleScheduledCallback(eventLoop: some EventLoop) {
         let now: NIODeadline = .now()
         while let timer = takeFirst(dueAt: now) {
-            let began: UInt64 = SystemTime.coarseNanoseconds
+            let startNanoseconds: UInt64 = SystemTime.coarseNanoseconds
             timer.job.take()?()
-            watch.check("timer", SystemTime.coarseNanoseconds &- began)
+            stallDetector.check("timer", SystemTime.coarseNanoseconds &- startNanoseconds)
         }
         scheduleCallback(
             at: state.withLock { state in
-                state.calls.removeAll { $0 <= now }
+                state.callbackDeadlines.removeAll { $0 <= now }
                 return state.claimCallbackDeadline()
             })
     }
@@ -128,7 +128,7 @@ final class LoopTimers: NIOScheduledCallbackHandler, Sendable {
 
     /// Drops all timers, because the loop is shutting down.
     func didCancelScheduledCallback(eventLoop: some EventLoop) {
-        state.withLock { $0.calls = [] }
+        state.withLock { $0.callbackDeadlines = [] }
         while let timer = takeFirst(dueAt: .distantFuture) { timer.job = nil }
     }
 }

@@ -7,25 +7,25 @@ final class SystemEntropy: Entropy {
     private struct RandomWordBuffer {
         /// 256 bytes, the maximum for one `getentropy` call.
         var words: [UInt64] = Array(repeating: 0, count: 32)
-        var leftCount = 0
+        var remainingCount = 0
     }
 
     private let buffer = Mutex(RandomWordBuffer())
 
     func next() -> UInt64 {
         buffer.withLock { buffer in
-            if buffer.leftCount == 0 {
+            if buffer.remainingCount == 0 {
                 if buffer.words.withUnsafeMutableBytes({ words in words.baseAddress.map { getentropy($0, words.count) } }
                 ) != 0 {
                     var generator = SystemRandomNumberGenerator()
                     return generator.next()
                 }
-                buffer.leftCount = buffer.words.count
+                buffer.remainingCount = buffer.words.count
             }
-            buffer.leftCount -= 1
+            buffer.remainingCount -= 1
             // Erase the used word, because passwords are generated from it too.
-            defer { buffer.words[buffer.leftCount] = 0 }
-            return buffer.words[buffer.leftCount]
+            defer { buffer.words[buffer.remainingCount] = 0 }
+            return buffer.words[buffer.remainingCount]
         }
     }
 }

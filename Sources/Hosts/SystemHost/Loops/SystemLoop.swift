@@ -6,7 +6,7 @@ import Synchronization
 final class SystemLoop: Loop {
     let index: Int
     let eventLoop: any EventLoop
-    let watch = StallDetector()
+    let stallDetector = StallDetector()
     let queue: LoopQueue
     private let timers: LoopTimers
     private let executor: LoopExecutor
@@ -16,9 +16,9 @@ final class SystemLoop: Loop {
     init(index: Int, eventLoop: any EventLoop) {
         self.index = index
         self.eventLoop = eventLoop
-        let queue = LoopQueue(eventLoop: eventLoop, watch: watch)
+        let queue = LoopQueue(eventLoop: eventLoop, stallDetector: stallDetector)
         self.queue = queue
-        self.timers = LoopTimers(eventLoop: eventLoop, watch: watch)
+        self.timers = LoopTimers(eventLoop: eventLoop, stallDetector: stallDetector)
         self.executor = LoopExecutor("task", queue)
     }
 
@@ -46,7 +46,7 @@ final class SystemLoop: Loop {
     }
 
     func watchStalls(_ report: @escaping @Sendable (StaticString, Duration) -> Void) {
-        watch.start(report)
+        stallDetector.start(report)
     }
 }
 

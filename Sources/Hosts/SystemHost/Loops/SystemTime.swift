@@ -22,15 +22,15 @@ struct SystemTime: TimeSource {
         return UInt64(truncatingIfNeeded: now.tv_sec) &* 1_000_000_000 &+ UInt64(truncatingIfNeeded: now.tv_nsec)
     }
 
-    func secondsAheadOfUTC(whenShowing shown: Int64) -> Int {
-        var seconds = time_t(shown)
+    func secondsAheadOfUTC(whenShowing localSeconds: Int64) -> Int {
+        var seconds = time_t(localSeconds)
         var parts = tm()
         guard gmtime_r(&seconds, &parts) != nil else { return 0 }
         // Let `mktime` determine daylight saving time. It sets the weekday only on success.
         parts.tm_isdst = -1
         parts.tm_wday = -1
-        let found: time_t = mktime(&parts)
-        return parts.tm_wday < 0 ? 0 : Int(shown) - Int(found)
+        let utcSeconds: time_t = mktime(&parts)
+        return parts.tm_wday < 0 ? 0 : Int(localSeconds) - Int(utcSeconds)
     }
 
     func sleep(for duration: Duration) async throws(CancellationError) {

@@ -6,7 +6,7 @@ import Primitives
 /// and sends through it.
 ///
 /// Hot: `channelRead`, `channelReadComplete` and `send` run once per read of a busy connection, regardless of how many
-/// requests the read contains. They allocate nothing in the steady state: NIO reuses its read buffer, and `sending` is
+/// requests the read contains. They allocate nothing in the steady state: NIO reuses its read buffer, and `sendBuffer` is
 /// reused as soon as the kernel has accepted its bytes.
 ///
 /// `Sendable` is unchecked because all mutable state is accessed only on the loop.
@@ -27,8 +27,8 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     private(set) var localAddress = Environment.SocketAddress(host: [0, 0, 0, 0], port: 0)
 
     /// Input that the owner has not consumed, or that was not delivered because reading is paused.
-    private var held = ByteBuffer()
-    private var sending = ByteBuffer()
+    private var pendingInput = ByteBuffer()
+    private var sendBuffer = ByteBuffer()
     private var isReading = false
     /// Whether input has been delivered since the last `receiveCompleted`.
     private var hasDeliveredInput = false
@@ -73,21 +73,21 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         guard let context, !isClosing, !bytes.isEmpty else { return }
         // Once the kernel has accepted the previous bytes, the buffer is uniquely referenced, and clearing it keeps its
         // memory.
-        sending.clear()
-        bytes.withUnsafeBytes { _ = sending.writeBytes($0) }
+        sendBuffer.clear()
+        bytes.withUnsafeBytes { _ = sendBuffer.writeBytes($0) }
         writeOutput(to: context)
     }
 
     func send(pieces: [UnsafeRawBufferPointer]) {
         guard let context, !isClosing else { return }
-        sending.clear(minimumCapacity: pieces.reduce(0) { $0 + $1.count })
-        for piece in pieces { sending.writeBytes(piece) }
+        sendBuffer.clear(minimumCapacity: pieces.reduce(0) { $0 + $1.count })
+        for piece in pieces { sendBuffer.writeBytes(piece) }
         writeOutput(to: context)
     }
 
     private func writeOutput(to context: ChannelHandlerContext) {
-        context.write(wrapOutboundOut(sending), promise: nil)
-        if sending.capacity > SystemConnection.retainedByteCount { sending = ByteBuffer() }
+        context.write(wrapOutboundOut(sendBuffer), promise: nil)
+        if sendBuffer.capacity > SystemConnection.retainedByteCount { sendBuffer = ByteBuffer() }
         if isReading {
             needsFlush = true
         } else {
@@ -167,16 +167,16 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         let startNanoseconds: UInt64 = SystemTime.coarseNanoseconds
         systemLoop.queue.lastReadNanoseconds = startNanoseconds
         read(unwrapInboundIn(data))
-        systemLoop.watch.check("requests", SystemTime.coarseNanoseconds &- startNanoseconds)
+        systemLoop.stallDetector.check("requests", SystemTime.coarseNanoseconds &- startNanoseconds)
     }
 
     private func read(_ buffer: ByteBuffer) {
         // A peer that is rejected after the handshake may have sent data along with its last handshake message.
         guard isReady, !isClosing, let owner else { return }
         isReading = true
-        if isPaused || held.readableBytes > 0 {
-            held.writeImmutableBuffer(buffer)
-            if !isPaused { deliverHeldInput(to: owner) }
+        if isPaused || pendingInput.readableBytes > 0 {
+            pendingInput.writeImmutableBuffer(buffer)
+            if !isPaused { deliverPendingInput(to: owner) }
             return
         }
         hasDeliveredInput = true
@@ -186,25 +186,25 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
                 consumedByteCount >= 0 && consumedByteCount <= bytes.count,
                 "a handler consumes at most the bytes that it received")
             if consumedByteCount < bytes.count {
-                held.clear()
-                held.writeBytes(UnsafeRawBufferPointer(rebasing: bytes[consumedByteCount...]))
+                pendingInput.clear()
+                pendingInput.writeBytes(UnsafeRawBufferPointer(rebasing: bytes[consumedByteCount...]))
             }
         }
     }
 
-    private func deliverHeldInput(to owner: any ConnectionHandler) {
+    private func deliverPendingInput(to owner: any ConnectionHandler) {
         hasDeliveredInput = true
-        let consumedByteCount: Int = held.withUnsafeReadableBytes { owner.received($0) }
+        let consumedByteCount: Int = pendingInput.withUnsafeReadableBytes { owner.received($0) }
         require(
-            consumedByteCount >= 0 && consumedByteCount <= held.readableBytes,
+            consumedByteCount >= 0 && consumedByteCount <= pendingInput.readableBytes,
             "a handler consumes at most the bytes that it received")
-        held.moveReaderIndex(forwardBy: consumedByteCount)
-        if held.readableBytes == 0 {
-            if held.capacity > SystemConnection.retainedByteCount { held = ByteBuffer() } else { held.clear() }
+        pendingInput.moveReaderIndex(forwardBy: consumedByteCount)
+        if pendingInput.readableBytes == 0 {
+            if pendingInput.capacity > SystemConnection.retainedByteCount { pendingInput = ByteBuffer() } else { pendingInput.clear() }
         } else {
             // Discarding consumed bytes copies the unread ones, so do it only when at least half of the buffered bytes
             // are consumed.
-            if held.readerIndex >= held.readableBytes { held.discardReadBytes() }
+            if pendingInput.readerIndex >= pendingInput.readableBytes { pendingInput.discardReadBytes() }
         }
     }
 
@@ -240,9 +240,9 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
 
     private func redeliverInput() {
         guard let owner, let context, !isPaused, !isClosing else { return }
-        if held.readableBytes > 0 {
+        if pendingInput.readableBytes > 0 {
             isReading = true
-            deliverHeldInput(to: owner)
+            deliverPendingInput(to: owner)
         } else {
             // After a half-close, the owner needs `receiveCompleted` to check whether it is done.
             guard hasInputEnded else { return }
@@ -312,8 +312,8 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         makeHandler = nil
         self.context = nil
         options = nil
-        held = ByteBuffer()
-        sending = ByteBuffer()
+        pendingInput = ByteBuffer()
+        sendBuffer = ByteBuffer()
         ready?.fail(firstError ?? .closed)
         ready = nil
         formerOwner?.closed(firstError)

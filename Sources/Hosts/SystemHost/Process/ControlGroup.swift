@@ -9,8 +9,8 @@ package struct ControlGroup: Sendable {
 
     /// - Parameter read: returns the contents of a file, or nil if it cannot be read.
     package init(read: (String) -> String?) {
-        var processors: [Int] = []
-        var memory: [Int] = []
+        var cpuLimits: [Int] = []
+        var memoryLimits: [Int] = []
         for line in (read("/proc/self/cgroup") ?? "").split(separator: "\n") {
             // The fields are ID, controllers and path. cgroup v2 has a single line without controllers.
             let parts: [Substring] = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
@@ -18,23 +18,23 @@ package struct ControlGroup: Sendable {
             let controllers: [Substring] = parts[1].split(separator: ",")
             for path in ControlGroup.withParents(String(parts[2])) {
                 if controllers.isEmpty {
-                    let folder: String = "/sys/fs/cgroup" + path
-                    let words: [Substring] = (read(folder + "/cpu.max") ?? "").split { $0.isWhitespace }
-                    if words.count == 2 { processors += ControlGroup.count(words[0], words[1]) }
-                    memory += ControlGroup.limit(read(folder + "/memory.max"))
+                    let directory: String = "/sys/fs/cgroup" + path
+                    let fields: [Substring] = (read(directory + "/cpu.max") ?? "").split { $0.isWhitespace }
+                    if fields.count == 2 { cpuLimits += ControlGroup.count(fields[0], fields[1]) }
+                    memoryLimits += ControlGroup.limit(read(directory + "/memory.max"))
                 }
                 if controllers.contains("cpu") {
-                    let folder: String = "/sys/fs/cgroup/cpu" + path
-                    let (quota, period) = (read(folder + "/cpu.cfs_quota_us"), read(folder + "/cpu.cfs_period_us"))
-                    if let quota, let period { processors += ControlGroup.count(quota, period) }
+                    let directory: String = "/sys/fs/cgroup/cpu" + path
+                    let (quota, period) = (read(directory + "/cpu.cfs_quota_us"), read(directory + "/cpu.cfs_period_us"))
+                    if let quota, let period { cpuLimits += ControlGroup.count(quota, period) }
                 }
                 if controllers.contains("memory") {
-                    memory += ControlGroup.limit(read("/sys/fs/cgroup/memory" + path + "/memory.limit_in_bytes"))
+                    memoryLimits += ControlGroup.limit(read("/sys/fs/cgroup/memory" + path + "/memory.limit_in_bytes"))
                 }
             }
         }
-        self.cpuCount = processors.min()
-        self.memoryByteCount = memory.min()
+        self.cpuCount = cpuLimits.min()
+        self.memoryByteCount = memoryLimits.min()
     }
 
     /// Returns a path and all its ancestors. The root is the empty path.

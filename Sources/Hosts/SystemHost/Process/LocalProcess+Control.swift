@@ -18,10 +18,10 @@ extension LocalProcess {
     /// - Returns: the process ID.
     /// - Throws: if the program cannot be started or the log cannot be written.
     package static func start(_ program: String, _ arguments: [String], log: String) throws(DiskError) -> Int32 {
-        var words: [UnsafeMutablePointer<CChar>?] = ([program] + arguments).map { strdup($0) }
-        words.append(nil)
-        defer { for word in words { free(word) } }
-        let process: Int32 = martlet_start_detached(program, words, log)
+        var argumentPointers: [UnsafeMutablePointer<CChar>?] = ([program] + arguments).map { strdup($0) }
+        argumentPointers.append(nil)
+        defer { for pointer in argumentPointers { free(pointer) } }
+        let process: Int32 = martlet_start_detached(program, argumentPointers, log)
         if process < 0 { throw .system(-process, program) }
         // The process exists briefly before `/proc` shows its arguments.
         for _ in 0..<1_000 where commandLine(of: process) == nil && !hasExited(process) { usleep(1_000) }

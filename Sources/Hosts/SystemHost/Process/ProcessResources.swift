@@ -34,8 +34,8 @@ package enum ProcessResources {
     /// unknown.
     package static var memoryByteCount: Int {
         let (pages, pageByteCount) = (sysconf(Int32(_SC_PHYS_PAGES)), sysconf(Int32(_SC_PAGESIZE)))
-        let whole: Int = pages > 0 && pageByteCount > 0 ? pages * pageByteCount : 0
-        guard let limit = controlGroup.memoryByteCount, limit < whole || whole == 0 else { return whole }
+        let physical: Int = pages > 0 && pageByteCount > 0 ? pages * pageByteCount : 0
+        guard let limit = controlGroup.memoryByteCount, limit < physical || physical == 0 else { return physical }
         return limit
     }
 

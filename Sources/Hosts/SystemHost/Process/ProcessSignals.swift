@@ -21,26 +21,26 @@ package enum ProcessSignals {
     ) -> Bool {
         let descriptor: Int32 = martlet_catch_termination(catchesHangUp ? 1 : 0)
         guard descriptor >= 0 else { return false }
-        let watch = Watch(descriptor: descriptor, handler: handler)
+        let reader = SignalReader(descriptor: descriptor, handler: handler)
         var thread = pthread_t()
-        let context: UnsafeMutableRawPointer = Unmanaged.passRetained(watch).toOpaque()
+        let context: UnsafeMutableRawPointer = Unmanaged.passRetained(reader).toOpaque()
         let status: Int32 = pthread_create(
             &thread, nil,
             { context in
                 guard let context else { return nil }
                 martlet_name_thread("martlet-signals")
-                Unmanaged<Watch>.fromOpaque(context).takeRetainedValue().serve()
+                Unmanaged<SignalReader>.fromOpaque(context).takeRetainedValue().serve()
                 return nil
             }, context)
         if status == 0 {
             pthread_detach(thread)
         } else {
-            Unmanaged<Watch>.fromOpaque(context).release()
+            Unmanaged<SignalReader>.fromOpaque(context).release()
         }
         return status == 0
     }
 
-    private final class Watch: Sendable {
+    private final class SignalReader: Sendable {
         private let descriptor: Int32
         private let handler: @Sendable (Termination) -> Void
 

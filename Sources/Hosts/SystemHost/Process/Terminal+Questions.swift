@@ -10,11 +10,11 @@ extension Terminal {
     package static func prompt(_ question: String, isSecret: Bool) -> String? {
         // If both input and errors are redirected, no user is waiting for a prompt.
         guard isTerminal(.input) || isTerminal(.error) else { return nil }
-        let own: Int32 = retrying { open("/dev/tty", O_RDWR | O_NOCTTY | O_CLOEXEC) }
-        defer { if own >= 0 { close(own) } }
+        let terminal: Int32 = retrying { open("/dev/tty", O_RDWR | O_NOCTTY | O_CLOEXEC) }
+        defer { if terminal >= 0 { close(terminal) } }
         // Standard input may be a terminal that is not the controlling terminal, as in some containers.
-        guard own >= 0 || isTerminal(.input) else { return nil }
-        let (input, output): (Int32, Int32) = own >= 0 ? (own, own) : (Stream.input.rawValue, Stream.error.rawValue)
+        guard terminal >= 0 || isTerminal(.input) else { return nil }
+        let (input, output): (Int32, Int32) = terminal >= 0 ? (terminal, terminal) : (Stream.input.rawValue, Stream.error.rawValue)
         guard isSecret else {
             write(question, at: output)
             return line(at: input)
@@ -31,9 +31,9 @@ extension Terminal {
         }
         // Prompt only after disabling echo, because the response may come immediately.
         write(question, at: output)
-        var answer = HiddenLineEditor()
+        var editor = HiddenLineEditor()
         while let byte = byte(at: input) {
-            if let end = answer.feed(byte) { return end.text }
+            if let end = editor.feed(byte) { return end.text }
         }
         return nil
     }

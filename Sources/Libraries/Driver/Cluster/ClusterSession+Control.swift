@@ -38,24 +38,24 @@ extension ClusterSession {
     private func refreshTopology(_ control: ControlConnection) async throws {
         let nodes: [ClusterNode] = try await control.nodes()
         let topology = ClusterTopology(nodes: nodes, replication: try await control.replication())
-        let own: String = nodes.first { $0.address == control.connection.address }?.dataCenter ?? ""
+        let controlDataCenter: String = nodes.first { $0.address == control.connection.address }?.dataCenter ?? ""
         let obsolete: [NodePool] = state.withLock { state in
             if state.isClosed { return [] }
-            if state.localDataCenter.isEmpty { state.localDataCenter = options.routing.localDataCenter ?? own }
+            if state.localDataCenter.isEmpty { state.localDataCenter = options.routing.localDataCenter ?? controlDataCenter }
             state.topology = topology
             let local: String = state.localDataCenter
             let addresses: [SocketAddress] = topology.nodes.filter {
                 options.routing.usesNode($0, in: topology, local: local)
             }.map(\.address)
-            var kept: [SocketAddress: NodePool] = [:]
+            var currentPools: [SocketAddress: NodePool] = [:]
             for address in addresses {
-                kept[address] =
+                currentPools[address] =
                     state.pools.removeValue(forKey: address) ?? NodePool(address: address, options: options, host: host)
             }
             // Sort, so that the order does not depend on hashing.
-            let left: [NodePool] = state.pools.values.sorted { $0.address.description < $1.address.description }
-            state.pools = kept
-            return left
+            let obsoletePools: [NodePool] = state.pools.values.sorted { $0.address.description < $1.address.description }
+            state.pools = currentPools
+            return obsoletePools
         }
         for pool in obsolete { pool.close() }
     }
@@ -81,7 +81,7 @@ extension ClusterSession {
     func trackCluster(_ first: ControlConnection) {
         let host: Host = self.host
         let reconnection: ReconnectionSchedule = options.reconnection
-        let canChangeLogin: Bool = options.connection.credentialSource != nil
+        let hasCredentialSource: Bool = options.connection.credentialSource != nil
         // Retain the session only during each step, so that an unreferenced session is deinitialized.
         let work: any BackgroundWork = host.background.run("cluster", on: host.loops[0]) { [weak self] in
             var control: ControlConnection? = first
@@ -97,7 +97,7 @@ extension ClusterSession {
                     schedule.reset()
                 } catch {
                     let pause: Duration = schedule.nextDelay(
-                        after: canChangeLogin ? nil : error, random: host.entropy.next())
+                        after: hasCredentialSource ? nil : error, random: host.entropy.next())
                     self?.options.onNotice?(.topologyUnavailable(error, pause: pause))
                     guard (try? await host.time.sleep(for: pause)) != nil else { return }
                 }

@@ -64,10 +64,10 @@ public final class ClusterSession: Sendable, RequestTransport {
     private func checkDataCenter() throws {
         let (topology, local) = state.withLock { ($0.topology, $0.localDataCenter) }
         guard !topology.nodes.contains(where: { $0.dataCenter == local }) else { return }
-        let present: [String] = Set(topology.nodes.map(\.dataCenter)).sorted()
+        let dataCenters: [String] = Set(topology.nodes.map(\.dataCenter)).sorted()
         throw ClientError.invalidValue(
             "no node is in the datacenter '\(local)' (RoutingPolicy.localDataCenter); the cluster has "
-                + present.map { "'\($0)'" }.joined(separator: ", "))
+                + dataCenters.map { "'\($0)'" }.joined(separator: ", "))
     }
 
     /// The current view of the cluster.
@@ -135,11 +135,11 @@ public final class ClusterSession: Sendable, RequestTransport {
     public func close() {
         let (pools, control, work) = state.withLock { state in
             state.isClosed = true
-            let left = (Array(state.pools.values), state.control, state.controlTask)
+            let resources = (Array(state.pools.values), state.control, state.controlTask)
             state.pools = [:]
             state.control = nil
             state.controlTask = nil
-            return left
+            return resources
         }
         work?.cancel()
         control?.connection.close()

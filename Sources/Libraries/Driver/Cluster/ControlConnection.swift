@@ -43,7 +43,7 @@ struct ControlConnection: Sendable {
     }
 
     /// Wraps an existing connection for queries only, without events.
-    init(asking connection: CQLConnection) {
+    init(querying connection: CQLConnection) {
         self.init(connection: connection, signals: AsyncStream { $0.finish() }, port: connection.address.port)
     }
 
@@ -108,8 +108,8 @@ struct ControlConnection: Sendable {
         for name in names {
             guard let host = row.bytes(name), host.count == 4 || host.count == 16, host.contains(where: { $0 != 0 })
             else { continue }
-            let own: Int32? = optional(row, "native_port", Int32.self)
-            return SocketAddress(host: host, port: own.flatMap { UInt16(exactly: $0) } ?? port)
+            let nativePort: Int32? = optional(row, "native_port", Int32.self)
+            return SocketAddress(host: host, port: nativePort.flatMap { UInt16(exactly: $0) } ?? port)
         }
         return nil
     }
@@ -129,12 +129,12 @@ extension CQLConnection {
         within limit: Duration = ClusterOptions().schemaAgreementLimit, _ time: any TimeSource,
         isAwaited: (SocketAddress) -> Bool
     ) async -> String? {
-        let control = ControlConnection(asking: self)
+        let control = ControlConnection(querying: self)
         let start: UInt64 = time.monotonicNanoseconds
         do {
             while try await !control.hasSchemaAgreement(isAwaited: isAwaited) {
-                let passed = Duration.nanoseconds(Int64(clamping: time.monotonicNanoseconds &- start))
-                guard passed < limit else {
+                let elapsed = Duration.nanoseconds(Int64(clamping: time.monotonicNanoseconds &- start))
+                guard elapsed < limit else {
                     return "Schema agreement was not reached within \(limit); some nodes may have the old schema."
                 }
                 try await time.sleep(for: .milliseconds(200))
@@ -147,7 +147,7 @@ extension CQLConnection {
 extension ClusterTopology {
     /// Reads the cluster topology from one of its nodes.
     public static func read(over connection: CQLConnection) async throws -> ClusterTopology {
-        let control = ControlConnection(asking: connection)
+        let control = ControlConnection(querying: connection)
         return ClusterTopology(nodes: try await control.nodes(), replication: try await control.replication())
     }
 }

@@ -61,18 +61,18 @@ final class NodePool: Sendable {
 
     /// Opens the missing connections immediately, and keeps retrying until all are open.
     func reconnect() {
-        let number: Int? = state.withLock { state in
+        let generation: Int? = state.withLock { state in
             if state.isClosed { return nil }
             state.reconnectionGeneration += 1
             return state.reconnectionGeneration
         }
-        guard let number else { return }
+        guard let generation else { return }
         let host: Host = self.host
         let reconnection: ReconnectionSchedule = options.reconnection
         // Retain the pool only while connecting, so that an unreferenced session is deinitialized.
         let work: any BackgroundWork = host.background.run("reconnection", on: host.loops[0]) { [weak self] in
             var schedule: ReconnectionSchedule = reconnection
-            while await self?.needsAnotherAttempt(number) ?? false {
+            while await self?.needsAnotherAttempt(generation) ?? false {
                 // Cancellation during the delay ends this task, because a newer one has replaced it.
                 let pause: Duration = schedule.nextDelay(after: self?.persistentFailure, random: host.entropy.next())
                 self?.reportFailure(pause)
@@ -80,7 +80,7 @@ final class NodePool: Sendable {
             }
         }
         let obsolete: (any BackgroundWork)? = state.withLock { state in
-            guard !state.isClosed, state.reconnectionGeneration == number else { return work }
+            guard !state.isClosed, state.reconnectionGeneration == generation else { return work }
             defer { state.reconnectionTask = work }
             return state.reconnectionTask
         }
@@ -88,9 +88,9 @@ final class NodePool: Sendable {
     }
 
     /// Opens the missing connections. Returns true if another attempt is needed.
-    private func needsAnotherAttempt(_ number: Int) async -> Bool {
+    private func needsAnotherAttempt(_ generation: Int) async -> Bool {
         func shouldReconnect() -> Bool {
-            !Task.isCancelled && state.withLock { !$0.isClosed && $0.reconnectionGeneration == number }
+            !Task.isCancelled && state.withLock { !$0.isClosed && $0.reconnectionGeneration == generation }
         }
         guard shouldReconnect() else { return false }
         _ = await connectMissing()
@@ -100,10 +100,10 @@ final class NodePool: Sendable {
     func close() {
         let (connections, work): ([CQLConnection?], (any BackgroundWork)?) = state.withLock { state in
             state.isClosed = true
-            let left = (state.connections, state.reconnectionTask)
+            let resources = (state.connections, state.reconnectionTask)
             state.connections = state.connections.map { _ in nil }
             state.reconnectionTask = nil
-            return left
+            return resources
         }
         work?.cancel()
         for connection in connections { connection?.close() }

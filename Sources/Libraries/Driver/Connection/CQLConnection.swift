@@ -87,7 +87,7 @@ public final class CQLConnection: Sendable {
 
     /// Prepares a statement on this server.
     public func prepare(_ text: String, keyspace: String? = nil) async throws -> PreparedStatement {
-        let effective: String? = keyspace ?? self.keyspace
+        let effectiveKeyspace: String? = keyspace ?? self.keyspace
         let reply = try await response(.prepare) { writer, version in
             writer.writePrepare(text, keyspace: keyspace, version: version)
         }
@@ -95,7 +95,7 @@ public final class CQLConnection: Sendable {
             throw ClientError.malformedResponse("an unexpected response to PREPARE")
         }
         return PreparedStatement(
-            text: text, keyspace: effective, statementID: prepared.statementID, markers: prepared.markers,
+            text: text, keyspace: effectiveKeyspace, statementID: prepared.statementID, markers: prepared.markers,
             resultMetadataID: prepared.resultMetadataID, columns: prepared.result.columns)
     }
 
@@ -165,13 +165,13 @@ public final class CQLConnection: Sendable {
     /// - Throws: `ClientError.invalidValue` if it gets a different ID, and so may refer to another table. Before
     ///   protocol v5, PREPARE has no keyspace, so this happens after a USE.
     private func prepareAgain(_ statement: PreparedStatement) async throws {
-        let again: PreparedStatement = try await prepare(statement.text, keyspace: statement.keyspace)
-        guard again.statementID == statement.statementID else {
+        let reprepared: PreparedStatement = try await prepare(statement.text, keyspace: statement.keyspace)
+        guard reprepared.statementID == statement.statementID else {
             throw ClientError.invalidValue(
                 "the statement got another ID when it was prepared again on \(address), probably because USE has "
                     + "changed the keyspace; qualify its names with a keyspace, or prepare it again")
         }
-        statement.update(from: again)
+        statement.update(from: reprepared)
     }
 
     /// Returns the options in the server's SUPPORTED response.
@@ -201,10 +201,10 @@ public final class CQLConnection: Sendable {
         var options: QueryOptions = request.options
         // Before v5, a server cannot report changed columns if another client has prepared the statement again.
         options.skipsMetadata = !columns.isEmpty && version.hasResultMetadataID
-        let (sent, identifier): (QueryOptions, [UInt8]) = (options, statement.statementID)
+        let (executeOptions, identifier): (QueryOptions, [UInt8]) = (options, statement.statementID)
         return try await result(of: request, .execute, knownColumns: columns, statement) { writer, version in
             writer.writeExecute(
-                statementID: identifier, resultMetadataID: resultMetadataID, options: sent, values: bound,
+                statementID: identifier, resultMetadataID: resultMetadataID, options: executeOptions, values: bound,
                 version: version)
         }
     }

@@ -62,7 +62,7 @@ public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
         makeHandler: @escaping @Sendable (PipelinedConnection) -> any ResponseHandler
     ) async throws -> PipelinedConnection {
         let credentials: Credentials? = try await options.credentialSource?() ?? options.credentials
-        var refusal = ""
+        var versionError = ""
         for version in options.versions {
             let pipeline = PipelinedConnection(
                 address: address, loop: loop, version: version, options: options, credentials: credentials,
@@ -79,14 +79,14 @@ public final class PipelinedConnection: ConnectionHandler, @unchecked Sendable {
             }
             switch outcome {
             case .ready: return pipeline
-            case .versionRefused(let message): refusal = message
+            case .versionRefused(let message): versionError = message
             // No request has been sent yet, so no outcome is unknown. Report the node as unreachable.
             case .failed(ClientError.connectionClosed(let error)):
                 throw ClientError.unreachable(address, error ?? .closed)
             case .failed(let error): throw error
             }
         }
-        throw ClientError.versionRefused(message: refusal)
+        throw ClientError.versionRefused(message: versionError)
     }
 
     // MARK: Requests

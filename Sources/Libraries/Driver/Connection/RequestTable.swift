@@ -14,11 +14,11 @@ struct Reply: Sendable {
 final class PendingRequest: @unchecked Sendable {
     private var continuation: UnsafeContinuation<Result<Reply, any Error>, Never>?
     private var timer: (any LoopTimer)?
-    private var early: Result<Reply, any Error>?
+    private var result: Result<Reply, any Error>?
 
     func start(_ continuation: UnsafeContinuation<Result<Reply, any Error>, Never>) -> Bool {
-        if let early {
-            continuation.resume(returning: early)
+        if let result {
+            continuation.resume(returning: result)
             return false
         }
         self.continuation = continuation
@@ -31,8 +31,8 @@ final class PendingRequest: @unchecked Sendable {
 
     /// Delivers the result. Later calls are ignored.
     func finish(_ outcome: Result<Reply, any Error>) {
-        guard early == nil else { return }
-        early = outcome
+        guard result == nil else { return }
+        result = outcome
         timer?.cancel()
         timer = nil
         continuation?.resume(returning: outcome)
@@ -106,9 +106,9 @@ final class RequestTable: ResponseHandler, @unchecked Sendable {
     }
 
     func closed(_ error: ClientError) {
-        let left: [PendingRequest?] = pending
+        let unanswered: [PendingRequest?] = pending
         pending = []
-        for request in left { request?.finish(.failure(error)) }
+        for request in unanswered { request?.finish(.failure(error)) }
         onClose()
     }
 }

@@ -34,7 +34,7 @@ public struct ResultRows: Sequence, Sendable {
 
     public func makeIterator() -> Iterator {
         let cursor = ValueCursor(offset: offset, count: count &* columns.count, hasNames: false)
-        return Iterator(columns: columns, body: body, cursor: cursor, left: count)
+        return Iterator(columns: columns, body: body, cursor: cursor, remainingCount: count)
     }
 
     /// Iterates over the rows in order.
@@ -42,18 +42,18 @@ public struct ResultRows: Sequence, Sendable {
         let columns: [ColumnSpecification]
         let body: [UInt8]
         var cursor: ValueCursor
-        var left: Int
+        var remainingCount: Int
 
         public mutating func next() -> Row? {
-            guard left > 0 else { return nil }
-            left -= 1
+            guard remainingCount > 0 else { return nil }
+            remainingCount -= 1
             let bytes: [UInt8] = body
             var values: [WireValue] = []
             values.reserveCapacity(columns.count)
             for _ in columns {
                 // A truncated body ends the iteration.
                 guard let value = cursor.next(in: bytes.span.bytes) else {
-                    left = 0
+                    remainingCount = 0
                     return nil
                 }
                 values.append(value)

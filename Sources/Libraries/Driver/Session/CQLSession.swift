@@ -57,7 +57,7 @@ public final class CQLSession: Sendable {
     public static func connect(
         toHost name: String, port: UInt16, options: SessionOptions = SessionOptions(), host: Host
     ) async throws -> CQLSession {
-        var last: any Error = ClientError.unknownHost(name)
+        var lastError: any Error = ClientError.unknownHost(name)
         let addresses: [SocketAddress]
         do {
             addresses = try await host.network.resolve(name, port: port)
@@ -68,10 +68,10 @@ public final class CQLSession: Sendable {
             do {
                 return try await connect(to: [address], options: options, host: host)
             } catch {
-                last = error
+                lastError = error
             }
         }
-        throw last
+        throw lastError
     }
 
     /// The protocol version of the connections.
@@ -169,7 +169,7 @@ public final class CQLSession: Sendable {
     /// Returns the cached prepared statement for this text and the current keyspace, preparing it on first use.
     package func prepared(_ text: String) async throws -> PreparedStatement {
         let currentKeyspace: String? = keyspace
-        if let known = statements.find(text, keyspace: currentKeyspace) { return known }
+        if let cached = statements.find(text, keyspace: currentKeyspace) { return cached }
         let statement = try await prepare(text)
         statements.insert(statement, text: text, keyspace: currentKeyspace)
         return statement

@@ -3,7 +3,7 @@ import Synchronization
 
 /// A prepared statement. It may be executed on any connection, any number of times.
 public final class PreparedStatement: Sendable {
-    private struct Known {
+    private struct Metadata {
         var markers: PreparedMetadata
         var metadataID: [UInt8]
         var columns: [ColumnSpecification]
@@ -15,7 +15,7 @@ public final class PreparedStatement: Sendable {
     public let keyspace: String?
     /// The ID that servers use for the statement.
     public let statementID: [UInt8]
-    private let known: Mutex<Known>
+    private let metadata: Mutex<Metadata>
 
     init(
         text: String, keyspace: String?, statementID: [UInt8], markers: PreparedMetadata, resultMetadataID: [UInt8],
@@ -24,30 +24,30 @@ public final class PreparedStatement: Sendable {
         self.text = text
         self.keyspace = keyspace
         self.statementID = statementID
-        self.known = Mutex(Known(markers: markers, metadataID: resultMetadataID, columns: columns))
+        self.metadata = Mutex(Metadata(markers: markers, metadataID: resultMetadataID, columns: columns))
     }
 
     /// The bind markers and their types. They may change if the table is dropped and recreated.
-    public var markers: PreparedMetadata { known.withLock { $0.markers } }
+    public var markers: PreparedMetadata { metadata.withLock { $0.markers } }
 
     /// The result columns and their metadata ID (empty before v5). Both change when the table does.
     public var result: (metadataID: [UInt8], columns: [ColumnSpecification]) {
-        known.withLock { ($0.metadataID, $0.columns) }
+        metadata.withLock { ($0.metadataID, $0.columns) }
     }
 
     /// The columns of the result; empty for statements without one.
     public var resultColumns: [ColumnSpecification] { result.columns }
 
     func setResult(resultMetadataID: [UInt8], columns: [ColumnSpecification]) {
-        known.withLock { known in
-            known.metadataID = resultMetadataID
-            known.columns = columns
+        metadata.withLock { metadata in
+            metadata.metadataID = resultMetadataID
+            metadata.columns = columns
         }
     }
 
     func update(from other: PreparedStatement) {
-        let newer: Known = other.known.withLock { $0 }
-        known.withLock { $0 = newer }
+        let newer: Metadata = other.metadata.withLock { $0 }
+        metadata.withLock { $0 = newer }
     }
 }
 
