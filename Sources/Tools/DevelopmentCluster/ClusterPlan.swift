@@ -83,8 +83,6 @@ package struct ClusterPlan: Report {
         }
     }
 
-    /// Adds a node.
-    ///
     /// - Parameter datacenter: nil for the datacenter with the fewest nodes.
     package mutating func add(to datacenter: String? = nil) throws(ClusterFailure) -> Node {
         guard nextNumber <= ClusterPlan.maximumNodeCount else {

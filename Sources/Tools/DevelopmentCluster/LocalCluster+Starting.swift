@@ -148,8 +148,6 @@ extension LocalCluster {
         logProgress("Authentication is enabled: use 'martlet cql -u \(login.user)'; the password is \(word).")
     }
 
-    // MARK: Locking
-
     /// Runs `work` with an exclusive lock on the cluster's directory.
     func withDirectoryLock<Value: Sendable>(
         _ work: () async throws(ClusterFailure) -> Value
@@ -178,8 +176,6 @@ extension LocalCluster {
         await host.disk.unlockDirectory(folder)
         return try result.get()
     }
-
-    // MARK: Waiting
 
     /// Polls a condition. Returns false if it does not hold before the timeout.
     func waitUntil(within timeout: Duration, _ condition: () async -> Bool) async -> Bool {

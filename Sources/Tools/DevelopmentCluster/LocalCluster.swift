@@ -35,11 +35,8 @@ package struct LocalCluster: Sendable {
     let host: Host
     let processes: any NodeProcesses
     let timeouts: ClusterTimeouts
-    /// Checks whether an address responds to CQL.
     let respondsToCQL: @Sendable (SocketAddress) async -> Bool
-    /// Checks whether an address accepts the credentials.
     let acceptsLogin: @Sendable (Credentials, SocketAddress) async -> Bool
-    /// Prints a progress message for the user.
     let logProgress: @Sendable (String) -> Void
 
     /// - Parameter folder: an absolute path. Nodes started through another path to it are recognized too.

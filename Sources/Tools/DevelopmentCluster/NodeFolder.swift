@@ -21,7 +21,6 @@ struct NodeFolder: Sendable {
         try await SmallFile.attempt { () async throws(DiskError) in try await disk.createDirectory(path) }
     }
 
-    /// Returns the PID in the PID file, if any.
     func recordedProcessID() async -> Int32? {
         guard let bytes = try? await SmallFile.read(processFile, disk) else { return nil }
         let text = String(decoding: bytes, as: UTF8.self).filter { !$0.isWhitespace }
@@ -100,7 +99,6 @@ struct NodeFolder: Sendable {
 enum SmallFile {
     private static let maximumByteCount = 1 << 20
 
-    /// Runs `work` and converts a disk error into a `ClusterFailure`.
     static func attempt<Value>(_ work: () async throws(DiskError) -> Value) async throws(ClusterFailure) -> Value {
         do throws(DiskError) {
             return try await work()

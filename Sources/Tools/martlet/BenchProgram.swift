@@ -23,7 +23,6 @@ struct BenchProgram {
     var histogramLog: String?
     /// Earlier runs of the same command, which stay in the log.
     var earlierReports: [BenchReport] = []
-    /// Receives progress lines.
     var logProgress: @Sendable (String) -> Void = { line in _ = Terminal.write(line + "\n", to: .error) }
 
     /// - Parameter summary: returns the text for standard output.

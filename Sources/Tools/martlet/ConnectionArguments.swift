@@ -79,7 +79,6 @@ struct ConnectionArguments: ParsableArguments {
         }
     }
 
-    /// Whether a port was given explicitly.
     private static func isPortGiven(host: String?, port: UInt16?) -> Bool {
         var named = ShellOptions()
         named.port = 0

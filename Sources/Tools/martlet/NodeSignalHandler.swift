@@ -35,7 +35,6 @@ final class NodeSignalHandler: Sendable {
         stopping.raise(.failure)
     }
 
-    /// Waits until the node must stop.
     func waitForStop() async -> StopSignal.Reason {
         await stopping.wait()
     }

@@ -53,7 +53,6 @@ struct ValuePart {
         }
     }
 
-    /// Returns the error for a value that cannot be read as the requested type.
     func typeMismatch(_ typeName: String, at path: [any CodingKey]) -> ClientError {
         let found: String = isNull ? "null, of type \(type.cqlName)," : "a value of type \(type.cqlName)"
         return .invalidValue("column \(PartKey.text(path)): \(found) cannot be read as \(typeName)")

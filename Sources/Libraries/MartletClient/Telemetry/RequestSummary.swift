@@ -30,7 +30,6 @@ struct RequestSummary: Equatable {
     /// The name of a span.
     var name: String { target.map { "\(operation) \($0)" } ?? operation }
 
-    /// The keywords that precede a statement's target.
     private static let targetKeywords: Set<String> = [
         "from", "into", "update", "table", "keyspace", "truncate", "use", "on",
     ]

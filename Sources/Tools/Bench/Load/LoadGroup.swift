@@ -90,7 +90,6 @@ struct LoadGroup: Sendable {
         await worker.loop.value { worker.noteError(kind, message) }
     }
 
-    /// Returns and clears the targets that have responded with UNPREPARED.
     func takeUnpreparedTargets() async -> Set<Int> {
         var found: Set<Int> = []
         for worker in workers { found.formUnion(await worker.loop.value { worker.takeUnpreparedTargets() }) }
@@ -151,7 +150,6 @@ struct LoadGroup: Sendable {
         }
     }
 
-    /// Returns and resets the counters of all workers.
     func takeCounts() async -> LoadCounts {
         var all = LoadCounts(operationCount: 1)
         for worker in workers { all.add(await worker.loop.value { worker.takeCounts() }) }

@@ -14,7 +14,6 @@ final class TurnCounter: Sendable {
 struct LoadPhase: Sendable {
     /// How long to wait for outstanding responses at the end.
     private static let drainTimeout: Duration = .seconds(10)
-    /// How often to check whether the load has finished.
     private static let pollInterval: Duration = .milliseconds(20)
     /// A node that is silent this long is unlikely to return soon. What was measured until then is kept.
     private static let silenceLimitNanoseconds: UInt64 = 20_000_000_000

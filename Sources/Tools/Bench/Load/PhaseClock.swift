@@ -42,7 +42,6 @@ struct PhaseClock {
         self.startWallMicroseconds = time.wallMicroseconds
     }
 
-    /// The CPU time that the server and the client have used so far.
     var cpuTimes: (server: UInt64?, client: UInt64?) { (clocks.server?(), clocks.client?()) }
     var now: UInt64 { endNanoseconds ?? time.monotonicNanoseconds }
 

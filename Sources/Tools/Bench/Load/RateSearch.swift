@@ -5,7 +5,6 @@ import LoadGeneration
 /// An unthrottled trial finds the peak throughput. A binary search between zero and the peak then narrows the range to
 /// 2% of the peak, and the measurement runs at the highest rate that passed.
 struct RateSearch {
-    /// How long each rate is tried.
     private static let trial: Duration = .seconds(5)
     private static let precision = 0.02
 

@@ -17,7 +17,6 @@ struct ShardCoverage {
         if let shard { connectedShards.insert([thread, node, Int(clamping: shard.index)]) }
     }
 
-    /// The summary shown to the user.
     var summary: String {
         let total: Int = shardCounts.values.reduce(0, +) * threadCount
         guard total > 0 else { return "routing by node: no node advertises its shards" }

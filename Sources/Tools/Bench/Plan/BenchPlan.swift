@@ -71,7 +71,7 @@ package struct BenchPlan: Sendable {
     package var connections = 8
     /// The maximum number of in-flight requests per connection.
     package var inFlight = 32
-    /// The threads of cassandra-stress: a limit on the requests in flight over all connections of the one client thread.
+    /// The limit on in-flight requests over all connections of the single client thread: `threads` in cassandra-stress.
     package var concurrency: Int?
     /// Requests per second over all connections, sent on schedule regardless of earlier responses (open loop). If nil,
     /// each response triggers the next request.
@@ -85,7 +85,6 @@ package struct BenchPlan: Sendable {
     /// Nil for the datacenter of the contact point.
     package var dataCenter: String?
     package var extent: Extent = .duration(.seconds(10))
-    /// How long to send before measuring.
     package var warmup: Duration = .seconds(2)
     /// The number of distinct rows that are read and written.
     package var rows: Int?
@@ -155,7 +154,6 @@ package struct BenchPlan: Sendable {
         self.workload = workload
     }
 
-    /// All consistency levels to measure.
     var levels: [Consistency] { [consistency] + otherLevels }
 
     /// The index of a profile's insert in `operations`.
@@ -280,7 +278,6 @@ package struct BenchPlan: Sendable {
         version = known
     }
 
-    /// - Throws: an error that describes the first invalid option.
     package func validate(clusterCount: Int = 1) throws(BenchError) {
         let runCount: Int = clusterCount * levels.count
         if runCount > 1, lastRate != nil || objective != nil {

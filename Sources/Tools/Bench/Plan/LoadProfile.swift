@@ -63,7 +63,6 @@ package struct LoadProfile: Sendable {
         self.queries = queries
     }
 
-    /// - Throws: an error that describes what is wrong, and where.
     package init(_ text: [UInt8]) throws(BenchError) {
         let document: YAMLValue?
         do {

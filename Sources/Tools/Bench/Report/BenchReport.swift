@@ -137,7 +137,6 @@ package struct BenchReport: Sendable, Equatable {
     var total: BankAudit?
     /// All latencies, in nanoseconds.
     package var histogram: Histogram<UInt64>?
-    /// Whether the run was stopped early.
     package var wasStopped = false
     var hasFailedDrop: Bool = false
     /// Whether the run timed out and errors are not ignored, or was interrupted before it had sent all its requests.

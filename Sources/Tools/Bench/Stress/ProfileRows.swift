@@ -7,7 +7,7 @@ struct ProfileRows {
     /// The primary key, then the regular columns.
     typealias Row = [[UInt8]]
 
-    /// Enough partition numbers for a repeat among up to about a million values.
+    /// Enough partition numbers to find a duplicate in a population of up to about a million values.
     private static let trialNumbers: ClosedRange<UInt64> = 1...3_000
 
     let workload: ProfileWorkload

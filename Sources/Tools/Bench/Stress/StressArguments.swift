@@ -9,7 +9,6 @@ struct StressArguments {
     /// The arguments of each option. The empty key holds the command's own arguments.
     private var argumentsByOption: [String: [String]] = [:]
 
-    /// - Throws: if the command line is malformed.
     init(_ arguments: [String]) throws(BenchError) {
         guard let first = arguments.first else { throw BenchError("Specify a command: write, read, mixed or user.") }
         command = StressArguments.command(named: first)

@@ -72,7 +72,7 @@ struct ProfileWorkload {
         }
     }
 
-    /// Whether the legacy layout can have other rows.
+    /// Whether the legacy and current layouts can generate different rows.
     var dependsOnLayout: Bool { hasConsecutiveValues || shape.hasSharedKeys }
 
     /// Reads one row: its primary key, then the regular columns other than counters.

@@ -8,12 +8,10 @@ extension WorkloadPlan {
     /// The number of rows that one scan or slice request reads.
     private static let scanRows = 1_000
     private static let sliceRows = 20
-    /// The names of the built-in workloads' tables.
     private static let tables: Set<String> = [
         "usertable", "wide", "series", "counts", "versions", "people", "bank_accounts",
     ]
 
-    /// Whether a table belongs to a built-in workload.
     static func isBenchmarkTable(_ table: String) -> Bool {
         tables.contains(table) || table.hasPrefix("kv") && Int(table.dropFirst(2)) != nil
     }

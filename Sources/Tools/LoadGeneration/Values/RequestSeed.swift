@@ -68,7 +68,6 @@ package struct PartitionShape: Sendable {
         return max(1, count)
     }
 
-    /// Returns the index of a random row of a partition.
     package func randomRowIndex(of row: UInt64, _ bits: UInt64) -> UInt64 { isSingle ? 0 : bits % rowCount(of: row) }
 
     /// Appends the [value] of a clustering column: the same for all rows that share it.

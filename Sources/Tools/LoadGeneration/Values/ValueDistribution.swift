@@ -32,7 +32,6 @@ package struct ValueDistribution: Sendable, Equatable {
     package static func fixed(_ value: Int64) -> ValueDistribution { ValueDistribution(value...value, .uniform) }
     package static func uniform(_ range: ClosedRange<Int64>) -> ValueDistribution { ValueDistribution(range, .uniform) }
 
-    /// Whether all bits give the same number.
     package var isFixed: Bool { minimum == maximum }
 
     package var rangeText: String { isFixed ? "\(minimum)" : "\(minimum)..\(maximum)" }

@@ -75,7 +75,6 @@ package final class LoadWorker: @unchecked Sendable {
         endIfDone()
     }
 
-    /// Abandons the outstanding requests.
     package func abandon() {
         guard load != nil else { return }
         if inFlightCount > 0 { counts.noteError(.noResponse, "no response", count: inFlightCount) }
@@ -155,8 +154,6 @@ package final class LoadWorker: @unchecked Sendable {
         return false
     }
 
-    /// Processes a result.
-    ///
     /// - Returns: whether the request continues with another statement.
     private func handleResult(
         _ slot: LoadLane.Slot, _ stream: Int16, _ envelope: Envelope, on lane: LoadLane, _ load: WorkerLoad

@@ -3,7 +3,6 @@ import Primitives
 
 /// The results of verifying reads against the acknowledged writes.
 package struct VerificationCounts: Sendable, Equatable {
-    /// Rows that were checked.
     package var checkedCount = 0
     /// Reads that prove nothing, because this run has not written their rows.
     package var skippedCount: Int = 0

@@ -42,7 +42,6 @@ package final class WorkerLoad: @unchecked Sendable {
         self.remainingCount = remainingCount
     }
 
-    /// Whether there is nothing more to send.
     var isDone: Bool { remainingCount == 0 && unsent.isEmpty && preloadPosition.remainingRowCount == 0 }
 
     /// Returns the operation of the next request and the seed of its values.

@@ -195,7 +195,6 @@ enum RepairCommands {
                 + "'repair_admin cancel' with the same ID cancels it.\n")
     }
 
-    /// Splits comma-separated values.
     private static func list(_ values: [String]) -> [String] {
         values.flatMap { $0.split(separator: ",").map(String.init) }
     }

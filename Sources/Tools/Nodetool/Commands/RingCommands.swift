@@ -5,7 +5,6 @@ import DataModel
 enum RingCommands {
     static let all: [NodetoolCommand] = nodes + cluster + messages
 
-    /// Fetches a report and formats it.
     private static func fetchReport<Answer: Report>(
         _ call: NodetoolCall, _ path: String, _ query: [HTTPRequest.Parameter] = [], as type: Answer.Type,
         _ text: (Answer) -> String

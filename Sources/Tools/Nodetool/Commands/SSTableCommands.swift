@@ -93,7 +93,6 @@ enum SSTableCommands {
         },
     ]
 
-    /// Formats the import summary of one table.
     private static func line(_ table: JSONValue) -> String {
         func count(_ name: String) -> String { table[name].plainText }
         let source: String = table["directory"] == .null ? "" : " in \(count("directory"))"

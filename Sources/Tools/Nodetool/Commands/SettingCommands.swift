@@ -67,8 +67,6 @@ enum SettingCommands {
         },
     ]
 
-    // MARK: Rates
-
     /// A throughput setting, with the name and unit of its commands.
     private struct Rate {
         let commandName: String
@@ -130,8 +128,6 @@ enum SettingCommands {
             },
         ]
     }
-
-    // MARK: Timeouts
 
     /// Maps Cassandra's timeout types to settings.
     private static let timeoutSettings: [(word: String, setting: String)] = [

@@ -31,14 +31,12 @@ package struct NodetoolArguments: Equatable, Sendable {
     package var user: String?
     package var password: String?
     package var passwordFile: String?
-    /// Whether to connect to the admin port with TLS.
     package var usesTLS = false
     /// The CA certificates that verify the node's certificate; nil for the system's trust store.
     package var trustFile: String?
     /// The files with the client certificate and its key; nil for none.
     package var certificateFile: String?
     package var keyFile: String?
-    /// Whether to skip verification of the node's certificate.
     package var skipsVerification = false
     package var request = Request.help(nil)
     package var operands: [String] = []

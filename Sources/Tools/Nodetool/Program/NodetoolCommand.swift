@@ -68,7 +68,6 @@ package struct NodetoolCommand: Sendable, Equatable {
         }
     }
 
-    /// Whether the command is implemented.
     var isImplemented: Bool { if case .request = action { true } else { false } }
 
     package static func == (left: NodetoolCommand, right: NodetoolCommand) -> Bool { left.name == right.name }
@@ -81,8 +80,6 @@ package struct NodetoolCommand: Sendable, Equatable {
         }
         return operands.isEmpty ? usage : usage + " " + operands
     }
-
-    // MARK: Registry
 
     /// The implemented commands, sorted by name.
     package static let all: [NodetoolCommand] =

@@ -46,8 +46,6 @@ package struct NodetoolProgram: Sendable {
         self.writeError = writeError
     }
 
-    /// Runs a command line.
-    ///
     /// - Returns: the exit status: 0 for success, 1 for a usage error, 2 for a failure, and 3 if a preview found
     ///   differences with `--fail-on-differences`.
     package func run(_ arguments: [String]) async -> Int32 {

@@ -3,7 +3,6 @@ import DataModel
 
 /// Formats the streams in `netstats` as Cassandra does.
 enum StreamText {
-    /// Formats the active streams.
     static func running(_ json: JSONValue, isHuman: Bool, withPorts: Bool) -> String {
         let streams: [JSONValue] = json["streams"].elements.filter { !$0["is_done"].isTrue }
         if streams.isEmpty { return "Not sending any streams.\n" }

@@ -10,7 +10,6 @@ struct CopyCounts {
     /// The number of rows read, including skipped rows.
     var read = 0
     var skipped = 0
-    /// Whether the user interrupted the import.
     var isInterrupted = false
     /// Whether reading stopped because of too many errors.
     var isAbandoned: Bool = false

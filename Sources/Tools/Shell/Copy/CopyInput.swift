@@ -27,7 +27,6 @@ struct CopyInput {
     /// Whether a backslash was read as an escape character.
     private(set) var hasEscapes: Bool = false
 
-    /// Whether rows come from standard input.
     var isStandardInput: Bool {
         if case .lines = source { true } else { false }
     }

@@ -16,8 +16,8 @@ package struct InputRows {
         inputLines.isInsideRows = true
     }
 
-    /// Without a failure, only MAXROWS can have ended the import early. Then `\.` may be left out before a statement,
-    /// unless `isRow` accepts its line.
+    /// Skips the unread rows. If the COPY did not fail, it stopped at MAXROWS. A statement may then follow without `\.`,
+    /// unless `isRow` accepts that line as a row.
     package func end(hasFailed: Bool, in session: isolated any CopySession, isRow: (String) -> Bool = { _ in true }) {
         guard inputLines.isInsideRows else { return }
         if session.terminal.isInputTerminal { return discardTypedRows(hasFailed: hasFailed, in: session) }

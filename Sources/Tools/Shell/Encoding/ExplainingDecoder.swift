@@ -38,7 +38,6 @@ package struct UnreadableText: Error, Equatable, Sendable {
 /// Converts user input to UTF-8. On failure, it guesses the actual encoding.
 package struct ExplainingDecoder {
     private var decoder: TextDecoder
-    /// The number of multibyte characters read so far.
     private var wideCharacterCount = 0
 
     /// Counting further adds no evidence.

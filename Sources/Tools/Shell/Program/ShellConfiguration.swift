@@ -39,7 +39,6 @@ package struct ShellConfiguration: Equatable, Sendable {
         self.init(String(decoding: text, as: UTF8.self))
     }
 
-    /// Reads the text of the file.
     package init(_ text: String) {
         var section = ""
         for (index, line) in text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline).enumerated() {

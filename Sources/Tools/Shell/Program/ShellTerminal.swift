@@ -44,7 +44,6 @@ package protocol ShellTerminal: Sendable {
 
 /// The shell's access to files. The executable implements it with system calls.
 package protocol ShellFiles: Sendable {
-    /// Reads a whole file.
     func read(_ path: String) throws -> [UInt8]
     /// Writes a whole file, replacing its contents.
     ///

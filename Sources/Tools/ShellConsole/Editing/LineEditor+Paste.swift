@@ -2,7 +2,6 @@ import Primitives
 
 /// Pasted text: its line breaks act as Enter, and nothing else in it is interpreted as a key.
 extension LineEditor {
-    /// Whether pasted text is pending.
     package var hasPasted: Bool { pastedLines.contains { !$0.isEmpty } }
 
     /// - Parameter bytes: nil if the paste was too long.
@@ -36,7 +35,6 @@ extension LineEditor {
         return nil
     }
 
-    /// Discards the pending pasted lines.
     package mutating func dropPasted() {
         pastedLines = []
         pastedTail = []

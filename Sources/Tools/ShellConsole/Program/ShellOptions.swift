@@ -43,7 +43,6 @@ package struct ShellOptions: Sendable {
     package var warnings: [String] = []
     /// Whether a script ends at its first error.
     package var stopsOnError: Bool = false
-    /// Whether the elapsed time of each statement is shown.
     package var showsElapsed: Bool = false
     /// Whether the input history is saved for later sessions.
     package var keepsHistory = true

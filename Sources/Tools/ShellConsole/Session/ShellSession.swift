@@ -55,7 +55,6 @@ package actor ShellSession: CopySession {
     var historyEntries: [String] = []
     /// The source and line that prefix an entry's errors; nil for interactive input.
     var errorLocation: String?
-    /// The number of errors reported.
     package private(set) var errorCount = 0
     /// The number of errors reported while ON ERROR STOP was in effect.
     package private(set) var stoppingErrorCount: Int = 0
@@ -313,7 +312,6 @@ package actor ShellSession: CopySession {
         if options.resultFormat == .table { show(text) } else { terminal.writeError(text) }
     }
 
-    /// Prints an informational line.
     package func printLine(_ text: String) {
         printText(text + "\n")
     }
@@ -323,7 +321,6 @@ package actor ShellSession: CopySession {
         if options.resultFormat == .table { display(text) } else { terminal.writeError(text) }
     }
 
-    /// Reports an error.
     package func reportError(_ text: String) {
         releaseHeldOutput()
         errorCount += 1
