@@ -73,8 +73,8 @@ public struct EmbeddedNodeOptions: Sendable {
         if internodePort == nil, let name = Self.internodeSettings.first(where: { settings[$0] != nil }) {
             throw ConfigurationError("The setting \(name) requires the option internodePort.")
         }
-        let asked: [UInt16?] = [nativePort, adminPort, settings["probe_port"].flatMap { UInt16($0) }]
-        if let taken = privateAddresses.map(\.port).sorted().first(where: { asked.contains($0) }) {
+        let requestedPorts: [UInt16?] = [nativePort, adminPort, settings["probe_port"].flatMap { UInt16($0) }]
+        if let taken = privateAddresses.map(\.port).sorted().first(where: { requestedPorts.contains($0) }) {
             throw ConfigurationError("The node uses the port \(taken) internally: choose another, or 0 for a free one.")
         }
     }

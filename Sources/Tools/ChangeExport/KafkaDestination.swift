@@ -8,7 +8,7 @@ package struct KafkaDestination: Sendable {
 
     package let topic: String
     private let brokers: String
-    private var given: [Property] = []
+    private var userProperties: [Property] = []
 
     private static let variables: KeyValuePairs<String, String> = [
         "KAFKA_SASL_USERNAME": "sasl.username", "KAFKA_SASL_PASSWORD": "sasl.password",
@@ -45,13 +45,13 @@ package struct KafkaDestination: Sendable {
             if parts[0].split(separator: ".").last == "acks", !["all", "-1"].contains(parts[1]) {
                 throw Invalid(description: "\(origin): \(parts[0]) must be all, or Kafka could lose exported changes")
             }
-            given.append((parts[0], parts[1]))
+            userProperties.append((parts[0], parts[1]))
         }
     }
 
     package mutating func addSecrets(from environment: (String) -> String?) {
         for (variable, name) in Self.variables {
-            if let value = environment(variable), !value.isEmpty { given.append((name, value)) }
+            if let value = environment(variable), !value.isEmpty { userProperties.append((name, value)) }
         }
     }
 
@@ -66,10 +66,10 @@ package struct KafkaDestination: Sendable {
         if self["security.protocol"]?.hasSuffix("ssl") == true {
             defaults.append(("ssl.endpoint.identification.algorithm", "https"))
         }
-        return defaults + given + [("bootstrap.servers", brokers)]
+        return defaults + userProperties + [("bootstrap.servers", brokers)]
     }
 
-    private subscript(name: String) -> String? { given.last { $0.name == name }?.value.lowercased() }
+    private subscript(name: String) -> String? { userProperties.last { $0.name == name }?.value.lowercased() }
 
     private static func trimmed(_ text: Substring) -> String {
         var rest: Substring = text.drop(while: \.isWhitespace)

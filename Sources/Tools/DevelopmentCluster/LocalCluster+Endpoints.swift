@@ -13,17 +13,17 @@ extension LocalCluster {
     package func endpoints() async -> [LocalEndpoint] {
         guard let plan = try? await knownPlan() else { return [] }
         var running: [String] = []
-        var idle: [String] = []
+        var stopped: [String] = []
         for node in plan.nodes {
             // A node whose state cannot be determined still has known ports.
             if (try? await runningProcess(of: node)) != nil {
                 running.append(node.address)
             } else {
-                idle.append(node.address)
+                stopped.append(node.address)
             }
         }
         let names: [String] = plan.nodes.contains { $0.number == 1 } ? ["localhost"] : []
-        return (running + idle + names).map { name in
+        return (running + stopped + names).map { name in
             LocalEndpoint(address: name, nativePort: plan.ports.native, adminPort: plan.ports.admin)
         }
     }

@@ -34,7 +34,7 @@ extension LocalCluster {
 
     /// Waits until all started nodes respond to CQL and the running nodes see each other.
     func finish(_ launched: StartingNodes) async throws(ClusterFailure) {
-        for one in launched.nodes { try await awaitCQL(of: one, launched.plan, within: launched.limit) }
+        for started in launched.nodes { try await awaitCQL(of: started, launched.plan, within: launched.limit) }
         if !launched.nodes.isEmpty { await awaitGossip(launched.plan) }
     }
 
@@ -88,10 +88,10 @@ extension LocalCluster {
             if await respondsToCQL(address(node, plan.ports.native)) { break }
             guard runs(started.process) else {
                 await started.folder.removeProcessFile()
-                let end: String = await started.folder.logTail(
+                let logTail: String = await started.folder.logTail(
                     after: started.logStart, lineCount: LocalCluster.logTailLineCount)
                 let advice: String =
-                    end.contains("cancelling join")
+                    logTail.contains("cancelling join")
                     ? " Its data is gone: run 'martlet cluster start \(node.number) --replace' to replace it."
                     : ""
                 throw await failureWithLog("Node \(node.number) exited during startup.\(advice)", started)
@@ -138,14 +138,14 @@ extension LocalCluster {
     /// Waits until every node of a new cluster has the initial superuser, so that a client can log in immediately.
     func awaitFirstLogin(_ launched: StartingNodes) async throws(ClusterFailure) {
         guard let login = launched.plan.superuserCredentials else { return }
-        for one in launched.nodes {
-            let address: SocketAddress = address(one.node, launched.plan.ports.native)
+        for started in launched.nodes {
+            let address: SocketAddress = address(started.node, launched.plan.ports.native)
             guard await waitUntil(within: timeouts.login, { await acceptsLogin(login, address) }) else {
-                throw await failureWithLog("Node \(one.node.number) rejected the login of \(login.user).", one)
+                throw await failureWithLog("Node \(started.node.number) rejected the login of \(login.user).", started)
             }
         }
-        let word: String = login.password == "cassandra" ? login.password : "the value of initial_password"
-        logProgress("Authentication is enabled: use 'martlet cql -u \(login.user)'; the password is \(word).")
+        let passwordText: String = login.password == "cassandra" ? login.password : "the value of initial_password"
+        logProgress("Authentication is enabled: use 'martlet cql -u \(login.user)'; the password is \(passwordText).")
     }
 
     /// Runs `work` with an exclusive lock on the cluster's directory.
@@ -154,7 +154,7 @@ extension LocalCluster {
     ) async throws(ClusterFailure) -> Value {
         var isLocked = false
         var failure: ClusterFailure?
-        let isOurTurn: Bool = await waitUntil(within: timeouts.lock) {
+        let endedInTime: Bool = await waitUntil(within: timeouts.lock) {
             do throws(DiskError) {
                 try await host.disk.lockDirectory(folder)
                 isLocked = true
@@ -165,7 +165,7 @@ extension LocalCluster {
             return true
         }
         if let failure { throw failure }
-        guard isOurTurn, isLocked else {
+        guard endedInTime, isLocked else {
             throw ClusterFailure(
                 "Another command is using the cluster in \(folder): try again when it has finished.")
         }

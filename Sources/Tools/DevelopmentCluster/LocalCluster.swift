@@ -42,7 +42,7 @@ package struct LocalCluster: Sendable {
     /// - Parameter folder: an absolute path. Nodes started through another path to it are recognized too.
     package init(
         folder: String, host: Host, processes: any NodeProcesses, timeouts: ClusterTimeouts = ClusterTimeouts(),
-        answers: (@Sendable (SocketAddress) async -> Bool)? = nil,
+        respondsToCQL: (@Sendable (SocketAddress) async -> Bool)? = nil,
         acceptsLogin: (@Sendable (Credentials, SocketAddress) async -> Bool)? = nil,
         logProgress: @escaping @Sendable (String) -> Void
     ) {
@@ -50,7 +50,7 @@ package struct LocalCluster: Sendable {
         self.host = host
         self.processes = processes
         self.timeouts = timeouts
-        self.respondsToCQL = answers ?? { await CQLProbe.responds(at: $0, host) }
+        self.respondsToCQL = respondsToCQL ?? { await CQLProbe.responds(at: $0, host) }
         self.acceptsLogin = acceptsLogin ?? { await CQLProbe.accepts($0, at: $1, host) }
         self.logProgress = logProgress
     }
@@ -98,21 +98,21 @@ package struct LocalCluster: Sendable {
             processes.prepare(settings: plan.settings)
             try await store(plan)
         }
-        var idle: [ClusterPlan.Node] = []
+        var stopped: [ClusterPlan.Node] = []
         var starting: [StartedNode] = []
         for node in plan.nodes {
             guard let process = try await runningProcess(of: node) else {
-                idle.append(node)
+                stopped.append(node)
                 continue
             }
             // Another command has started it.
             if await respondsToCQL(address(node, plan.ports.native)) { continue }
             starting.append(StartedNode(node: node, folder: nodeFolder(node), process: process, logStart: 0))
         }
-        if idle.isEmpty {
+        if stopped.isEmpty {
             logProgress("All \(plan.nodes.count) nodes are already running.")
         }
-        let launched: StartingNodes = try await begin(idle, of: plan)
+        let launched: StartingNodes = try await begin(stopped, of: plan)
         return StartingNodes(plan: plan, nodes: launched.nodes + starting, limit: launched.limit, isNew: existingPlan == nil)
     }
 
@@ -190,14 +190,14 @@ package struct LocalCluster: Sendable {
     private func decommission(_ node: ClusterPlan.Node, _ plan: ClusterPlan) async throws(ClusterFailure) {
         logProgress("Decommissioning node \(node.number).")
         let client = AdminClient(node.address, port: plan.ports.admin, timeout: timeouts.streaming, host: host)
-        let end: OperationReport
+        let report: OperationReport
         do throws(AdminClientError) {
-            end = try await client.operate("/ring/decommission", []) { _ in }
+            report = try await client.operate("/ring/decommission", []) { _ in }
         } catch {
             throw ClusterFailure("Node \(node.number) cannot leave: \(error)")
         }
-        guard end.state == .done else {
-            throw ClusterFailure("Node \(node.number) cannot leave: \(end.reason ?? "it was stopped").")
+        guard report.state == .done else {
+            throw ClusterFailure("Node \(node.number) cannot leave: \(report.reason ?? "it was stopped").")
         }
     }
 
@@ -217,12 +217,12 @@ package struct LocalCluster: Sendable {
     /// Kills nodes without a graceful shutdown.
     package func kill(_ numbers: [Int]) async throws(ClusterFailure) {
         for (node, process) in try await running(numbers) {
-            try await end(node, process)
+            try await killAndWait(node, process)
             logProgress("Node \(node.number) was killed.")
         }
     }
 
-    private func end(_ node: ClusterPlan.Node, _ process: NodeProcess) async throws(ClusterFailure) {
+    private func killAndWait(_ node: ClusterPlan.Node, _ process: NodeProcess) async throws(ClusterFailure) {
         processes.kill(process.processID)
         guard await awaitExit(node, process, within: timeouts.kill) else {
             throw ClusterFailure("Node \(node.number) (process \(process.processID)) cannot be killed.")
@@ -237,19 +237,19 @@ package struct LocalCluster: Sendable {
 
     private func stopAll() async throws(ClusterFailure) {
         let plan: ClusterPlan = try await knownPlan()
-        var ending: [(node: ClusterPlan.Node, process: NodeProcess)] = []
+        var stopping: [(node: ClusterPlan.Node, process: NodeProcess)] = []
         for node in plan.nodes {
             guard let process = try await runningProcess(of: node) else { continue }
             processes.terminate(process.processID)
-            ending.append((node, process))
+            stopping.append((node, process))
         }
-        if ending.isEmpty { return logProgress("No node is running.") }
-        for (node, process) in ending where !(await awaitExit(node, process, within: timeouts.stop)) {
+        if stopping.isEmpty { return logProgress("No node is running.") }
+        for (node, process) in stopping where !(await awaitExit(node, process, within: timeouts.stop)) {
             logProgress(
                 "Node \(node.number) did not exit and was killed; its acknowledged writes are in its commit log.")
-            try await end(node, process)
+            try await killAndWait(node, process)
         }
-        logProgress(ending.count == 1 ? "1 node has stopped." : "\(ending.count) nodes have stopped.")
+        logProgress(stopping.count == 1 ? "1 node has stopped." : "\(stopping.count) nodes have stopped.")
     }
 
     /// Kills all nodes and deletes their files.
@@ -261,7 +261,7 @@ package struct LocalCluster: Sendable {
     private func removeAll() async throws(ClusterFailure) {
         let plan: ClusterPlan = try await knownPlan()
         for node in plan.nodes {
-            if let process = try await runningProcess(of: node) { try await end(node, process) }
+            if let process = try await runningProcess(of: node) { try await killAndWait(node, process) }
             try await checkUnused(node)
         }
         for node in plan.nodes { try await nodeFolder(node).remove() }

@@ -119,8 +119,8 @@ enum SmallFile {
 
     /// Replaces a file atomically.
     static func write(_ bytes: [UInt8], to path: String, _ disk: any Disk) async throws(DiskError) {
-        let fresh: String = path + ".new"
-        let file: any DiskFile = try await disk.open(fresh, .update)
+        let temporaryPath: String = path + ".new"
+        let file: any DiskFile = try await disk.open(temporaryPath, .update)
         do throws(DiskError) {
             try await file.truncate(to: 0)
             try await file.write(bytes, at: 0)
@@ -129,7 +129,7 @@ enum SmallFile {
             throw error
         }
         await file.close()
-        try await disk.rename(fresh, to: path)
+        try await disk.rename(temporaryPath, to: path)
     }
 
     /// Removes a directory recursively. Does nothing if it does not exist.

@@ -16,8 +16,8 @@ enum AutomaticAddress {
             address = try HostAddressDetector.find()
         } catch .several(let choices) {
             // With several networks, as in a container attached to two, the host name resolves to the primary one.
-            let named: [SocketAddress] = (try? await host.network.resolve(ProcessResources.hostName, port: 0)) ?? []
-            guard let choice = named.map(\.hostText).first(where: choices.contains) else {
+            let resolved: [SocketAddress] = (try? await host.network.resolve(ProcessResources.hostName, port: 0)) ?? []
+            guard let choice = resolved.map(\.hostText).first(where: choices.contains) else {
                 throw ConfigurationError(
                     "The setting \(first) is auto, and this machine has several addresses: "
                         + "\(choices.joined(separator: ", ")). Set it to the address that other nodes and clients use.")

@@ -30,10 +30,10 @@ struct BenchProgram {
         if let histogramLog { try ReportFile.checkWritable(histogramLog) }
         ProcessResources.raiseOpenFileLimit()
         let system = OperatingSystem(loopCount: threads, diskThreadCount: 2, securing: TLSSupport.securing)
-        let near: [LocalEndpoint] = await ClusterFolder.endpoints(system)
-        let ports: [String: UInt16] = Dictionary(uniqueKeysWithValues: near.map { ($0.address, $0.nativePort) })
+        let localEndpoints: [LocalEndpoint] = await ClusterFolder.endpoints(system)
+        let ports: [String: UInt16] = Dictionary(uniqueKeysWithValues: localEndpoints.map { ($0.address, $0.nativePort) })
         var plans: [BenchPlan] = against == nil ? [plan] : [plan, plan]
-        if let target = target ?? near.first?.address { try plans[0].setTarget(target, ports: ports) }
+        if let target = target ?? localEndpoints.first?.address { try plans[0].setTarget(target, ports: ports) }
         if let against { try plans[1].setTarget(against, ports: ports) }
         ProcessSignals.onTermination { [stop] _ in
             // The first signal ends the run with a report; the second exits immediately.

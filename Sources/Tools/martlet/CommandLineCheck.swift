@@ -37,16 +37,16 @@ enum CommandLineCheck {
                 continue
             }
             let names: [String] = commands.compactMap { $0.configuration.commandName }
-            let question: String = likely(word, names).map { " Did you mean '\(path) \($0)'?" } ?? ""
-            return "There is no command '\(path) \(word)'.\(question) '\(path) --help' lists the commands."
+            let suggestion: String = nearestCommand(word, names).map { " Did you mean '\(path) \($0)'?" } ?? ""
+            return "There is no command '\(path) \(word)'.\(suggestion) '\(path) --help' lists the commands."
         }
         return nil
     }
 
     /// Returns the command most similar to an unknown word, if any is close.
-    private static func likely(_ word: String, _ names: [String]) -> String? {
+    private static func nearestCommand(_ word: String, _ names: [String]) -> String? {
         // Transposed letters are the likeliest typo, but count as two edits in `EditDistance`.
-        if let turned = names.first(where: { $0.sorted() == word.sorted() }) { return turned }
+        if let anagram = names.first(where: { $0.sorted() == word.sorted() }) { return anagram }
         guard let nearest = EditDistance.nearest(to: word, among: names),
             EditDistance.between(word, nearest) <= min(2, word.utf8.count - 1)
         else { return nil }

@@ -72,18 +72,18 @@ struct ConnectionArguments: ParsableArguments {
             let isHostGiven: Bool =
                 (host ?? ProcessResources.environmentVariable("CQLSH_HOST")
                     ?? options.configuration["connection", "hostname"]) != nil
-            let near: LocalEndpoint? = await ClusterFolder.endpoints(system).first {
+            let localEndpoint: LocalEndpoint? = await ClusterFolder.endpoints(system).first {
                 !isHostGiven || $0.address == options.hostName
             }
-            if let near { (options.hostName, options.port) = (near.address, near.nativePort) }
+            if let localEndpoint { (options.hostName, options.port) = (localEndpoint.address, localEndpoint.nativePort) }
         }
     }
 
     private static func isPortGiven(host: String?, port: UInt16?) -> Bool {
-        var named = ShellOptions()
-        named.port = 0
-        if let name = host ?? ProcessResources.environmentVariable("CQLSH_HOST") { _ = named.readHost(name) }
-        return port != nil || named.port != 0 || ProcessResources.environmentVariable("CQLSH_PORT") != nil
+        var parsed = ShellOptions()
+        parsed.port = 0
+        if let name = host ?? ProcessResources.environmentVariable("CQLSH_HOST") { _ = parsed.readHost(name) }
+        return port != nil || parsed.port != 0 || ProcessResources.environmentVariable("CQLSH_PORT") != nil
     }
 
     private func applySecurity(to options: inout ShellOptions) throws {

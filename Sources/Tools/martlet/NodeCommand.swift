@@ -76,11 +76,11 @@ struct NodeCommand: AsyncParsableCommand {
                     memory: { (ProcessResources.residentByteCount, ProcessResources.memoryByteCount) },
                     cpu: { ProcessResources.cpuNanoseconds }, die: { signalHandler.fail() })
             } catch {
-                let sentence: String = StartFailure.message(error)
-                logs.logger("node").critical("The node could not start", metadata: ["reason": "\(sentence)"])
+                let message: String = StartFailure.message(error)
+                logs.logger("node").critical("The node could not start", metadata: ["reason": "\(message)"])
                 // The operator who started the node watches the terminal, not the log file.
                 if !configuration[.logFile].isEmpty {
-                    Terminal.write("The node could not start: \(sentence)\n", to: .error)
+                    Terminal.write("The node could not start: \(message)\n", to: .error)
                 }
                 throw (error as? ConfigurationError)?.isPermanent == true ? ExitCode.validationFailure : ExitCode(1)
             }
@@ -113,10 +113,10 @@ struct NodeCommand: AsyncParsableCommand {
             ("seeds", seeds), ("replace_address_first_boot", replace), ("data_center", dc), ("rack", rack),
             ("num_tokens", numTokens.map { String($0) }), ("shards", shards.map { String($0) }),
         ]
-        let needed: [(String, String?)] = [
+        let nonemptyFlags: [(String, String?)] = [
             ("--data-dir", dataDir), ("--listen", listen), ("--dc", dc), ("--rack", rack),
         ]
-        for (name, value) in needed where value == "" {
+        for (name, value) in nonemptyFlags where value == "" {
             throw ConfigurationError(
                 "\(name) has an empty value, perhaps from an unset variable: give it a value, or omit it."
             )

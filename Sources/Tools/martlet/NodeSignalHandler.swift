@@ -8,7 +8,7 @@ import SystemHost
 final class NodeSignalHandler: Sendable {
     private let log: Logger
     private let host: Host
-    private let stopping = StopSignal()
+    private let stopSignal = StopSignal()
     /// Nil while no node is running.
     private let node = Mutex<Node?>(nil)
 
@@ -27,16 +27,16 @@ final class NodeSignalHandler: Sendable {
 
     /// Requests a restart of the node within this process.
     func requestRestart() {
-        stopping.raise(.restart)
+        stopSignal.raise(.restart)
     }
 
     /// Reports a fatal error: the process must exit with a failure status.
     func fail() {
-        stopping.raise(.failure)
+        stopSignal.raise(.failure)
     }
 
     func waitForStop() async -> StopSignal.Reason {
-        await stopping.wait()
+        await stopSignal.wait()
     }
 
     /// Called on the signal thread.
@@ -48,7 +48,7 @@ final class NodeSignalHandler: Sendable {
             guard let node else { return }
             host.background.run("read files again", on: host.loops[0]) { await node.reloadCertificates() }
         case .interrupt, .terminate:
-            guard node == nil else { return stopping.raise() }
+            guard node == nil else { return stopSignal.raise() }
             // Startup may wait a long time for other nodes. What it has stored so far survives any exit.
             log.info("Stopped before the node had started")
             ProcessResources.exit(0)

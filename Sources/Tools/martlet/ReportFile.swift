@@ -58,8 +58,8 @@ struct ReportFile {
 
     /// A description of this machine.
     static var machine: String {
-        let known: [UInt8] = (try? SmallFiles.read("/proc/cpuinfo")) ?? []
-        let lines: [Substring] = String(decoding: known, as: UTF8.self).split(separator: "\n")
+        let cpuInfo: [UInt8] = (try? SmallFiles.read("/proc/cpuinfo")) ?? []
+        let lines: [Substring] = String(decoding: cpuInfo, as: UTF8.self).split(separator: "\n")
         let model: Substring? = lines.first { $0.hasPrefix("model name") }?.split(separator: ":").last
         let count: Int = ProcessResources.cpuCount
         let parts: [String] = [

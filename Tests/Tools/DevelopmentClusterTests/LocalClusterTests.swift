@@ -57,7 +57,7 @@ private final class FakeProcesses: NodeProcesses {
     }
 
     /// Whether a node runs that listens there.
-    func answers(at address: SocketAddress) -> Bool {
+    func respondsToCQL(at address: SocketAddress) -> Bool {
         state.withLock { state in
             state.lines.values.contains { FakeProcesses.address($0) == address.hostText }
         }
@@ -89,7 +89,7 @@ private final class Spoken: Sendable {
         let (host, processes, spoken) = (self.host, self.processes, self.spoken)
         try world.run {
             let cluster = LocalCluster(
-                folder: folder, host: host, processes: processes, answers: { processes.answers(at: $0) }
+                folder: folder, host: host, processes: processes, respondsToCQL: { processes.respondsToCQL(at: $0) }
             ) { line in spoken.lines.withLock { $0.append(line) } }
             try await work(cluster)
         }
@@ -137,7 +137,7 @@ private final class Spoken: Sendable {
         let tried = Spoken()
         try world.run {
             let cluster = LocalCluster(
-                folder: "/d", host: host, processes: processes, answers: { processes.answers(at: $0) },
+                folder: "/d", host: host, processes: processes, respondsToCQL: { processes.respondsToCQL(at: $0) },
                 acceptsLogin: { credentials, address in
                     tried.lines.withLock {
                         $0.append("\(credentials.user) \(credentials.password) \(address.hostText)")
@@ -221,7 +221,7 @@ private final class Spoken: Sendable {
     @Test func upGivesUpOnANodeThatDoesNotAnswer() throws {
         let (host, processes) = (self.host, self.processes)
         let words: String? = try failure { _ in
-            let silent = LocalCluster(folder: "/d", host: host, processes: processes, answers: { _ in false }) { _ in }
+            let silent = LocalCluster(folder: "/d", host: host, processes: processes, respondsToCQL: { _ in false }) { _ in }
             try await LocalClusterTests.up(silent, "dc1:1")
         }
         #expect(words?.hasPrefix("Node 1 does not accept CQL connections after 120.0 seconds.") == true)

@@ -11,23 +11,23 @@ struct ContactPoint: Equatable {
 
     /// - Throws: `ClientError.invalidValue` unless the text is a host name or an address with an optional port.
     init(_ text: String) throws {
-        let refusal = ClientError.invalidValue(
+        let syntaxError = ClientError.invalidValue(
             "'\(text)' is not a valid contact point: expected host or host:port (the default port is 9042)"
         )
         var (host, port): (Substring, Substring?) = (text[...], nil)
         if text.hasPrefix("[") {
-            guard let end = text.firstIndex(of: "]") else { throw refusal }
+            guard let end = text.firstIndex(of: "]") else { throw syntaxError }
             host = text[text.index(after: text.startIndex)..<end]
             let rest: Substring = text[text.index(after: end)...]
-            guard rest.isEmpty || rest.hasPrefix(":") else { throw refusal }
+            guard rest.isEmpty || rest.hasPrefix(":") else { throw syntaxError }
             port = rest.isEmpty ? nil : rest.dropFirst()
         } else if text.count(where: { $0 == ":" }) == 1, let colon = text.firstIndex(of: ":") {
             host = text[..<colon]
             port = text[text.index(after: colon)...]
         }
-        guard !host.isEmpty, !host.contains(where: \.isWhitespace) else { throw refusal }
+        guard !host.isEmpty, !host.contains(where: \.isWhitespace) else { throw syntaxError }
         if let port {
-            guard let number = UInt16(port), number > 0 else { throw refusal }
+            guard let number = UInt16(port), number > 0 else { throw syntaxError }
             self.port = number
         } else {
             self.port = ContactPoint.defaultPort

@@ -28,7 +28,7 @@ struct MarkerBoundValue: CQLEncodable {
 
 extension CQLStatement {
     /// The first words of statements that accept names but no bind values.
-    private static let definitions: Set<String> = ["alter", "create", "drop", "grant", "revoke", "truncate", "use"]
+    private static let verbsWithoutValues: Set<String> = ["alter", "create", "drop", "grant", "revoke", "truncate", "use"]
 
     /// The values for the markers of the prepared statement.
     ///
@@ -46,7 +46,7 @@ extension CQLStatement {
     /// - Throws: `ClientError.invalidValue` if the statement cannot have bind values.
     func checkAllowsBindValues() throws {
         let verb: String = text.drop { $0.isWhitespace }.prefix { $0.isLetter }.lowercased()
-        guard CQLStatement.definitions.contains(verb) else { return }
+        guard CQLStatement.verbsWithoutValues.contains(verb) else { return }
         throw ClientError.invalidValue(
             "\(verb.uppercased()) takes names, not values: write \\(identifier: name) for a name")
     }

@@ -88,9 +88,9 @@ extension Decimal: CQLValue {
         guard let shift, let magnitude = digits.isEmpty ? 0 : UInt128(digits), digits.count <= 38 else { return nil }
         let exponent: Int = shift - (number.count == 2 ? number[1].count : 0)
         guard -127...127 ~= exponent else { return nil }
-        let half: UInt128 = 10_000_000_000_000_000_000
+        let radix: UInt128 = 10_000_000_000_000_000_000
         let significand: Decimal =
-            Decimal(UInt64(magnitude / half)) * Decimal(UInt64(half)) + Decimal(UInt64(magnitude % half))
+            Decimal(UInt64(magnitude / radix)) * Decimal(UInt64(radix)) + Decimal(UInt64(magnitude % radix))
         self.init(sign: mantissa.hasPrefix("-") ? .minus : .plus, exponent: exponent, significand: significand)
     }
 }

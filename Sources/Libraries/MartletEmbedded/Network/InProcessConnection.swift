@@ -14,7 +14,7 @@ final class InProcessConnection: Connection, @unchecked Sendable {
         /// Whether the peer has finished sending.
         var hasInputEnded: Bool = false
         /// Whether the peer has seen unsent bytes, and waits for `drained`.
-        var isWatched: Bool = false
+        var peerAwaitsDrain: Bool = false
         var isDeliveryScheduled: Bool = false
         /// Whether this end has closed. Its loop may have shut down too.
         var hasEnded: Bool = false
@@ -27,7 +27,7 @@ final class InProcessConnection: Connection, @unchecked Sendable {
     private var peer: InProcessConnection?
     private var handler: (any ConnectionHandler)?
     /// Bytes that were delivered to the handler but not consumed.
-    private var unused: [UInt8] = []
+    private var unconsumed: [UInt8] = []
     private var isPaused: Bool = false
     private var hasResumed: Bool = false
     private var isClosing: Bool = false
@@ -69,7 +69,7 @@ final class InProcessConnection: Connection, @unchecked Sendable {
 
     var unsentByteCount: Int {
         peer?.inbox.withLock { inbox in
-            if !inbox.bytes.isEmpty { inbox.isWatched = true }
+            if !inbox.bytes.isEmpty { inbox.peerAwaitsDrain = true }
             return inbox.bytes.count
         } ?? 0
     }
@@ -99,7 +99,7 @@ final class InProcessConnection: Connection, @unchecked Sendable {
         reportDrained()
         endSending()
         let handler: (any ConnectionHandler)? = self.handler
-        (self.handler, peer, unused) = (nil, nil, [])
+        (self.handler, peer, unconsumed) = (nil, nil, [])
         handler?.closed(nil)
     }
 
@@ -128,8 +128,8 @@ final class InProcessConnection: Connection, @unchecked Sendable {
         if isReading, hasResumed || !bytes.isEmpty {
             hasResumed = false
             reportDrained()
-            unused += bytes
-            if !unused.isEmpty { unused.removeFirst(unused.withUnsafeBytes { handler.received($0) }) }
+            unconsumed += bytes
+            if !unconsumed.isEmpty { unconsumed.removeFirst(unconsumed.withUnsafeBytes { handler.received($0) }) }
             handler.receiveCompleted()
         }
         guard hasInputEnded, !hasReportedInputEnd, !isClosing else { return }
@@ -139,11 +139,11 @@ final class InProcessConnection: Connection, @unchecked Sendable {
 
     /// Notifies a waiting peer that the inbox has been emptied.
     private func reportDrained() {
-        let isWatched: Bool = inbox.withLock { inbox in
-            defer { inbox.isWatched = false }
-            return inbox.isWatched
+        let peerAwaitsDrain: Bool = inbox.withLock { inbox in
+            defer { inbox.peerAwaitsDrain = false }
+            return inbox.peerAwaitsDrain
         }
-        guard isWatched, let peer else { return }
+        guard peerAwaitsDrain, let peer else { return }
         peer.inbox.withLock { inbox in
             guard !inbox.hasEnded else { return }
             peer.loop.execute { if peer.unsentByteCount == 0 { peer.handler?.drained() } }

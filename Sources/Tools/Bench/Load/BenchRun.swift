@@ -52,8 +52,8 @@ package struct BenchRun: Sendable {
         }
         var reports: [BenchReport] = try await measure(variants)
         for (index, variant) in variants.enumerated() {
-            if let found = reports[index].verified {
-                reports[index].verified = try await variant.phase.readBack(variant.checkers, after: found)
+            if let findings = reports[index].verified {
+                reports[index].verified = try await variant.phase.readBack(variant.checkers, after: findings)
             }
             if variant.phase.plan.workload == .bank {
                 logProgress("checking the total")
@@ -79,24 +79,24 @@ package struct BenchRun: Sendable {
     private func prepare(_ site: LoadSite, _ plan: BenchPlan, warnings: [String]) async throws -> [Variant] {
         if site.isTokenAware { logProgress(try await site.group.routing(host.time)) }
         let clocks: CPUClocks = clocks(site.targets.map(\.address))
-        let all: [String] =
+        let setupWarnings: [String] =
             warnings + site.warnings + clocks.warnings + BenchWarnings.ignoredOptions(plan)
             + BenchWarnings.ofSetup(site.setup, plan)
-        for warning in all where !plan.showsStressLines { logProgress("warning: \(warning)") }
+        for warning in setupWarnings where !plan.showsStressLines { logProgress("warning: \(warning)") }
         var variants: [Variant] = []
         let turns: TurnCounter = TurnCounter()
         for level in plan.levels {
-            var own: BenchPlan = plan
-            own.consistency = level
+            var levelPlan: BenchPlan = plan
+            levelPlan.consistency = level
             let names: [String] =
                 (plans.count > 1 ? [plan.targetNames[0]] : []) + (plan.levels.count > 1 ? [level.name] : [])
             let bound: BoundWorkload = try await StatementBinder(
-                plan: own, control: site.control, workload: site.workload
+                plan: levelPlan, control: site.control, workload: site.workload
             ).bind()
             let phase: LoadPhase = LoadPhase(
-                name: names.joined(separator: " "), site: site, bound: bound, plan: own, host: host, clocks: clocks,
+                name: names.joined(separator: " "), site: site, bound: bound, plan: levelPlan, host: host, clocks: clocks,
                 stop: stop, logProgress: logProgress, turns: turns)
-            variants.append(Variant(phase: phase, checkers: phase.makeCheckers(), warnings: all))
+            variants.append(Variant(phase: phase, checkers: phase.makeCheckers(), warnings: setupWarnings))
         }
         if site.workload.needsRows, plan.isPreloading { try await preload(&variants, site.setup) }
         return variants
@@ -108,7 +108,7 @@ package struct BenchRun: Sendable {
         var failureCount: Int = 0
         for index in variants.indices.sorted(by: { required[$0] > required[$1] }) {
             do {
-                try await variants[index].phase.fill(variants[index].checkers)
+                try await variants[index].phase.preload(variants[index].checkers)
                 if variants[index].checkers.isEmpty { return }
             } catch let error as BenchError {
                 failureCount += 1
@@ -126,7 +126,7 @@ package struct BenchRun: Sendable {
             let warmup: BenchReport = try await variant.phase.run(
                 .duration(plan.warmup), rate: plan.rate, variant.checkers)
             // A later write can hide a bad row permanently.
-            if let found = warmup.verified, !found.isClean { measured[index].counts.findings = found }
+            if let findings = warmup.verified, !findings.isClean { measured[index].counts.findings = findings }
         }
         for site in variants.map(\.phase.site) {
             for text in site.workload.truncations where !stop.isRequested {

@@ -48,8 +48,8 @@ struct ClusterSurvey {
         } catch let error as CQLError where !plan.isTokenAware {
             warnings.append("The nodes and the replication factor are unknown: \(error.message)")
         }
-        let own: String? = topology.nodes.first { $0.address == control.address }?.dataCenter
-        setup.dataCenter = (plan.isTokenAware ? plan.dataCenter : nil) ?? own ?? ""
+        let controlDataCenter: String? = topology.nodes.first { $0.address == control.address }?.dataCenter
+        setup.dataCenter = (plan.isTokenAware ? plan.dataCenter : nil) ?? controlDataCenter ?? ""
         if plan.isTokenAware {
             routes = RouteTable(topology, keyspace: workload.keyspace, targets: try await discover(topology))
             if !control.version.reportsKeyIndexes {
@@ -105,10 +105,10 @@ struct ClusterSurvey {
         let connection: CQLConnection = isControl ? control : try await target.connect(options, on: host)
         defer { if !isControl { connection.close() } }
         let release: String? = try await Self.value("SELECT release_version FROM system.local", connection)
-        let martlet: String? = try await connection.supportedOptions()["MARTLET_RELEASE"]?.first
+        let martletRelease: String? = try await connection.supportedOptions()["MARTLET_RELEASE"]?.first
         let sync: String? = try await Self.value(
             "SELECT value FROM system_views.settings WHERE name = 'commitlog_sync'", connection)
-        setup.versions.insert(martlet.map { "Martlet \($0)" } ?? "release_version \(release ?? "unknown")")
+        setup.versions.insert(martletRelease.map { "Martlet \($0)" } ?? "release_version \(release ?? "unknown")")
         setup.durabilityModes.insert("commitlog_sync \(sync ?? "unknown")")
     }
 

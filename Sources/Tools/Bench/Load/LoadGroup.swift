@@ -16,12 +16,12 @@ struct LoadGroup: Sendable {
 
     /// Opens `plan.connections` connections, round-robin over the nodes.
     ///
-    /// - Parameter agreed: the options of the first connection, with the negotiated protocol version.
+    /// - Parameter negotiated: the options of the first connection, with the negotiated protocol version.
     static func connect(
-        to targets: [LoadTarget], plan: BenchPlan, _ agreed: ConnectionOptions, host: Host
+        to targets: [LoadTarget], plan: BenchPlan, _ negotiated: ConnectionOptions, host: Host
     ) async throws -> LoadGroup {
         let count: Int = max(plan.connections, plan.connectsToAllNodes ? targets.count : 1)
-        var options: ConnectionOptions = agreed
+        var options: ConnectionOptions = negotiated
         // With token-aware routing a request goes to a replica, even if other nodes are less busy.
         if !plan.isTokenAware { options.inFlightLimit = plan.inFlight }
         let loops: [any Loop] = Array(host.loops.prefix(count))
@@ -57,15 +57,15 @@ struct LoadGroup: Sendable {
     /// Describes the routing. Waits up to two seconds for the nodes to report each connection's shard.
     func routing(_ time: any TimeSource) async throws -> String {
         let end: UInt64 = time.monotonicNanoseconds &+ 2_000_000_000
-        var reach = ShardCoverage(threadCount: workers.count)
+        var coverage = ShardCoverage(threadCount: workers.count)
         for (lane, loop) in lanes {
             while await loop.value({ lane.awaitsShard }), time.monotonicNanoseconds < end {
                 try await time.sleep(for: .milliseconds(1))
             }
             let (target, shard): (Int, ConnectionShard?) = await loop.value { (lane.target, lane.shard) }
-            reach.add(node: target, shard, thread: loop.index)
+            coverage.add(node: target, shard, thread: loop.index)
         }
-        return reach.summary
+        return coverage.summary
     }
 
     /// Returns the number of closed connections by target index.
@@ -121,11 +121,11 @@ struct LoadGroup: Sendable {
         }
     }
 
-    /// Starts all workers. `make` returns the load for a worker index.
-    func start(_ make: (Int) -> WorkerLoad) -> LoadProgress {
+    /// Starts all workers. `makeLoad` returns the load for a worker index.
+    func start(_ makeLoad: (Int) -> WorkerLoad) -> LoadProgress {
         let progress = LoadProgress(workerCount: workers.count)
         for (index, worker) in workers.enumerated() {
-            let load: WorkerLoad = make(index)
+            let load: WorkerLoad = makeLoad(index)
             worker.loop.execute {
                 worker.start(load) { progress.workerEnded(backlog: $0, at: worker.time.monotonicNanoseconds) }
             }

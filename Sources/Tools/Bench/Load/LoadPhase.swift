@@ -49,13 +49,13 @@ struct LoadPhase: Sendable {
     // MARK: Preload and read-back
 
     /// Writes every row once.
-    func fill(_ checkers: [RowChecker]) async throws {
-        guard let filling = bound.preloadOperation else { return }
+    func preload(_ checkers: [RowChecker]) async throws {
+        guard let preloadOperation = bound.preloadOperation else { return }
         logProgress("writing \(partitionCount) \(site.workload.shape.isSingle ? "rows" : "partitions")")
         let (count, workers): (Int, Int) = (partitionCount, workerCount)
         let progress = site.group.start { index in
             let load = WorkerLoad(
-                operations: [filling],
+                operations: [preloadOperation],
                 sequence: RequestSequence(inTurnFrom: index, step: workers, seed: (plan.seed ?? 1) &+ UInt64(index)),
                 inFlight: plan.inFlight, remainingCount: count / workers + (index < count % workers ? 1 : 0))
             load.isPreload = true
@@ -78,8 +78,8 @@ struct LoadPhase: Sendable {
             if await !site.group.brokenTargets().isEmpty { site.group.stop() }
         }
         counts.add(await site.group.takeCounts())
-        if let (words, times) = counts.errorMessages.max(by: { $0.value < $1.value }) {
-            throw BenchError("\(counts.errorCount) rows could not be written, \(times) of them because: \(words)")
+        if let (message, occurrences) = counts.errorMessages.max(by: { $0.value < $1.value }) {
+            throw BenchError("\(counts.errorCount) rows could not be written, \(occurrences) of them because: \(message)")
         }
         if counts.completedCount < count { throw BenchError("The preload is incomplete: a connection was closed.") }
     }
@@ -101,15 +101,15 @@ struct LoadPhase: Sendable {
             load.checker = checkers[index]
             return load
         }
-        var answered: UInt64 = host.time.monotonicNanoseconds
+        var answeredAt: UInt64 = host.time.monotonicNanoseconds
         while !progress.isDone {
             try await host.time.sleep(for: LoadPhase.pollInterval)
             let counts: LoadCounts = await site.group.takeCounts()
             findings.add(counts.findings)
             let now: UInt64 = host.time.monotonicNanoseconds
-            if counts.completedCount > 0 { answered = now }
+            if counts.completedCount > 0 { answeredAt = now }
             let cannotFinish: Bool = await site.group.hasStrandedWorker() && stop.isRequested
-            if cannotFinish || now &- answered >= LoadPhase.silenceLimitNanoseconds { site.group.abandon() }
+            if cannotFinish || now &- answeredAt >= LoadPhase.silenceLimitNanoseconds { site.group.abandon() }
             await site.restoreConnections()
         }
         findings.add(await site.group.takeCounts().findings)
@@ -165,7 +165,7 @@ struct LoadPhase: Sendable {
             load(
                 index, extent, rate: rate, seed: seed, clock.startNanoseconds, checkers.isEmpty ? nil : checkers[index])
         }
-        var seconds = SampleClock(clock, offsetSeconds: measured.seconds)
+        var sampleClock = SampleClock(clock, offsetSeconds: measured.sampleClock)
         var answeredAt: UInt64 = clock.startNanoseconds
         while !progress.isDone {
             try await host.time.sleep(for: LoadPhase.pollInterval)
@@ -180,7 +180,7 @@ struct LoadPhase: Sendable {
             }
             if isOver { break }
             let now: UInt64 = host.time.monotonicNanoseconds
-            guard now &- seconds.startNanoseconds >= 1_000_000_000 else { continue }
+            guard now &- sampleClock.startNanoseconds >= 1_000_000_000 else { continue }
             await site.restoreConnections()
             let counts: LoadCounts = await site.group.takeCounts()
             let expectsErrors: Bool = plan.ignoresErrors || !name.isEmpty
@@ -189,21 +189,21 @@ struct LoadPhase: Sendable {
                 stop.timeOut()
             }
             measured.counts.add(counts)
-            measured.histogramLines += histogramLines(counts, seconds.interval(clock))
-            measured.series.append(seconds.end(counts, clock))
+            measured.histogramLines += histogramLines(counts, sampleClock.interval(clock))
+            measured.series.append(sampleClock.end(counts, clock))
             if isShown { show(counts, measured.counts, measured.series, plan.extent) }
             try abortIfAllFail(measured.counts)
         }
         let (rest, end): (LoadCounts, UInt64) = try await drain(progress, finishesBatches: isShown)
-        if end > seconds.startNanoseconds { clock.endNanoseconds = end }
+        if end > sampleClock.startNanoseconds { clock.endNanoseconds = end }
         measured.add(clock.resourceUsage())
         measured.backlog += progress.backlog
-        let interval: (start: Double, length: Double) = seconds.interval(clock)
+        let interval: (start: Double, length: Double) = sampleClock.interval(clock)
         measured.counts.add(rest)
         measured.histogramLines += histogramLines(rest, interval)
         // A short last interval is a poor sample, but its errors must appear in the time series.
-        if seconds.startNanoseconds == clock.startNanoseconds || interval.length >= 0.5 || rest.errorCount > 0 {
-            measured.series.append(seconds.end(rest, clock))
+        if sampleClock.startNanoseconds == clock.startNanoseconds || interval.length >= 0.5 || rest.errorCount > 0 {
+            measured.series.append(sampleClock.end(rest, clock))
             if isShown, !name.isEmpty { show(rest, measured.counts, measured.series, plan.extent) }
         }
     }
@@ -253,7 +253,7 @@ struct LoadPhase: Sendable {
             return logProgress(
                 ProgressLine.text(last, errorCount: counts.errorCount, left: left) + (name.isEmpty ? "" : "  " + name))
         }
-        if series.count == 1 { logProgress(StressText.head) }
+        if series.count == 1 { logProgress(StressText.header) }
         let before: Double = series.dropLast().last?.seconds ?? 0
         logProgress(
             StressText.progress(

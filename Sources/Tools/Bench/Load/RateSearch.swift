@@ -5,7 +5,7 @@ import LoadGeneration
 /// An unthrottled trial finds the peak throughput. A binary search between zero and the peak then narrows the range to
 /// 2% of the peak, and the measurement runs at the highest rate that passed.
 struct RateSearch {
-    private static let trial: Duration = .seconds(5)
+    private static let trialDuration: Duration = .seconds(5)
     private static let precision = 0.02
 
     let phase: LoadPhase
@@ -18,35 +18,35 @@ struct RateSearch {
         logProgress("searching for the highest rate with \(objective)")
         let peak: Double = try await attempt(nil, checkers).requestsPerSecond
         guard peak > 0 else { throw BenchError("No request received a response.") }
-        var (held, failed): (Double, Double) = (0, peak)
-        while failed - held > peak * Self.precision, !phase.stop.isRequested {
-            let rate: Double = (held + failed) / 2
+        var (passedRate, failedRate): (Double, Double) = (0, peak)
+        while failedRate - passedRate > peak * Self.precision, !phase.stop.isRequested {
+            let rate: Double = (passedRate + failedRate) / 2
             // Retry once: a transient stall of the machine is not the server's limit.
-            var isHeld: Bool = try await holds(rate, checkers)
-            if !isHeld, !phase.stop.isRequested { isHeld = try await holds(rate, checkers) }
-            if isHeld { held = rate } else { failed = rate }
+            var hasPassed: Bool = try await holds(rate, checkers)
+            if !hasPassed, !phase.stop.isRequested { hasPassed = try await holds(rate, checkers) }
+            if hasPassed { passedRate = rate } else { failedRate = rate }
         }
         // A rate that passed a short trial must also hold for the full measurement.
-        while held > peak * Self.precision / 2, !phase.stop.isRequested {
-            var report: BenchReport = try await phase.run(extent, rate: held, checkers, isShown: true)
+        while passedRate > peak * Self.precision / 2, !phase.stop.isRequested {
+            var report: BenchReport = try await phase.run(extent, rate: passedRate, checkers, isShown: true)
             if phase.stop.isRequested || meetsObjective(report) {
                 report.verified?.add(findings)
                 return report
             }
             keepFindings(of: report)
             logProgress("not sustainable: trying a lower rate")
-            (failed, held) = (held, held * 0.95)
+            (failedRate, passedRate) = (passedRate, passedRate * 0.95)
         }
         if phase.stop.isRequested {
             throw BenchError(
                 "The search ended without a result: it was interrupted, or no request succeeded for too long.")
         }
         throw BenchError(
-            "\(objective) is not met even at \(DecimalText.of(failed, places: 0)) requests/s.")
+            "\(objective) is not met even at \(DecimalText.of(failedRate, places: 0)) requests/s.")
     }
 
     private mutating func attempt(_ rate: Double?, _ checkers: [RowChecker]) async throws -> BenchReport {
-        let report: BenchReport = try await phase.run(.duration(Self.trial), rate: rate, checkers)
+        let report: BenchReport = try await phase.run(.duration(Self.trialDuration), rate: rate, checkers)
         keepFindings(of: report)
         return report
     }
@@ -58,10 +58,10 @@ struct RateSearch {
     private mutating func holds(_ rate: Double, _ checkers: [RowChecker]) async throws -> Bool {
         let report: BenchReport = try await attempt(rate, checkers)
         if phase.stop.isRequested { return false }
-        let isGood: Bool = meetsObjective(report)
+        let isMet: Bool = meetsObjective(report)
         let latency: String = DecimalText.of(report.latencies.percentile99 / 1_000, places: 2)
-        logProgress("\(DecimalText.of(rate, places: 0)) requests/s  p99 \(latency) ms  \(isGood ? "met" : "missed")")
-        return isGood
+        logProgress("\(DecimalText.of(rate, places: 0)) requests/s  p99 \(latency) ms  \(isMet ? "met" : "missed")")
+        return isMet
     }
 
     /// Failed or unsent requests also violate the objective.

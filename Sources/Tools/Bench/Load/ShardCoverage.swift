@@ -20,10 +20,10 @@ struct ShardCoverage {
     var summary: String {
         let total: Int = shardCounts.values.reduce(0, +) * threadCount
         guard total > 0 else { return "routing by node: no node advertises its shards" }
-        let silentCount: Int = shardCounts.values.count { $0 == 0 }
+        let unshardedCount: Int = shardCounts.values.count { $0 == 0 }
         let text: String =
             "routing by node and shard"
-            + (silentCount > 0 ? ", by node only for \(silentCount) of \(shardCounts.count) nodes" : "")
+            + (unshardedCount > 0 ? ", by node only for \(unshardedCount) of \(shardCounts.count) nodes" : "")
         guard connectedShards.count < total else { return text }
         return text
             + "; only \(connectedShards.count) of \(total) thread-shard pairs have a connection: raise --connections"

@@ -19,26 +19,26 @@ struct StatementBinder {
     let workload: WorkloadPlan
 
     func bind() async throws -> BoundWorkload {
-        let checking: OperationPlan? = plan.isVerified ? workload.verifyOperation : nil
+        let verifyOperation: OperationPlan? = plan.isVerified ? workload.verifyOperation : nil
         return BoundWorkload(
             operations: try await operations(workload.operations),
             preloadOperation: try await operations(workload.preloadOperation.map { [$0] } ?? []).first,
-            verifyOperation: try await operations(checking.map { [$0] } ?? []).first)
+            verifyOperation: try await operations(verifyOperation.map { [$0] } ?? []).first)
     }
 
     /// Returns the operations in order, followed by their follow-up operations.
     private func operations(_ plans: [OperationPlan]) async throws -> [LoadOperation] {
         var operations: [LoadOperation] = []
-        var later: [LoadOperation] = []
-        for each in plans {
+        var followUps: [LoadOperation] = []
+        for operationPlan in plans {
             var following: Int?
-            for next in each.following {
-                following = plans.count + later.count
-                later.append(try await operation(next, following: nil))
+            for next in operationPlan.following {
+                following = plans.count + followUps.count
+                followUps.append(try await operation(next, following: nil))
             }
-            operations.append(try await operation(each, following: following))
+            operations.append(try await operation(operationPlan, following: following))
         }
-        return operations + later
+        return operations + followUps
     }
 
     private func operation(_ operation: OperationPlan, following: Int?) async throws -> LoadOperation {

@@ -16,7 +16,7 @@ package struct OperationShare: Sendable, Equatable {
 
     /// Parses `insert=1,simple1=9`, optionally enclosed in `ops(…)`.
     package static func list(_ text: String) throws(BenchError) -> [OperationShare] {
-        let wrong = BenchError("\"\(text)\" is not a list of ratios, such as insert=1,simple1=9.")
+        let syntaxError = BenchError("\"\(text)\" is not a list of ratios, such as insert=1,simple1=9.")
         var inner: Substring = text.filter { !$0.isWhitespace }[...]
         if inner.hasPrefix("ops("), inner.hasSuffix(")") { inner = inner.dropFirst(4).dropLast() }
         var shares: [OperationShare] = []
@@ -24,14 +24,14 @@ package struct OperationShare: Sendable, Equatable {
             let sides: [Substring] = part.split(separator: "=", omittingEmptySubsequences: false)
             guard sides.count == 2, !sides[0].isEmpty, let weight = Double(sides[1]), weight >= 0, weight.isFinite
             else {
-                throw wrong
+                throw syntaxError
             }
             if shares.contains(where: { $0.name == sides[0].lowercased() }) {
                 throw BenchError("\"\(text)\" lists \(sides[0]) twice.")
             }
             if weight > 0 { shares.append(OperationShare(sides[0].lowercased(), weight)) }
         }
-        if shares.isEmpty { throw wrong }
+        if shares.isEmpty { throw syntaxError }
         return shares
     }
 }
@@ -214,32 +214,32 @@ package struct BenchPlan: Sendable {
     package mutating func setTarget(_ text: String, ports: [String: UInt16] = [:]) throws(BenchError) {
         var targets: [(host: String, port: UInt16)] = []
         for part in text.split(separator: ",", omittingEmptySubsequences: false) {
-            let (name, named) = try BenchPlan.target(String(part))
-            targets.append((name, named ?? ports[name] ?? BenchPlan.defaultPort))
+            let (name, explicitPort) = try BenchPlan.target(String(part))
+            targets.append((name, explicitPort ?? ports[name] ?? BenchPlan.defaultPort))
         }
         (host, port) = targets[0]
         otherTargets = Array(targets.dropFirst())
     }
 
     private static func target(_ text: String) throws(BenchError) -> (host: String, port: UInt16?) {
-        let wrong = BenchError("\"\(text)\" is not HOST or HOST:PORT.")
+        let syntaxError = BenchError("\"\(text)\" is not HOST or HOST:PORT.")
         var name: Substring = text[...]
         var portText: Substring?
         if text.hasPrefix("[") {
-            guard let end = text.firstIndex(of: "]") else { throw wrong }
+            guard let end = text.firstIndex(of: "]") else { throw syntaxError }
             name = text[text.index(after: text.startIndex)..<end]
             let rest: Substring = text[text.index(after: end)...]
             if !rest.isEmpty {
-                guard rest.hasPrefix(":") else { throw wrong }
+                guard rest.hasPrefix(":") else { throw syntaxError }
                 portText = rest.dropFirst()
             }
         } else if text.count(where: { $0 == ":" }) == 1, let colon = text.firstIndex(of: ":") {
             name = text[..<colon]
             portText = text[text.index(after: colon)...]
         }
-        guard !name.isEmpty else { throw wrong }
+        guard !name.isEmpty else { throw syntaxError }
         guard let portText else { return (String(name), nil) }
-        guard let port = UInt16(portText), port > 0 else { throw wrong }
+        guard let port = UInt16(portText), port > 0 else { throw syntaxError }
         return (String(name), port)
     }
 

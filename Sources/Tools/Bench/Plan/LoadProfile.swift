@@ -68,20 +68,20 @@ package struct LoadProfile: Sendable {
         do {
             document = try YAMLReader.read(try TextDecoder.decode(text))
         } catch { throw BenchError("The profile is not valid YAML: \(error).") }
-        for (name, value) in try ProfilePart.entries(document ?? .mapping([]), of: "the profile") {
+        for (name, value) in try ProfileYAML.entries(document ?? .mapping([]), of: "the profile") {
             switch name {
-            case "keyspace": keyspace = try ProfilePart.text(value, name)
+            case "keyspace": keyspace = try ProfileYAML.text(value, name)
             case "keyspace_definition": keyspaceDefinition = value.text
-            case "table": table = try ProfilePart.text(value, name)
+            case "table": table = try ProfileYAML.text(value, name)
             case "table_definition": if let text = value.text { definitions.insert(text, at: 0) }
             case "extra_definitions":
-                for part in try ProfilePart.list(value, name) { definitions.append(try ProfilePart.text(part, name)) }
-            case "columnspec": for part in try ProfilePart.list(value, name) { try addColumn(part) }
+                for part in try ProfileYAML.list(value, name) { definitions.append(try ProfileYAML.text(part, name)) }
+            case "columnspec": for part in try ProfileYAML.list(value, name) { try addColumn(part) }
             case "insert": try parseInsert(value)
             case "queries":
-                for (query, parts) in try ProfilePart.entries(value, of: name) { try addQuery(query, parts) }
+                for (query, parts) in try ProfileYAML.entries(value, of: name) { try addQuery(query, parts) }
             case "token_range_queries":
-                for (query, parts) in try ProfilePart.entries(value, of: name) { try addRangeQuery(query, parts) }
+                for (query, parts) in try ProfileYAML.entries(value, of: name) { try addRangeQuery(query, parts) }
             case "specname": specificationName = value.text
             default: throw BenchError("The profile has the unknown key \"\(name)\".")
             }
@@ -92,8 +92,8 @@ package struct LoadProfile: Sendable {
     private mutating func addColumn(_ value: YAMLValue) throws(BenchError) {
         var name: String?
         var column = ColumnDistributions()
-        for (key, part) in try ProfilePart.entries(value, of: "columnspec") {
-            let text: String = try ProfilePart.text(part, key)
+        for (key, part) in try ProfileYAML.entries(value, of: "columnspec") {
+            let text: String = try ProfileYAML.text(part, key)
             switch key.lowercased() {
             case "name": name = text
             case "size": column.size = try ValueDistribution(text)
@@ -112,12 +112,12 @@ package struct LoadProfile: Sendable {
     }
 
     private mutating func parseInsert(_ value: YAMLValue) throws(BenchError) {
-        for (key, part) in try ProfilePart.entries(value, of: "insert") {
-            let text: String = try ProfilePart.text(part, key)
+        for (key, part) in try ProfileYAML.entries(value, of: "insert") {
+            let text: String = try ProfileYAML.text(part, key)
             switch key.lowercased() {
             case "partitions": insert.partitions = try ValueDistribution(text)
             case "select": insert.rows = try RatioDistribution(text)
-            case "batchtype": insert.type = try ProfilePart.batchType(text)
+            case "batchtype": insert.type = try ProfileYAML.batchType(text)
             case "condition": condition = text
             // The fraction of columns that have a value. Only 1 is supported.
             case "row-population" where try RatioDistribution(text) == .all: continue
@@ -128,27 +128,27 @@ package struct LoadProfile: Sendable {
 
     private mutating func addQuery(_ name: String, _ value: YAMLValue) throws(BenchError) {
         var text: String?
-        var isOfAnyRow = true
-        for (key, part) in try ProfilePart.entries(value, of: name) {
+        var isMultiRow = true
+        for (key, part) in try ProfileYAML.entries(value, of: name) {
             switch key {
-            case "cql": text = try ProfilePart.text(part, key)
+            case "cql": text = try ProfileYAML.text(part, key)
             case "fields":
-                let fields: String = try ProfilePart.text(part, key).lowercased()
+                let fields: String = try ProfileYAML.text(part, key).lowercased()
                 guard fields == "samerow" || fields == "multirow" else {
                     throw BenchError("The fields of the query \(name) must be samerow or multirow, not \"\(fields)\".")
                 }
-                isOfAnyRow = fields == "multirow"
+                isMultiRow = fields == "multirow"
             default: throw BenchError("The query \(name) has the unknown key \"\(key)\": use cql or fields.")
             }
         }
         guard let text else { throw BenchError("The query \(name) has no cql.") }
-        queries.append(Query(name: name.lowercased(), text: text, isMultiRow: isOfAnyRow))
+        queries.append(Query(name: name.lowercased(), text: text, isMultiRow: isMultiRow))
     }
 
     private mutating func addRangeQuery(_ name: String, _ value: YAMLValue) throws(BenchError) {
         var (columns, pageSize): (String, Int) = ("*", 5_000)
-        for (key, part) in try ProfilePart.entries(value, of: name) {
-            let text: String = try ProfilePart.text(part, key)
+        for (key, part) in try ProfileYAML.entries(value, of: name) {
+            let text: String = try ProfileYAML.text(part, key)
             switch key {
             case "columns": columns = text
             case "page_size":
@@ -164,14 +164,14 @@ package struct LoadProfile: Sendable {
 
     /// Overrides the profile's insert settings with those from the command line.
     package mutating func replaceInsert(type: String?, partitions: String?, rows: String?) throws(BenchError) {
-        if let type { insert.type = try ProfilePart.batchType(type) }
+        if let type { insert.type = try ProfileYAML.batchType(type) }
         if let partitions { insert.partitions = try ValueDistribution(partitions) }
         if let rows { insert.rows = try RatioDistribution(rows) }
     }
 }
 
 /// Converts a profile's YAML values to the expected types.
-private enum ProfilePart {
+private enum ProfileYAML {
     static func entries(_ value: YAMLValue, of name: String) throws(BenchError) -> [(String, YAMLValue)] {
         switch value {
         case .mapping(let entries):

@@ -274,10 +274,10 @@ package struct BenchReport: Sendable, Equatable {
         if let total { fields.append("\"total\":\(total.json)") }
         fields.append("\"latency_us\":\(latencies.json)")
         if parts.count > 1 {
-            let each: [String] = parts.map { part in
+            let operationFields: [String] = parts.map { part in
                 "\(JSONText.string(part.name)):{\"requests\":\(part.requestCount),\"latency_us\":\(part.latencies.json)}"
             }
-            fields.append("\"operations\":{\(each.joined(separator: ","))}")
+            fields.append("\"operations\":{\(operationFields.joined(separator: ","))}")
         }
         fields.append("\"server_cpu_us\":\(serverMicroseconds.map { DecimalText.of($0, places: 3) } ?? "null")")
         fields.append("\"client_cpu_us\":\(clientMicroseconds.map { DecimalText.of($0, places: 3) } ?? "null")")
@@ -303,7 +303,7 @@ package struct BenchReport: Sendable, Equatable {
 }
 
 extension BenchReport.Latencies {
-    private var named: [(name: String, value: Double)] {
+    private var namedValues: [(name: String, value: Double)] {
         [
             ("p50", percentile50), ("p90", percentile90), ("p99", percentile99), ("p99.9", percentile999),
             ("max", longest), ("mean", mean),
@@ -311,22 +311,22 @@ extension BenchReport.Latencies {
     }
 
     fileprivate var text: String {
-        named.map { "\($0.name) \(DecimalText.of($0.value, places: 1))" }.joined(separator: "  ")
+        namedValues.map { "\($0.name) \(DecimalText.of($0.value, places: 1))" }.joined(separator: "  ")
     }
 
     fileprivate var json: String {
-        let fields: [String] = named.map { "\(JSONText.string($0.name)):\(DecimalText.of($0.value, places: 3))" }
+        let fields: [String] = namedValues.map { "\(JSONText.string($0.name)):\(DecimalText.of($0.value, places: 3))" }
         return "{\(fields.joined(separator: ","))}"
     }
 }
 
 extension VerificationCounts {
     fileprivate var text: String {
-        let faults: [(Int, String)] = [
+        let violations: [(Int, String)] = [
             (wrongCount, "values that were never written"), (staleCount, "stale values"),
             (lostCount, "acknowledged rows not found"), (unreadCount, "rows that could not be read at the end"),
         ]
-        let descriptions: [String] = faults.filter { $0.0 > 0 }.map { "\($0.0) \($0.1)" }
+        let descriptions: [String] = violations.filter { $0.0 > 0 }.map { "\($0.0) \($0.1)" }
         if checkedCount == 0, descriptions.isEmpty { return "0 rows" }
         return "\(checkedCount) rows" + (descriptions.isEmpty ? ", all correct" : ": " + descriptions.joined(separator: ", "))
     }

@@ -49,10 +49,10 @@ package struct BenchSetup: Sendable {
 
     /// `3`, or `east: 3, west: 2`.
     static func text(of factors: [String: Int]) -> String {
-        let each: [String] = factors.sorted { $0.key < $1.key }.map { name, factor in
+        let entries: [String] = factors.sorted { $0.key < $1.key }.map { name, factor in
             name == anyDataCenter ? "\(factor)" : "\(name): \(factor)"
         }
-        return each.isEmpty ? "unknown" : each.joined(separator: ", ")
+        return entries.isEmpty ? "unknown" : entries.joined(separator: ", ")
     }
 
     var lines: [(String, String)] {

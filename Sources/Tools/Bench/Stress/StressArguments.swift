@@ -13,25 +13,25 @@ struct StressArguments {
         guard let first = arguments.first else { throw BenchError("Specify a command: write, read, mixed or user.") }
         command = StressArguments.command(named: first)
         var option = ""
-        var open: String?
+        var unclosed: String?
         argumentsByOption[option] = []
         for word in arguments.dropFirst().flatMap(StressArguments.parts) {
             // A shell may have split a parenthesized argument.
-            if let started = open {
+            if let started = unclosed {
                 let whole: String = started + word
-                open = StressArguments.isOpen(whole) ? whole : nil
-                if open == nil { argumentsByOption[option]?.append(whole) }
+                unclosed = StressArguments.hasUnclosedParenthesis(whole) ? whole : nil
+                if unclosed == nil { argumentsByOption[option]?.append(whole) }
             } else if word.hasPrefix("-"), Double(word) == nil {
                 option = String(word.drop { $0 == "-" }).lowercased()
                 guard argumentsByOption[option] == nil else { throw BenchError("-\(option) is given twice.") }
                 argumentsByOption[option] = []
-            } else if StressArguments.isOpen(word) {
-                open = word
+            } else if StressArguments.hasUnclosedParenthesis(word) {
+                unclosed = word
             } else {
                 argumentsByOption[option]?.append(word)
             }
         }
-        if let open { throw BenchError("\"\(open)\" has no closing bracket.") }
+        if let unclosed { throw BenchError("\"\(unclosed)\" has no closing bracket.") }
     }
 
     /// Resolves the aliases of a command, such as `insert` and `counteradd`.
@@ -45,7 +45,7 @@ struct StressArguments {
     }
 
     /// Options whose value may contain spaces.
-    private static let freeText: Set<String> = ["file", "hdrfile", "password", "profile", "revision", "title", "user"]
+    private static let freeTextOptions: Set<String> = ["file", "hdrfile", "password", "profile", "revision", "title", "user"]
 
     /// Splits an argument that holds several options in one pair of quotes, such as `threads=2 throttle=100/s`.
     private static func parts(of argument: String) -> [String] {
@@ -54,8 +54,8 @@ struct StressArguments {
             let last: String = parts.last ?? ""
             let name: String = last.prefix { $0 != "=" }.lowercased()
             let isContinued: Bool =
-                freeText.contains(name) && (name == "password" ? !piece.hasPrefix("user=") : !piece.contains("="))
-            if !last.isEmpty, isOpen(last) || isContinued {
+                freeTextOptions.contains(name) && (name == "password" ? !piece.hasPrefix("user=") : !piece.contains("="))
+            if !last.isEmpty, hasUnclosedParenthesis(last) || isContinued {
                 parts[parts.count - 1] += " " + piece
             } else if !piece.isEmpty {
                 parts.append(String(piece))
@@ -64,7 +64,7 @@ struct StressArguments {
         return parts
     }
 
-    private static func isOpen(_ word: String) -> Bool { word.count { $0 == "(" } > word.count { $0 == ")" } }
+    private static func hasUnclosedParenthesis(_ word: String) -> Bool { word.count { $0 == "(" } > word.count { $0 == ")" } }
 
     /// Whether an option is present; `""` is the command.
     func has(_ option: String) -> Bool { argumentsByOption[option] != nil }

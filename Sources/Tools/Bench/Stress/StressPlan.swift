@@ -167,9 +167,9 @@ package struct StressPlan: Sendable {
             guard ["read", "write", "counter_read", "counter_write"].contains(command) else {
                 throw BenchError("ratio accepts read, write, counter_read and counter_write, not \(share.name).")
             }
-            var own: StressTable = table
-            if command.hasPrefix("counter") { (own.isCounter, own.timestamp) = (true, nil) }
-            let profile: LoadProfile = LoadProfile(own)
+            var commandTable: StressTable = table
+            if command.hasPrefix("counter") { (commandTable.isCounter, commandTable.timestamp) = (true, nil) }
+            let profile: LoadProfile = LoadProfile(commandTable)
             if !plan.profiles.contains(where: { $0.name == profile.name }) { plan.profiles.append(profile) }
             let prefix: String = plan.profiles[0].name == profile.name ? "" : profile.name + "."
             let name: String = prefix + (command.hasSuffix("read") ? "read" : "insert")
@@ -235,12 +235,12 @@ package struct StressPlan: Sendable {
         }
         if parser.consume("contents", of: "pop") != nil { notes.append("contents has no effect: rows come in any order.") }
         try parseLookback(&parser)
-        let isOnce: Bool = parser.consumeFlag("no-wrap", of: "pop")
+        let isNoWrap: Bool = parser.consumeFlag("no-wrap", of: "pop")
         if let text = parser.consume("seq", of: "pop") {
             guard let range = ValueDistribution.range(text), range.lowerBound >= 0 else {
                 throw BenchError("-pop seq= must be a range such as 1..1M, not \"\(text)\".")
             }
-            plan.population = .sequential(range, wraps: !isOnce)
+            plan.population = .sequential(range, wraps: !isNoWrap)
         } else if let text = parser.consume("dist", of: "pop") {
             if plan.lookback != nil { throw BenchError("-pop read-lookback= requires seq=, not dist=.") }
             let numbers: ValueDistribution = try ValueDistribution(text)
@@ -249,13 +249,13 @@ package struct StressPlan: Sendable {
                 notes.append("~ has no effect on -pop dist=seq(): the order is ascending.")
             }
             plan.population =
-                numbers.isSequence ? .sequential(numbers.minimum...numbers.maximum, wraps: !isOnce) : .drawn(numbers)
+                numbers.isSequence ? .sequential(numbers.minimum...numbers.maximum, wraps: !isNoWrap) : .drawn(numbers)
         } else if isInsertOnly || plan.lookback != nil {
-            plan.population = .sequential(1...size, wraps: !isOnce)
+            plan.population = .sequential(1...size, wraps: !isNoWrap)
         } else {
             plan.population = .drawn(try ValueDistribution("gaussian(1..\(size))"))
         }
-        if isOnce, case .drawn = plan.population { notes.append("no-wrap has no effect without -pop seq=.") }
+        if isNoWrap, case .drawn = plan.population { notes.append("no-wrap has no effect without -pop seq=.") }
     }
 
     private mutating func parseLookback(_ parser: inout StressArguments) throws(BenchError) {

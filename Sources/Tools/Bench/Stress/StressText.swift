@@ -9,7 +9,7 @@ package enum StressText {
         (".999", 8), ("max", 8), ("time", 7), ("stderr", 9), ("errors", 7),
     ]
 
-    package static var head: String { line("type", columns.map(\.name)) }
+    package static var header: String { line("type", columns.map(\.name)) }
 
     private static func line(_ type: String, _ cells: [String]) -> String {
         let padded: [String] = zip(columns, cells).map { column, cell in rightAligned(cell, column.width) }
@@ -43,32 +43,32 @@ package enum StressText {
     package static func summary(_ report: BenchReport, names: [String: String] = [:]) -> String {
         let seconds: Double = max(1e-9, report.seconds)
         let parts: [BenchReport.Part] = report.parts
-        func each(_ text: (BenchReport.Part) -> String) -> String {
+        func perOperation(_ text: (BenchReport.Part) -> String) -> String {
             parts.isEmpty
                 ? "" : " [" + parts.map { "\(names[$0.name] ?? $0.name): \(text($0))" }.joined(separator: ", ") + "]"
         }
         func rate(_ count: Int) -> String { grouped(Int((Double(count) / seconds).rounded())) }
         func time(_ microseconds: Double) -> String { DecimalText.of(microseconds / 1e3, places: 1) + " ms" }
-        let whole: Int = Int(report.seconds)
-        let clock: [String] = [whole / 3_600, whole / 60 % 60, whole % 60].map { $0 < 10 ? "0\($0)" : "\($0)" }
+        let wholeSeconds: Int = Int(report.seconds)
+        let clock: [String] = [wholeSeconds / 3_600, wholeSeconds / 60 % 60, wholeSeconds % 60].map { $0 < 10 ? "0\($0)" : "\($0)" }
         let lines: [(String, String)] = [
-            ("Op rate", "\(rate(report.requestCount)) op/s" + each { "\(rate($0.requestCount)) op/s" }),
+            ("Op rate", "\(rate(report.requestCount)) op/s" + perOperation { "\(rate($0.requestCount)) op/s" }),
             ("Partition rate", "\(rate(report.partitionCount)) pk/s"), ("Row rate", "\(rate(report.rowCount)) row/s"),
-            ("Latency mean", time(report.latencies.mean) + each { time($0.latencies.mean) }),
-            ("Latency median", time(report.latencies.percentile50) + each { time($0.latencies.percentile50) }),
+            ("Latency mean", time(report.latencies.mean) + perOperation { time($0.latencies.mean) }),
+            ("Latency median", time(report.latencies.percentile50) + perOperation { time($0.latencies.percentile50) }),
             ("Latency 95th percentile", time(report.latency(at: 95))),
-            ("Latency 99th percentile", time(report.latencies.percentile99) + each { time($0.latencies.percentile99) }),
+            ("Latency 99th percentile", time(report.latencies.percentile99) + perOperation { time($0.latencies.percentile99) }),
             (
                 "Latency 99.9th percentile",
-                time(report.latencies.percentile999) + each { time($0.latencies.percentile999) }
+                time(report.latencies.percentile999) + perOperation { time($0.latencies.percentile999) }
             ),
-            ("Latency max", time(report.latencies.longest) + each { time($0.latencies.longest) }),
+            ("Latency max", time(report.latencies.longest) + perOperation { time($0.latencies.longest) }),
             ("Total partitions", grouped(report.partitionCount)), ("Total errors", grouped(report.errorCount)),
             ("Total operation time", clock.joined(separator: ":")),
         ]
-        let faults: [String] = report.failures.map { "  \($0.count) × \($0.message)" }
+        let failureLines: [String] = report.failures.map { "  \($0.count) × \($0.message)" }
         return "\nResults:\n" + lines.map { "\(leftAligned($0.0, 26)): \($0.1)\n" }.joined()
-            + (faults.isEmpty ? "" : faults.joined(separator: "\n") + "\n") + "\nEND\n"
+            + (failureLines.isEmpty ? "" : failureLines.joined(separator: "\n") + "\n") + "\nEND\n"
     }
 
     /// Formats a number with commas as thousands separators.

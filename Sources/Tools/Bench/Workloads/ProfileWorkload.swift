@@ -53,11 +53,11 @@ struct ProfileWorkload {
             (operation.keyspace, operation.shape) = (owner.profile.keyspace, owner.shape)
             operations.append(operation)
         }
-        var filling: OperationPlan = insert
-        filling.form = .single
+        var preloadOperation: OperationPlan = insert
+        preloadOperation.form = .single
         return WorkloadPlan(
             name: "user " + all.map(\.profile.table).joined(separator: ", "), schema: [], keyspace: profile.keyspace,
-            table: profile.table, usesKeyspace: true, preloadOperation: filling, operations: operations,
+            table: profile.table, usesKeyspace: true, preloadOperation: preloadOperation, operations: operations,
             needsRows: operations.contains { $0.resultKind.isRows }, population: plan.population, shape: shape,
             warnings: all.flatMap { $0.warnings + $0.shapeWarnings + $0.layoutWarnings },
             truncations: plan.truncates ? all.map(\.truncation) : [])

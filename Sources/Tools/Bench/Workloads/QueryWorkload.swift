@@ -19,10 +19,10 @@ struct QueryWorkload {
     }
 
     func workload() async throws -> WorkloadPlan {
-        let isNamed: Bool = try await !control.query(
+        let keyspaceExists: Bool = try await !control.query(
             "SELECT keyspace_name FROM system_schema.keyspaces WHERE keyspace_name = ?", values: [plan.keyspace]
         ).rows.isEmpty
-        if isNamed { _ = try await control.query("USE \(CQLIdentifier.quoted(plan.keyspace))") }
+        if keyspaceExists { _ = try await control.query("USE \(CQLIdentifier.quoted(plan.keyspace))") }
         var operations: [OperationPlan] = []
         var qualifiedName: (keyspace: String, table: String) = (plan.keyspace, "")
         for (index, text) in plan.statements.enumerated() {
@@ -54,7 +54,7 @@ struct QueryWorkload {
         }
         return WorkloadPlan(
             name: "query", schema: [], keyspace: qualifiedName.keyspace, table: qualifiedName.table,
-            usesKeyspace: isNamed,
+            usesKeyspace: keyspaceExists,
             preloadOperation: nil,
             operations: operations, needsRows: false)
     }
@@ -67,26 +67,26 @@ struct QueryWorkload {
         let text =
             "SELECT column_name, kind, position FROM system_schema.columns WHERE keyspace_name = ? AND table_name = ?"
         let rows = try await control.query(text, values: [first.keyspace, first.table]).rows
-        var known: Set<String> = []
+        var columnNames: Set<String> = []
         var key: [(position: Int32, name: String)] = []
         for row in rows {
             guard let name = try row["column_name", as: String.self] else { continue }
-            known.insert(name)
+            columnNames.insert(name)
             if try row["kind", as: String.self] == "partition_key" {
                 key.append((try row["position", as: Int32.self] ?? 0, name))
             }
         }
-        let names: [String] = Set(markers.map(\.name)).filter(known.contains).sorted()
+        let names: [String] = Set(markers.map(\.name)).filter(columnNames.contains).sorted()
         guard !names.isEmpty, !key.isEmpty else { return }
         let keyList: String = key.sorted { $0.position < $1.position }.map { CQLIdentifier.quoted($0.name) }.joined(
             separator: ", ")
         // Otherwise the sample of a table with wide partitions would hold only a few keys.
         let perPartition: String = names.allSatisfy(key.map(\.name).contains) ? "PER PARTITION LIMIT 1 " : ""
-        let question =
+        let sampleQuery =
             "SELECT \(names.map(CQLIdentifier.quoted).joined(separator: ", ")) FROM \(CQLIdentifier.quoted(first.keyspace))."
             + "\(CQLIdentifier.quoted(first.table)) WHERE token(\(keyList)) >= ? "
             + "\(perPartition)LIMIT \(Self.sampleRows / Self.sampleTokenCount)"
-        let found: [[[UInt8]?]] = try await distinctRows(question, columnCount: names.count)
+        let found: [[[UInt8]?]] = try await distinctRows(sampleQuery, columnCount: names.count)
         guard !found.isEmpty else { return }
         let samples: RowSamples = RowSamples(found)
         for (column, name) in names.enumerated() {
@@ -100,13 +100,13 @@ struct QueryWorkload {
     }
 
     /// The ranges overlap in a small table, and a repeated row would get more requests than the others.
-    private func distinctRows(_ question: String, columnCount: Int) async throws -> [[[UInt8]?]] {
+    private func distinctRows(_ sampleQuery: String, columnCount: Int) async throws -> [[[UInt8]?]] {
         var found: [[[UInt8]?]] = []
         var seen: Set<[[UInt8]?]> = []
         for sampleIndex in 0..<Self.sampleTokenCount {
             // Begin at the start of the ring, so that a small table is sampled completely.
             let token: Int64 = sampleIndex == 0 ? .min + 1 : Int64(bitPattern: scattered((plan.seed ?? 1) &+ UInt64(sampleIndex)))
-            for row in try await control.query(question, values: [token]).rows {
+            for row in try await control.query(sampleQuery, values: [token]).rows {
                 let values: [[UInt8]?] = (0..<columnCount).map { row.bytes(at: $0) }
                 if seen.insert(values).inserted { found.append(values) }
             }

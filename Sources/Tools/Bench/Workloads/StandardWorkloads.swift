@@ -8,12 +8,12 @@ extension WorkloadPlan {
     /// The number of rows that one scan or slice request reads.
     private static let scanRows = 1_000
     private static let sliceRows = 20
-    private static let tables: Set<String> = [
+    private static let builtInTableNames: Set<String> = [
         "usertable", "wide", "series", "counts", "versions", "people", "bank_accounts",
     ]
 
     static func isBenchmarkTable(_ table: String) -> Bool {
-        tables.contains(table) || table.hasPrefix("kv") && Int(table.dropFirst(2)) != nil
+        builtInTableNames.contains(table) || table.hasPrefix("kv") && Int(table.dropFirst(2)) != nil
     }
 
     /// - Throws: `BenchError` for the user-defined workloads.
@@ -105,7 +105,7 @@ extension WorkloadPlan {
         let names: [String] = (0..<plan.columnCount).map { "field\($0)" }
         let table = "\"\(plan.keyspace)\".usertable"
         let list: String = names.joined(separator: ", ")
-        let stamp: String = plan.isVerified ? " USING TIMESTAMP ?" : ""
+        let timestampClause: String = plan.isVerified ? " USING TIMESTAMP ?" : ""
         var values: [String: MarkerSource] = [
             "y_id": .ycsbKey, "[timestamp]": .number(.carried(plus: 0)), "[limit]": .number(.drawn(.uniform(1...100))),
             "partition key token": .number(.token),
@@ -119,7 +119,7 @@ extension WorkloadPlan {
             name: "insert", share: 0.05,
             statements: [
                 StatementPlan(
-                    "INSERT INTO \(table) (y_id, \(list)) VALUES (\(markers))\(stamp)", values,
+                    "INSERT INTO \(table) (y_id, \(list)) VALUES (\(markers))\(timestampClause)", values,
                     verified: 0..<names.count)
             ],
             insertsRows: true)
@@ -130,18 +130,18 @@ extension WorkloadPlan {
             name: "update", share: 0.5,
             statements: names.enumerated().map { index, name in
                 StatementPlan(
-                    "UPDATE \(table)\(stamp) SET \(name) = ? WHERE y_id = ?", values, verified: index..<(index + 1))
+                    "UPDATE \(table)\(timestampClause) SET \(name) = ? WHERE y_id = ?", values, verified: index..<(index + 1))
             })
         let scan = StatementPlan("SELECT * FROM \(table) WHERE token(y_id) >= ? LIMIT ?", values)
         let operations: [OperationPlan] = ycsbShares(
             plan.workload, read: read, update: update, insert: insert, scan: scan)
-        var filling: OperationPlan = insert
-        filling.insertsRows = false
+        var preloadOperation: OperationPlan = insert
+        preloadOperation.insertsRows = false
         let columns: String = names.map { "\($0) varchar" }.joined(separator: ", ")
         return WorkloadPlan(
             name: plan.workload.rawValue,
             schema: [keyspace(plan), "CREATE TABLE IF NOT EXISTS \(table) (y_id varchar PRIMARY KEY, \(columns))"],
-            keyspace: plan.keyspace, table: "usertable", preloadOperation: filling, verifyOperation: read,
+            keyspace: plan.keyspace, table: "usertable", preloadOperation: preloadOperation, verifyOperation: read,
             operations: operations,
             verifiedColumns: names.count)
     }
@@ -150,22 +150,22 @@ extension WorkloadPlan {
         _ workload: BenchPlan.Workload, read: OperationPlan, update: OperationPlan, insert: OperationPlan,
         scan: StatementPlan
     ) -> [OperationPlan] {
-        func of(_ plan: OperationPlan, _ share: Double) -> OperationPlan {
+        func weighted(_ plan: OperationPlan, _ share: Double) -> OperationPlan {
             var changed: OperationPlan = plan
             changed.share = share
             return changed
         }
         switch workload {
-        case .ycsbB: return [of(read, 0.95), of(update, 0.05)]
-        case .ycsbC: return [of(read, 1)]
-        case .ycsbD: return [of(read, 0.95), insert]
+        case .ycsbB: return [weighted(read, 0.95), weighted(update, 0.05)]
+        case .ycsbC: return [weighted(read, 1)]
+        case .ycsbD: return [weighted(read, 0.95), insert]
         case .ycsbE:
             return [OperationPlan(name: "scan", share: 0.95, statements: [scan], answer: .page), insert]
         case .ycsbF:
-            var both: OperationPlan = read
-            both.name = "read-modify-write"
-            both.following = [update]
-            return [read, both]
+            var readModifyWrite: OperationPlan = read
+            readModifyWrite.name = "read-modify-write"
+            readModifyWrite.following = [update]
+            return [read, readModifyWrite]
         default: return [read, update]
         }
     }

@@ -17,13 +17,13 @@ package enum HistogramLog {
     package static func text(of lines: [Line]) -> String {
         let sorted: [Line] = lines.sorted { $0.startSeconds < $1.startSeconds }
         let start: Double = sorted.first?.startSeconds ?? 0
-        return sorted.reduce(into: head(startSeconds: start)) { text, line in
+        return sorted.reduce(into: header(startSeconds: start)) { text, line in
             if !line.tag.isEmpty { text += "Tag=\(line.tag)," }
             text += "\(DecimalText.of(line.startSeconds - start, places: 3)),\(line.rest)\n"
         }
     }
 
-    private static func head(startSeconds: Double) -> String {
+    private static func header(startSeconds: Double) -> String {
         let seconds: String = DecimalText.of(startSeconds, places: 3)
         return """
             #[Logged with martlet bench]

@@ -76,9 +76,9 @@ package struct LoadCounts: Sendable {
         findings.add(other.findings)
         errorsByKind.merge(other.errorsByKind, uniquingKeysWith: +)
         for (target, count) in other.sentCounts.enumerated() { noteSent(to: target, count: count) }
-        for (words, count) in other.errorMessages
-        where errorMessages[words] != nil || errorMessages.count < LoadCounts.errorMessageLimit {
-            errorMessages[words, default: 0] += count
+        for (message, count) in other.errorMessages
+        where errorMessages[message] != nil || errorMessages.count < LoadCounts.errorMessageLimit {
+            errorMessages[message, default: 0] += count
         }
     }
 }

@@ -34,8 +34,8 @@ package struct ColumnValues: Sendable {
 
     /// Appends the [value] for a number.
     func write(_ number: UInt64, to writer: inout ByteWriter) {
-        let which: Int64 = population.value(scattered(number ^ salt))
-        write(type, which, to: &writer)
+        let member: Int64 = population.value(scattered(number ^ salt))
+        write(type, member, to: &writer)
     }
 
     /// Whether about 1% or more of `count` uniform draws from the population repeat an earlier one.
@@ -48,63 +48,63 @@ package struct ColumnValues: Sendable {
     }
 
     /// Appends the [value] for one member of the population.
-    func write(_ type: CQLType, _ which: Int64, to writer: inout ByteWriter) {
+    func write(_ type: CQLType, _ member: Int64, to writer: inout ByteWriter) {
         let start: Int = writer.count
         writer.write(UInt32(0))
-        writeContents(type, which, to: &writer)
+        writeContents(type, member, to: &writer)
         writer.overwrite(UInt32(truncatingIfNeeded: writer.count - start - 4), at: start)
     }
 
-    private func writeContents(_ type: CQLType, _ which: Int64, to writer: inout ByteWriter) {
-        let bits: UInt64 = scattered(UInt64(bitPattern: which) ^ salt)
+    private func writeContents(_ type: CQLType, _ member: Int64, to writer: inout ByteWriter) {
+        let bits: UInt64 = scattered(UInt64(bitPattern: member) ^ salt)
         switch type {
         case .text, .ascii: RandomBytes.writeText(bits, length(bits), to: &writer)
         case .blob, .custom: RandomBytes.writeBytes(bits, length(bits), to: &writer)
         case .boolean: writer.write(UInt8(truncatingIfNeeded: bits & 1))
-        case .tinyint: writer.write(Int8(truncatingIfNeeded: which))
-        case .smallint: writer.write(Int16(truncatingIfNeeded: which))
-        case .int: writer.write(Int32(truncatingIfNeeded: which))
-        case .bigint, .counter, .timestamp: writer.write(which)
-        case .float: writer.write(Float(which).bitPattern)
-        case .double: writer.write(Double(which).bitPattern)
+        case .tinyint: writer.write(Int8(truncatingIfNeeded: member))
+        case .smallint: writer.write(Int16(truncatingIfNeeded: member))
+        case .int: writer.write(Int32(truncatingIfNeeded: member))
+        case .bigint, .counter, .timestamp: writer.write(member)
+        case .float: writer.write(Float(member).bitPattern)
+        case .double: writer.write(Double(member).bitPattern)
         // Days after 1970, which is the midpoint of the date range.
-        case .date: writer.write(UInt32(1 << 31) + UInt32(truncatingIfNeeded: which.magnitude % 100_000))
-        case .time: writer.write(Int64(which.magnitude % 86_400_000_000_000))
+        case .date: writer.write(UInt32(1 << 31) + UInt32(truncatingIfNeeded: member.magnitude % 100_000))
+        case .time: writer.write(Int64(member.magnitude % 86_400_000_000_000))
         case .inet: writer.write(UInt32(truncatingIfNeeded: bits))
         case .uuid:
             writer.write(bits & ~0xF000 | 0x4000)
             writer.write(scattered(bits) >> 2 | 1 << 63)
-        case .timeuuid: writeTimeUUID(which, bits, to: &writer)
+        case .timeuuid: writeTimeUUID(member, bits, to: &writer)
         case .decimal:
             writer.write(Int32(0))
-            writeInteger(which, to: &writer)
-        case .varint: writeInteger(which, to: &writer)
+            writeInteger(member, to: &writer)
+        case .varint: writeInteger(member, to: &writer)
         case .duration:
             writer.writeVint(0)
-            writer.writeVint(which % 1_000)
+            writer.writeVint(member % 1_000)
             writer.writeVint(0)
         case .list(let element, _), .set(let element, _):
             let count: Int = length(bits)
             writer.write(Int32(truncatingIfNeeded: count))
-            for index in 0..<count { write(element, which &+ Int64(index), to: &writer) }
+            for index in 0..<count { write(element, member &+ Int64(index), to: &writer) }
         case .map(let key, let value, _):
             let count: Int = length(bits)
             writer.write(Int32(truncatingIfNeeded: count))
             for index in 0..<count {
-                write(key, which &+ Int64(index), to: &writer)
-                write(value, which &+ Int64(index), to: &writer)
+                write(key, member &+ Int64(index), to: &writer)
+                write(value, member &+ Int64(index), to: &writer)
             }
-        case .tuple(let fields): for field in fields { write(field, which, to: &writer) }
-        case .userDefined(let type, _): for field in type.fieldTypes { write(field, which, to: &writer) }
-        case .vector(let element, let dimension): writeVector(element, dimension, which, bits, to: &writer)
+        case .tuple(let fields): for field in fields { write(field, member, to: &writer) }
+        case .userDefined(let type, _): for field in type.fieldTypes { write(field, member, to: &writer) }
+        case .vector(let element, let dimension): writeVector(element, dimension, member, bits, to: &writer)
         }
     }
 
     private func length(_ bits: UInt64) -> Int { Int(clamping: max(0, size.value(scattered(bits)))) }
 
-    /// Writes a version 1 UUID for `which` milliseconds after 1970, as 100 ns ticks since 1582.
-    private func writeTimeUUID(_ which: Int64, _ bits: UInt64, to writer: inout ByteWriter) {
-        let ticks = UInt64(bitPattern: 0x01B2_1DD2_1381_4000 &+ which &* 10_000)
+    /// Writes a version 1 UUID for `member` milliseconds after 1970, as 100 ns ticks since 1582.
+    private func writeTimeUUID(_ member: Int64, _ bits: UInt64, to writer: inout ByteWriter) {
+        let ticks = UInt64(bitPattern: 0x01B2_1DD2_1381_4000 &+ member &* 10_000)
         writer.write(UInt32(truncatingIfNeeded: ticks))
         writer.write(UInt16(truncatingIfNeeded: ticks >> 32))
         writer.write(UInt16(truncatingIfNeeded: ticks >> 48 & 0x0FFF | 0x1000))
@@ -120,7 +120,7 @@ package struct ColumnValues: Sendable {
     }
 
     private func writeVector(
-        _ element: CQLType, _ dimension: Int, _ which: Int64, _ bits: UInt64, to writer: inout ByteWriter
+        _ element: CQLType, _ dimension: Int, _ member: Int64, _ bits: UInt64, to writer: inout ByteWriter
     ) {
         for index in 0..<dimension {
             if element == .float {
@@ -128,12 +128,12 @@ package struct ColumnValues: Sendable {
                 let share = Float(Int32(truncatingIfNeeded: scattered(bits &+ UInt64(index))))
                 writer.write((share * 0x1p-31).bitPattern)
             } else if element.vectorElementByteCount != nil {
-                writeContents(element, which &+ Int64(index), to: &writer)
+                writeContents(element, member &+ Int64(index), to: &writer)
             } else {
-                var one = ByteWriter()
-                writeContents(element, which &+ Int64(index), to: &one)
-                writer.writeLength(one.count)
-                writer.write(one.span)
+                var elementWriter = ByteWriter()
+                writeContents(element, member &+ Int64(index), to: &elementWriter)
+                writer.writeLength(elementWriter.count)
+                writer.write(elementWriter.span)
             }
         }
     }
@@ -165,9 +165,9 @@ enum RandomBytes {
     private static func write(
         _ bits: UInt64, _ count: Int, from pool: [UInt8], to writer: inout ByteWriter, _ byte: (UInt64) -> UInt8
     ) {
-        let own: Int = min(count, 11)
-        for index in 0..<own { writer.write(byte(bits >> UInt64(index * 6))) }
-        fill(Int(truncatingIfNeeded: bits), count - own, from: pool, to: &writer)
+        let prefixCount: Int = min(count, 11)
+        for index in 0..<prefixCount { writer.write(byte(bits >> UInt64(index * 6))) }
+        fill(Int(truncatingIfNeeded: bits), count - prefixCount, from: pool, to: &writer)
     }
 
     /// Appends bytes from a pool, starting at an offset and wrapping around.

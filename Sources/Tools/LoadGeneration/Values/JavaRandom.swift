@@ -31,12 +31,12 @@ struct JavaRandom {
     /// Returns an exponential number with mean 1, by algorithm SA of Ahrens and Dieter, which Commons Math uses.
     mutating func nextExponential() -> Double {
         let logarithmOfTwo: Double = 0x1.62e42fefa39efp-1
-        var (whole, share): (Double, Double) = (0, max(0x1p-54, nextDouble()))
-        while share < 0.5 { (whole, share) = (whole + logarithmOfTwo, share * 2) }
-        share += share - 1
-        if share <= logarithmOfTwo { return whole + share }
+        var (whole, fraction): (Double, Double) = (0, max(0x1p-54, nextDouble()))
+        while fraction < 0.5 { (whole, fraction) = (whole + logarithmOfTwo, fraction * 2) }
+        fraction += fraction - 1
+        if fraction <= logarithmOfTwo { return whole + fraction }
         var (minimum, term, sum): (Double, Double, Double) = (nextDouble(), logarithmOfTwo, logarithmOfTwo)
-        for index in 2...20 where share > sum {
+        for index in 2...20 where fraction > sum {
             minimum = min(minimum, nextDouble())
             term *= logarithmOfTwo / Double(index)
             sum += term

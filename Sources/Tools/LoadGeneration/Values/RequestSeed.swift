@@ -249,9 +249,9 @@ enum YCSBKey {
         }
         writer.write(UInt32(4 + digitCount))
         writer.write(UInt32(0x7573_6572))
-        writer.writeDirectly(upTo: digitCount) { room in
+        writer.writeDirectly(upTo: digitCount) { buffer in
             for index in stride(from: digitCount - 1, through: 0, by: -1) {
-                room[index] = UInt8(48 + rest % 10)
+                buffer[index] = UInt8(48 + rest % 10)
                 rest /= 10
             }
             return digitCount

@@ -52,8 +52,8 @@ package struct ValueDistribution: Sendable, Equatable {
         let found: Int64
         switch shape {
         case .uniform:
-            let share: Double = random.nextDouble()
-            found = clamped(share * Double(maximum + 1) + (1 - share) * Double(minimum))
+            let fraction: Double = random.nextDouble()
+            found = clamped(fraction * Double(maximum + 1) + (1 - fraction) * Double(minimum))
         // A negative seed gives a number below the range, in cassandra-stress too.
         case .sequence: found = minimum + random.seed % (maximum - minimum + 1)
         case .gaussian(let mean, let deviation): found = clamped(deviation * random.firstGaussian() + mean)
@@ -70,12 +70,12 @@ package struct ValueDistribution: Sendable, Equatable {
         case .uniform: return minimum + Int64(bits.multipliedFullWidth(by: count).high)
         case .sequence: return minimum + Int64(bits % count)
         case .gaussian(let mean, let deviation):
-            return clamped(mean + deviation * Self.standardNormal(Self.share(bits)))
-        case .exponential(let mean): return clamped(Double(minimum) + Self.extreme(Self.share(bits), 1, mean))
+            return clamped(mean + deviation * Self.standardNormal(Self.fraction(bits)))
+        case .exponential(let mean): return clamped(Double(minimum) + Self.extreme(Self.fraction(bits), 1, mean))
         case .extreme(let form, let scale):
-            return clamped(Double(minimum) + Self.extreme(Self.share(bits), form, scale))
+            return clamped(Double(minimum) + Self.extreme(Self.fraction(bits), form, scale))
         case .quantizedExtreme(let form, let scale, let partCount):
-            let scaled: Double = Self.share(bits) * partCount
+            let scaled: Double = Self.fraction(bits) * partCount
             let part: Double = scaled.rounded(.down)
             let start: Double = Self.extreme(part / partCount, form, scale)
             let end: Double =
@@ -90,44 +90,44 @@ package struct ValueDistribution: Sendable, Equatable {
     }
 
     /// Converts bits to a number in `0..<1`.
-    private static func share(_ bits: UInt64) -> Double { Double(bits >> 11) * 0x1p-53 }
+    private static func fraction(_ bits: UInt64) -> Double { Double(bits >> 11) * 0x1p-53 }
 
-    private static func extreme(_ share: Double, _ shape: Double, _ scale: Double) -> Double {
-        let power: Double = -ElementaryFunctions.logarithm(1 - share)
+    private static func extreme(_ fraction: Double, _ shape: Double, _ scale: Double) -> Double {
+        let power: Double = -ElementaryFunctions.logarithm(1 - fraction)
         return power > 0 ? scale * ElementaryFunctions.exponential(ElementaryFunctions.logarithm(power) / shape) : 0
     }
 
     // P. J. Acklam's approximation of the normal distribution's inverse, good to nine digits.
-    private static let tail: [Double] = [
+    private static let tailNumerator: [Double] = [
         -7.784894002430293e-03, -3.223964580411365e-01, -2.400758277161838, -2.549732539343734, 4.374664141464968,
         2.938163982698783,
     ]
-    private static let belowTail: [Double] = [
+    private static let tailDenominator: [Double] = [
         7.784695709041462e-03, 3.224671290700398e-01, 2.445134137142996, 3.754408661907416,
     ]
-    private static let middle: [Double] = [
+    private static let centralNumerator: [Double] = [
         -3.969683028665376e+01, 2.209460984245205e+02, -2.759285104469687e+02, 1.383577518672690e+02,
         -3.066479806614716e+01, 2.506628277459239,
     ]
-    private static let belowMiddle: [Double] = [
+    private static let centralDenominator: [Double] = [
         -5.447609879822406e+01, 1.615858368580409e+02, -1.556989798598866e+02, 6.680131188771972e+01,
         -1.328068155288572e+01,
     ]
 
     /// The inverse cumulative distribution function of N(0, 1).
-    private static func standardNormal(_ share: Double) -> Double {
+    private static func standardNormal(_ fraction: Double) -> Double {
         let limit = 0.02425
-        if share < limit || share > 1 - limit {
-            let rest: Double = max(0x1p-54, min(share, 1 - share))
+        if fraction < limit || fraction > 1 - limit {
+            let rest: Double = max(0x1p-54, min(fraction, 1 - fraction))
             let distance: Double = (-2 * ElementaryFunctions.logarithm(rest)).squareRoot()
-            return (share < limit ? 1 : -1) * quotient(distance, tail, belowTail)
+            return (fraction < limit ? 1 : -1) * quotient(distance, tailNumerator, tailDenominator)
         }
-        let offset: Double = share - 0.5
-        return offset * quotient(offset * offset, middle, belowMiddle)
+        let offset: Double = fraction - 0.5
+        return offset * quotient(offset * offset, centralNumerator, centralDenominator)
     }
 
-    private static func quotient(_ variable: Double, _ above: [Double], _ below: [Double]) -> Double {
-        above.reduce(0) { $0 * variable + $1 } / (below.reduce(0) { $0 * variable + $1 } * variable + 1)
+    private static func quotient(_ variable: Double, _ numerator: [Double], _ denominator: [Double]) -> Double {
+        numerator.reduce(0) { $0 * variable + $1 } / (denominator.reduce(0) { $0 * variable + $1 } * variable + 1)
     }
 }
 
@@ -138,26 +138,26 @@ extension ValueDistribution {
         let isInverted: Bool = rest.hasPrefix("~")
         if isInverted { rest = rest.dropFirst() }
         while rest.last?.isWhitespace == true { rest = rest.dropLast() }
-        let wrong = BenchError(
+        let syntaxError = BenchError(
             "\"\(text)\" is not a distribution. Examples: fixed(5), uniform(1..100), gaussian(1..100), "
                 + "gaussian(1..100,50,10), exp(1..100), extreme(1..100,2), qextreme(1..100,2,5) or seq(1..100).")
-        guard let open = rest.firstIndex(of: "("), rest.last == ")" else { throw wrong }
+        guard let open = rest.firstIndex(of: "("), rest.last == ")" else { throw syntaxError }
         let name: String = rest[..<open].lowercased()
         let list: Substring = rest[rest.index(after: open)...].dropLast()
         let parts: [String] = list.split(separator: ",", omittingEmptySubsequences: false).map { part in
             String(part.filter { !$0.isWhitespace })
         }
         if name == "fixed" {
-            guard parts.count == 1, let value = Self.number(parts[0]) else { throw wrong }
+            guard parts.count == 1, let value = Self.number(parts[0]) else { throw syntaxError }
             self.init(value...value, .uniform)
             return
         }
-        guard let range = Self.range(parts[0]) else { throw wrong }
+        guard let range = Self.range(parts[0]) else { throw syntaxError }
         let numbers: [Double] = parts.dropFirst().compactMap { Double($0) }.filter(\.isFinite)
         // Only the mean of a Gaussian distribution may be zero or negative.
         let meanCount: Int = numbers.count == 2 && !name.hasPrefix("qextr") ? 1 : 0
-        guard numbers.count == parts.count - 1, numbers.dropFirst(meanCount).allSatisfy({ $0 > 0 }) else { throw wrong }
-        guard let shape = Self.shape(name, range, numbers) else { throw wrong }
+        guard numbers.count == parts.count - 1, numbers.dropFirst(meanCount).allSatisfy({ $0 > 0 }) else { throw syntaxError }
+        guard let shape = Self.shape(name, range, numbers) else { throw syntaxError }
         self.init(range, shape, isInverted: isInverted)
     }
 
@@ -187,9 +187,9 @@ extension ValueDistribution {
 
     /// Parses a range such as `1..100`, with two or more dots.
     package static func range(_ text: String) -> ClosedRange<Int64>? {
-        guard let points = text.firstRange(of: "..") else { return nil }
-        let end: Substring = text[points.upperBound...].drop { $0 == "." }
-        guard let minimum = number(String(text[..<points.lowerBound])), let maximum = number(String(end)), minimum <= maximum
+        guard let dots = text.firstRange(of: "..") else { return nil }
+        let end: Substring = text[dots.upperBound...].drop { $0 == "." }
+        guard let minimum = number(String(text[..<dots.lowerBound])), let maximum = number(String(end)), minimum <= maximum
         else { return nil }
         return minimum...maximum
     }

@@ -38,10 +38,10 @@ package enum VerifiedValue {
     }
 
     private static func writeDigits(_ number: UInt64, to writer: inout ByteWriter) {
-        writer.writeDirectly(upTo: 16) { room in
+        writer.writeDirectly(upTo: 16) { buffer in
             for index in 0..<16 {
                 let digit = UInt8(truncatingIfNeeded: number >> UInt64(60 - index * 4) & 15)
-                room[index] = digit < 10 ? 48 + digit : 87 + digit
+                buffer[index] = digit < 10 ? 48 + digit : 87 + digit
             }
             return 16
         }

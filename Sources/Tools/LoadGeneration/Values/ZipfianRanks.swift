@@ -27,11 +27,11 @@ struct ZipfianRanks: Sendable {
 
     /// Returns the rank in `0..<count` for 64 random bits. Hot: a dozen multiplications.
     func rank(_ bits: UInt64) -> UInt64 {
-        let share: Double = Double(bits >> 11) * 0x1p-53
-        let weight: Double = share * weightSum
+        let fraction: Double = Double(bits >> 11) * 0x1p-53
+        let weight: Double = fraction * weightSum
         if weight < firstTwoWeights { return weight < 1 ? 0 : min(1, count - 1) }
         // The power is 1 / (1 - 0.99) = 100.
-        let base: Double = slope * share - slope + 1
+        let base: Double = slope * fraction - slope + 1
         let fourth: Double = (base * base) * (base * base)
         let sixteenth: Double = (fourth * fourth) * (fourth * fourth)
         let thirtySecond: Double = sixteenth * sixteenth

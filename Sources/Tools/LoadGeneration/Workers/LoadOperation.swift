@@ -103,9 +103,9 @@ package final class LoadOperation: Sendable {
         else {
             return nil
         }
-        var one: RequestSeed = seed
-        one.rowIndex = shape.randomRowIndex(of: seed.row, scattered(seed.randomBits))
-        return one
+        var rowSeed: RequestSeed = seed
+        rowSeed.rowIndex = shape.randomRowIndex(of: seed.row, scattered(seed.randomBits))
+        return rowSeed
     }
 
     /// Servers reject large batches (Cassandra at 50 KiB), so the remaining rows follow in further batches.
@@ -127,35 +127,35 @@ package final class LoadOperation: Sendable {
         to writer: inout ByteWriter
     ) -> WrittenBatch {
         var written = WrittenBatch()
-        let head: Int = writer.count
+        let batchStart: Int = writer.count
         writer.write(plan.type.rawValue)
         writer.write(UInt16(0))
         var statementCount = 0
-        var one: RequestSeed = seed
+        var rowSeed: RequestSeed = seed
         partitions: for partition in 0..<plan.partitionCount(seed) {
-            one.row = sequence.row(partition, after: seed.row)
-            one.randomBits = scattered(seed.randomBits &+ partition)
-            let rowCount: UInt64 = shape.rowCount(of: one.row)
-            let selectedCount: UInt64 = plan.rowCount(of: rowCount, one.randomBits)
+            rowSeed.row = sequence.row(partition, after: seed.row)
+            rowSeed.randomBits = scattered(seed.randomBits &+ partition)
+            let rowCount: UInt64 = shape.rowCount(of: rowSeed.row)
+            let selectedCount: UInt64 = plan.rowCount(of: rowCount, rowSeed.randomBits)
             // Divide the partition into `selectedCount` equal parts and pick one row from each.
             let part: UInt64 = rowCount / selectedCount
             let sentCount: UInt64 = min(selectedCount, UInt64(max(0, start - statementCount)))
             statementCount += Int(sentCount)
             for index in sentCount..<selectedCount {
                 defer { statementCount += 1 }
-                if writer.count - head >= Self.batchByteLimit || written.rows == Int(UInt16.max) {
+                if writer.count - batchStart >= Self.batchByteLimit || written.rows == Int(UInt16.max) {
                     written.next = statementCount
                     break partitions
                 }
-                one.rowIndex = index &* part &+ scattered(one.randomBits &+ index) % part
+                rowSeed.rowIndex = index &* part &+ scattered(rowSeed.randomBits &+ index) % part
                 writer.write(statements[0].batchHead)
-                statements[0].write(one, now: now, to: &writer)
+                statements[0].write(rowSeed, now: now, to: &writer)
                 written.rows += 1
                 if index == 0 { written.partitions += 1 }
             }
         }
-        writer.overwrite(UInt8(truncatingIfNeeded: written.rows >> 8), at: head + 1)
-        writer.overwrite(UInt8(truncatingIfNeeded: written.rows), at: head + 2)
+        writer.overwrite(UInt8(truncatingIfNeeded: written.rows >> 8), at: batchStart + 1)
+        writer.overwrite(UInt8(truncatingIfNeeded: written.rows), at: batchStart + 2)
         writer.write(batchTail)
         return written
     }

@@ -25,7 +25,7 @@ package final class LoadWorker: @unchecked Sendable {
     private var onEnd: (@Sendable (_ backlog: Int) -> Void)?
     private var backlog = 0
     /// The round-robin index that breaks ties between connections.
-    private var turn = 0
+    private var nextLaneIndex = 0
     private var rotation: LaneRotation
     /// The number of rows that earlier loads inserted.
     private var newRowCount: UInt64 = 0
@@ -103,9 +103,9 @@ package final class LoadWorker: @unchecked Sendable {
 
     // MARK: Responses
 
-    func completed(_ slot: LoadLane.Slot, _ stream: Int16, _ answer: Envelope, on lane: LoadLane) {
+    func completed(_ slot: LoadLane.Slot, _ stream: Int16, _ response: Envelope, on lane: LoadLane) {
         guard let load, slot.loadNumber == loadNumber else { return }
-        let envelope: Envelope = answer.header.flags.isEmpty ? answer : answer.withoutPrefix()
+        let envelope: Envelope = response.header.flags.isEmpty ? response : response.withoutPrefix()
         let now: UInt64 = time.monotonicNanoseconds
         let operation: LoadOperation = load.operations[slot.operation]
         if operation.insertsRows { load.sequence.settle(slot.seed.row) }
@@ -239,8 +239,8 @@ package final class LoadWorker: @unchecked Sendable {
 
     private func freeLane(_ limit: Int) -> LoadLane? {
         for _ in lanes.indices {
-            turn = turn + 1 < lanes.count ? turn + 1 : 0
-            if !lanes[turn].isBroken, lanes[turn].inFlightCount < limit { return lanes[turn] }
+            nextLaneIndex = nextLaneIndex + 1 < lanes.count ? nextLaneIndex + 1 : 0
+            if !lanes[nextLaneIndex].isBroken, lanes[nextLaneIndex].inFlightCount < limit { return lanes[nextLaneIndex] }
         }
         return nil
     }
@@ -291,14 +291,14 @@ package final class LoadWorker: @unchecked Sendable {
         let replicas: [Int] = token.map { routes.targets(of: $0) } ?? []
         var (best, lowestCost): (LoadLane?, Int) = (nil, .max)
         // The search starts at another connection each time, or the first replica would win every tie.
-        turn = turn + 1 < lanes.count ? turn + 1 : 0
-        for step in turn..<(turn + lanes.count) {
+        nextLaneIndex = nextLaneIndex + 1 < lanes.count ? nextLaneIndex + 1 : 0
+        for step in nextLaneIndex..<(nextLaneIndex + lanes.count) {
             let other: LoadLane = lanes[step < lanes.count ? step : step - lanes.count]
             guard !other.isBroken, other.pipeline.inFlightCount < other.pipeline.inFlightLimit else { continue }
             guard replicas.isEmpty || replicas.contains(other.target) else { continue }
             // A node without shards is as good as the right shard.
-            let isElsewhere: Bool = token.flatMap { other.shard?.owns($0) } == false
-            let cost: Int = other.inFlightCount + (isElsewhere ? other.pipeline.inFlightLimit : 0)
+            let isWrongShard: Bool = token.flatMap { other.shard?.owns($0) } == false
+            let cost: Int = other.inFlightCount + (isWrongShard ? other.pipeline.inFlightLimit : 0)
             if cost < lowestCost { (best, lowestCost) = (other, cost) }
         }
         return best ?? freeLane(lane.pipeline.inFlightLimit) ?? lane

@@ -79,10 +79,10 @@ package final class RowChecker: @unchecked Sendable {
     }
 
     /// Stores the minimum versions that a read starting now must see.
-    func expectations(of row: UInt64, into floors: inout [Int64], at offset: Int) {
+    func expectations(of row: UInt64, into minimumVersions: inout [Int64], at offset: Int) {
         let start: Int = versionOffset(of: row)
         for column in 0..<columns {
-            floors[offset + column] = start + column < confirmed.count ? confirmed[start + column] : 0
+            minimumVersions[offset + column] = start + column < confirmed.count ? confirmed[start + column] : 0
         }
     }
 
@@ -92,9 +92,9 @@ package final class RowChecker: @unchecked Sendable {
     ///
     /// - Parameter body: a Rows result without column specifications.
     func check(
-        _ body: UnsafeRawBufferPointer, row: UInt64, _ floors: ArraySlice<Int64>, _ findings: inout VerificationCounts
+        _ body: UnsafeRawBufferPointer, row: UInt64, _ minimumVersions: ArraySlice<Int64>, _ findings: inout VerificationCounts
     ) {
-        let isExpected: Bool = floors.contains { $0 > 0 }
+        let isExpected: Bool = minimumVersions.contains { $0 > 0 }
         let isMissing: Bool = RowsBody.rowCount(body) == 0
         if !isExpected, isMissing || row >= firstUnknownRow {
             findings.skippedCount += 1
@@ -112,13 +112,13 @@ package final class RowChecker: @unchecked Sendable {
                 findings.wrongCount += 1
                 return
             }
-            let floor: Int64 = floors[floors.startIndex + column]
+            let minimumVersion: Int64 = minimumVersions[minimumVersions.startIndex + column]
             if value.isEmpty {
-                if floor > 0 { findings.staleCount += 1 }
+                if minimumVersion > 0 { findings.staleCount += 1 }
             } else if let version = VerifiedValue.version(of: value, index: column, number: number) {
-                if version < floor { findings.staleCount += 1 }
+                if version < minimumVersion { findings.staleCount += 1 }
                 // The checksum does not cover the length, which is known only for this run's values.
-                if floor > 0, version >= floor, value.count != valueByteCount { findings.wrongCount += 1 }
+                if minimumVersion > 0, version >= minimumVersion, value.count != valueByteCount { findings.wrongCount += 1 }
             } else {
                 findings.wrongCount += 1
             }

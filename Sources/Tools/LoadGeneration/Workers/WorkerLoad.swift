@@ -46,7 +46,7 @@ package final class WorkerLoad: @unchecked Sendable {
 
     /// Returns the operation of the next request and the seed of its values.
     func next() -> (operation: Int, seed: RequestSeed) {
-        if let again = unsent.popLast() { return again }
+        if let request = unsent.popLast() { return request }
         if preloadPosition.remainingRowCount > 0 {
             preloadPosition.remainingRowCount -= 1
             preloadPosition.seed.rowIndex += 1

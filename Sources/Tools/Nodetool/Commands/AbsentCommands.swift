@@ -1,11 +1,11 @@
 /// Cassandra commands that are unnecessary or unsupported in Martlet, each with an explanation.
 enum AbsentCommands {
     static let all: [NodetoolCommand] =
-        unnecessary.map { NodetoolCommand($0.name, .unnecessary($0.sentence)) }
-        + unsupported.map { NodetoolCommand($0.name, .unsupported($0.sentence)) }
+        unnecessary.map { NodetoolCommand($0.name, .unnecessary($0.explanation)) }
+        + unsupported.map { NodetoolCommand($0.name, .unsupported($0.explanation)) }
 
     /// Commands with nothing to do. They succeed, so that scripts can continue.
-    private static let unnecessary: [(name: String, sentence: String)] = [
+    private static let unnecessary: [(name: String, explanation: String)] = [
         ("gcstats", "There is no garbage collector: memory is freed when it is no longer used."),
         ("invalidatekeycache", "There is no key cache: partition index blocks are kept in the block cache."),
         ("invalidaterowcache", "There is no row cache: SSTable blocks are cached instead."),
@@ -32,7 +32,7 @@ enum AbsentCommands {
         ("relocatesstables", "There is only one data directory, so SSTables never need relocating."),
     ]
 
-    private static let unsupported: [(name: String, sentence: String)] = [
+    private static let unsupported: [(name: String, explanation: String)] = [
         ("refresh", "Use 'nodetool import KEYSPACE TABLE DIRECTORY' to load SSTables."),
         (
             "stopdaemon",

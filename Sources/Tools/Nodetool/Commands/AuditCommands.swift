@@ -11,10 +11,10 @@ enum AuditCommands {
             if call.value("--archive-command") != nil {
                 throw .invalid("Archive commands are not supported: have a log shipper follow the audit log files.")
             }
-            let given: [HTTPRequest.Parameter] = options.compactMap { option in
+            let parameters: [HTTPRequest.Parameter] = options.compactMap { option in
                 call.value(option.name).map { HTTPRequest.Parameter(option.setting, $0) }
             }
-            return NodetoolOutput(try await call.post("/auditlog/enable", given), "")
+            return NodetoolOutput(try await call.post("/auditlog/enable", parameters), "")
         },
         NodetoolCommand("disableauditlog", "Disable audit logging") { (call) throws(AdminClientError) in
             NodetoolOutput(try await call.post("/auditlog/disable"), "")
@@ -48,6 +48,6 @@ enum AuditCommands {
 
     private static let archiving: [NodetoolCommand.Option] = [
         .init(["--archive-command"], value: "COMMAND", "Rejected: archive commands are not supported."),
-        .init(["--max-archive-retries"], value: "N", "Archiving is not supported.", isUnnecessary: true),
+        .init(["--max-archive-retries"], value: "N", "Archiving is not supported.", isIgnored: true),
     ]
 }

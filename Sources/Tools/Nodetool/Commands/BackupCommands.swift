@@ -61,15 +61,15 @@ enum BackupCommands {
         _ name: String, _ summary: String, _ route: Route, _ operands: String = "", _ parameters: [String] = [],
         _ options: [NodetoolCommand.Option] = []
     ) -> NodetoolCommand {
-        var offered: [NodetoolCommand.Option] = options
+        var allOptions: [NodetoolCommand.Option] = options
         if case .job = route {
-            offered += [
+            allOptions += [
                 .init(["--progress"], "Print progress to standard error."),
                 .init(["--background"], "Return immediately; 'backupjobs' shows the progress."),
             ]
         }
         let required: Int = parameters.count - operands.count { $0 == "[" }
-        return NodetoolCommand(name, summary, operands: operands, required...parameters.count, options: offered) {
+        return NodetoolCommand(name, summary, operands: operands, required...parameters.count, options: allOptions) {
             (call) throws(AdminClientError) in
             var query: [HTTPRequest.Parameter] = zip(parameters, call.operands).map { HTTPRequest.Parameter($0, $1) }
             for flag in options.flatMap(\.names) {

@@ -54,9 +54,9 @@ enum GuardrailCommands {
             $0.name < $1.name
         }
         guard let name = call.operands.first else { return all }
-        let named: [Entry] = all.filter { $0.name == name || $0.group == name }
-        if named.isEmpty { throw .invalid("Guardrail \(name) not found. 'nodetool getguardrailsconfig' lists them.") }
-        return named
+        let matching: [Entry] = all.filter { $0.name == name || $0.group == name }
+        if matching.isEmpty { throw .invalid("Guardrail \(name) not found. 'nodetool getguardrailsconfig' lists them.") }
+        return matching
     }
 
     private static func show(_ call: NodetoolCall) async throws(AdminClientError) -> NodetoolOutput {
@@ -88,13 +88,13 @@ enum GuardrailCommands {
     }
 
     private static func change(_ call: NodetoolCall) async throws(AdminClientError) -> NodetoolOutput {
-        let named: [Entry] = try await entries(call)
+        let matching: [Entry] = try await entries(call)
         var values: [String] = Array(call.operands.dropFirst())
-        if named[0].isList { values = [values.joined(separator: ",")] }
-        guard values.count == named.count else {
+        if matching[0].isList { values = [values.joined(separator: ",")] }
+        guard values.count == matching.count else {
             throw .invalid(
-                "\(call.operands[0]) is expecting \(named.count) argument values. Getting \(values.count) instead.")
+                "\(call.operands[0]) is expecting \(matching.count) argument values. Getting \(values.count) instead.")
         }
-        return NodetoolOutput(try await call.post("/guardrails", zip(named, values).map { $0.parameter($1) }), "")
+        return NodetoolOutput(try await call.post("/guardrails", zip(matching, values).map { $0.parameter($1) }), "")
     }
 }

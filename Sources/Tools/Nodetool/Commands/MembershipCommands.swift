@@ -101,10 +101,10 @@ enum MembershipCommands {
                 .init(["--ip"], value: "ADDRESS", "The address of the node."),
             ] + NodetoolCall.operationOptions
         ) { (call) throws(AdminClientError) in
-            guard let named = call.value("--node") ?? call.value("--ip") else {
+            guard let nodeName = call.value("--node") ?? call.value("--ip") else {
                 throw .invalid("Either --node or --ip is required.")
             }
-            return try await operate("/ring/abort", node(named), call)
+            return try await operate("/ring/abort", node(nodeName), call)
         },
         NodetoolCommand("ringchanges", "List the ring changes in progress") {
             (call) throws(AdminClientError) in

@@ -35,14 +35,14 @@ enum RepairCommands {
             .init(["--progress"], "Print progress to standard error even if it is not a terminal."),
             .init(["--no-progress"], "Do not print progress."),
             .init(["--background"], "Return once the repair has started; 'repair_admin' shows its progress."),
-            .init(["-tr", "--trace"], "'repair_admin' shows the details of a repair.", isUnnecessary: true),
-            .init(["-pl", "--pull"], "Rows are streamed to every replica that lacks them.", isUnnecessary: true),
-            .init(["-os", "--optimise-streams"], "Only rows that differ are streamed.", isUnnecessary: true),
+            .init(["-tr", "--trace"], "'repair_admin' shows the details of a repair.", isIgnored: true),
+            .init(["-pl", "--pull"], "Rows are streamed to every replica that lacks them.", isIgnored: true),
+            .init(["-os", "--optimise-streams"], "Only rows that differ are streamed.", isIgnored: true),
             .init(
                 ["-iuk", "--ignore-unreplicated-keyspaces"], "Keyspaces with replication factor 1 are always skipped.",
-                isUnnecessary: true),
+                isIgnored: true),
             .init(
-                ["-skip-paxos", "--skip-paxos"], "Lightweight transactions need no separate repair.", isUnnecessary: true),
+                ["-skip-paxos", "--skip-paxos"], "Lightweight transactions need no separate repair.", isIgnored: true),
         ]
     ) { (call) throws(AdminClientError) in
         try RepairCommands.checkOptions(call)
@@ -77,29 +77,29 @@ enum RepairCommands {
     /// Rejects options that would be ignored.
     private static func checkOptions(_ call: NodetoolCall) throws(AdminClientError) {
         let given: [String] = call.arguments.flags + call.arguments.values.map(\.name) + call.operands
-        let resuming: Set<String> = ["--resume", "--cluster", "--progress", "--no-progress", "--background"]
-        if call.has("--resume"), let other = given.first(where: { !resuming.contains($0) }) {
+        let resumeOptions: Set<String> = ["--resume", "--cluster", "--progress", "--no-progress", "--background"]
+        if call.has("--resume"), let other = given.first(where: { !resumeOptions.contains($0) }) {
             throw .invalid("--resume uses the keyspace, tables and options of the unfinished repair: omit \(other).")
         }
-        let local: String? = ["--status", "--on", "--off"].first { call.has($0) }
-        if call.has("--cluster"), let local {
-            throw .invalid("\(local) applies to one node and cannot be combined with --cluster.")
+        let nodeOption: String? = ["--status", "--on", "--off"].first { call.has($0) }
+        if call.has("--cluster"), let nodeOption {
+            throw .invalid("\(nodeOption) applies to one node and cannot be combined with --cluster.")
         }
-        if let local {
+        if let nodeOption {
             let allowed: [String] =
-                [local, "--no-progress"] + (local == "--status" ? ["--details"] + call.operands : [])
+                [nodeOption, "--no-progress"] + (nodeOption == "--status" ? ["--details"] + call.operands : [])
             if let other = given.first(where: { !allowed.contains($0) }) {
                 let scope: String = call.operands.contains(other) ? " It applies to all keyspaces." : ""
-                throw .invalid("\(local) cannot be combined with \(other).\(scope)")
+                throw .invalid("\(nodeOption) cannot be combined with \(other).\(scope)")
             }
         }
         // An empty token leaves that end of the range open.
         if let empty = call.arguments.values.first(where: {
-            !["-st", "-et"].contains($0.name) && list([$0.value]).isEmpty
+            !["-st", "-et"].contains($0.name) && commaSeparated([$0.value]).isEmpty
         }) {
             throw .invalid("The option \(empty.name) needs a value.")
         }
-        let showsPreview: Bool = isPreview(call.arguments) && local == nil && !call.has("--background")
+        let showsPreview: Bool = isPreview(call.arguments) && nodeOption == nil && !call.has("--background")
         if call.has("--fail-on-differences"), !showsPreview {
             throw .invalid("--fail-on-differences requires --preview or --validate, in the foreground.")
         }
@@ -117,7 +117,7 @@ enum RepairCommands {
         let kinds: [(String, String)] = [("-full", "full"), ("-prv", "preview"), ("-vd", "validate")]
         // A plain preview uses cached hashes. A full preview reads all data, which makes it a validation.
         let kind: String? = call.has("-full") && call.has("-prv") ? "validate" : kinds.last { call.has($0.0) }?.1
-        var datacenters: [String] = list(call.values("-dc"))
+        var datacenters: [String] = commaSeparated(call.values("-dc"))
         if call.has("-local") { datacenters.append(try await call.get("/info")["datacenter"].plainText) }
         let query: [HTTPRequest.Parameter] =
             .tables(call.operands)
@@ -125,10 +125,10 @@ enum RepairCommands {
                 "kind": kind, "primary": call.has("-pr") ? "true" : nil, "start_token": call.value("-st"),
                 "end_token": call.value("-et"), "force": call.has("-force") ? "true" : nil, "jobs": call.value("-j"),
                 "parallelism": call.has("-seq") ? "sequential" : (call.has("-dcpar") ? "dc_parallel" : nil),
-            ]) + .many("datacenter", datacenters) + .many("host", list(call.values("-hosts")))
+            ]) + .many("datacenter", datacenters) + .many("host", commaSeparated(call.values("-hosts")))
         let path: String =
             call.has("--resume") ? "/repair/resume" : call.has("--cluster") ? "/repair/cluster" : "/repair"
-        if call.has("--background") { return try await begin(path, query, call) }
+        if call.has("--background") { return try await startInBackground(path, query, call) }
         let report: OperationReport = try await follow(path, query, call)
         guard report.state == .done else {
             let canResume: Bool = report.state == .stopped && isResumable(call.arguments)
@@ -181,7 +181,7 @@ enum RepairCommands {
     }
 
     /// Starts a repair, and waits only until it has the ID that `repair_admin` uses.
-    private static func begin(
+    private static func startInBackground(
         _ path: String, _ query: [HTTPRequest.Parameter], _ call: NodetoolCall
     ) async throws(AdminClientError) -> NodetoolOutput {
         let report: OperationReport = try await call.client.operate(
@@ -195,7 +195,7 @@ enum RepairCommands {
                 + "'repair_admin cancel' with the same ID cancels it.\n")
     }
 
-    private static func list(_ values: [String]) -> [String] {
+    private static func commaSeparated(_ values: [String]) -> [String] {
         values.flatMap { $0.split(separator: ",").map(String.init) }
     }
 

@@ -5,23 +5,23 @@ import DataModel
 enum RingCommands {
     static let all: [NodetoolCommand] = nodes + cluster + messages
 
-    private static func fetchReport<Answer: Report>(
-        _ call: NodetoolCall, _ path: String, _ query: [HTTPRequest.Parameter] = [], as type: Answer.Type,
-        _ text: (Answer) -> String
+    private static func fetchReport<Response: Report>(
+        _ call: NodetoolCall, _ path: String, _ query: [HTTPRequest.Parameter] = [], as type: Response.Type,
+        _ text: (Response) -> String
     ) async throws(AdminClientError) -> NodetoolOutput {
-        let report: Answer = try await call.client.get(path, query, as: type)
+        let report: Response = try await call.client.get(path, query, as: type)
         return NodetoolOutput(report.json, text(report))
     }
 
-    private static let resolving = NodetoolCommand.Option(
-        ["-r", "--resolve-ip"], "Nodes are always shown by IP address.", isUnnecessary: true)
+    private static let resolveIPOption = NodetoolCommand.Option(
+        ["-r", "--resolve-ip"], "Nodes are always shown by IP address.", isIgnored: true)
 
     private static let nodes: [NodetoolCommand] = [
         NodetoolCommand(
             "status", "Show the state, load and ownership of all nodes", operands: "[KEYSPACE]", 0...1,
             options: [
                 .init(["-s", "--sort"], value: "KEY", "Sort by ip, load, owns, host_id, token, rack or status."),
-                .init(["-o", "--order"], value: "ORDER", "The sort order: asc or desc."), resolving,
+                .init(["-o", "--order"], value: "ORDER", "The sort order: asc or desc."), resolveIPOption,
             ]
         ) { (call) throws(AdminClientError) in
             let sorting = try RingSorting(call.value("-s"), call.value("-o"))
@@ -32,7 +32,7 @@ enum RingCommands {
             }
         },
         NodetoolCommand(
-            "ring", "Show the token ring", operands: "[KEYSPACE]", 0...1, options: [resolving]
+            "ring", "Show the token ring", operands: "[KEYSPACE]", 0...1, options: [resolveIPOption]
         ) { (call) throws(AdminClientError) in
             try await fetchReport(call, "/ring", .given(["keyspace": call.operands.first]), as: RingReport.self) {
                 RingText.ring($0, withPorts: call.withPorts)
@@ -103,7 +103,7 @@ enum RingCommands {
     ]
 
     private static let messages: [NodetoolCommand] = [
-        NodetoolCommand("gossipinfo", "Show the gossip state of all nodes", options: [resolving]) {
+        NodetoolCommand("gossipinfo", "Show the gossip state of all nodes", options: [resolveIPOption]) {
             (call) throws(AdminClientError) in
             try await fetchReport(call, "/gossipinfo", as: GossipReport.self) {
                 GossipText.states($0, withPorts: call.withPorts)

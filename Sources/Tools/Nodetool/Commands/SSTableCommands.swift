@@ -73,27 +73,27 @@ enum SSTableCommands {
                 + NodetoolCall.operationOptions
         ) { (call) throws(AdminClientError) in
             // A path contains a slash, which a keyspace name cannot.
-            let named: Int = call.operands[0].contains("/") ? 0 : 2
-            guard call.operands.count > named else {
+            let nameCount: Int = call.operands[0].contains("/") ? 0 : 2
+            guard call.operands.count > nameCount else {
                 throw .invalid("Specify at least one directory by its absolute path, such as /restore/night.")
             }
             let query: [HTTPRequest.Parameter] =
-                .tables(Array(call.operands.prefix(named))) + .given(["no_verify": call.has("-v") ? "true" : nil])
+                .tables(Array(call.operands.prefix(nameCount))) + .given(["no_verify": call.has("-v") ? "true" : nil])
             var all: [JSONValue] = []
             var warnings: Set<String> = []
-            for folders in parts(of: call.operands.dropFirst(named)) {
-                all.append(try await call.operate("/import", query + .many("directory", folders)))
+            for directories in batches(of: call.operands.dropFirst(nameCount)) {
+                all.append(try await call.operate("/import", query + .many("directory", directories)))
                 if case .string(let warning)? = all.last?["result"]["warning"], warnings.insert(warning).inserted {
                     call.writeError(warning + "\n")
                 }
             }
             let tables: [JSONValue] = all.flatMap { $0["result"]["tables"].elements }
             let json: JSONValue = all.count == 1 ? all[0] : .record(["tables": .array(tables)])
-            return NodetoolOutput(json, tables.map(line).joined())
+            return NodetoolOutput(json, tables.map(importSummary).joined())
         },
     ]
 
-    private static func line(_ table: JSONValue) -> String {
+    private static func importSummary(_ table: JSONValue) -> String {
         func count(_ name: String) -> String { table[name].plainText }
         let source: String = table["directory"] == .null ? "" : " in \(count("directory"))"
         return "\(count("table")): \(count("rows")) rows in \(count("partitions")) partitions, \(count("tombstones")) "
@@ -101,20 +101,20 @@ enum SSTableCommands {
     }
 
     /// Splits the directories into groups that each fit into one request.
-    private static func parts(of folders: ArraySlice<String>) -> [[String]] {
-        var parts: [[String]] = []
+    private static func batches(of directories: ArraySlice<String>) -> [[String]] {
+        var batches: [[String]] = []
         var byteCount = 0
-        for folder in folders {
+        for directory in directories {
             // Percent-encoding may triple each byte, and the parameter name precedes the value.
-            let needed: Int = folder.utf8.count * 3 + 16
-            if parts.isEmpty || byteCount + needed > 6 << 10 {
-                parts.append([])
+            let needed: Int = directory.utf8.count * 3 + 16
+            if batches.isEmpty || byteCount + needed > 6 << 10 {
+                batches.append([])
                 byteCount = 0
             }
-            parts[parts.count - 1].append(folder)
+            batches[batches.count - 1].append(directory)
             byteCount += needed
         }
-        return parts
+        return batches
     }
 
     private static let checking: [NodetoolCommand] = [

@@ -130,19 +130,19 @@ enum SettingCommands {
     }
 
     /// Maps Cassandra's timeout types to settings.
-    private static let timeoutSettings: [(word: String, setting: String)] = [
+    private static let timeoutSettings: [(typeName: String, setting: String)] = [
         ("read", "read_request_timeout"), ("range", "range_request_timeout"), ("write", "write_request_timeout"),
         ("counterwrite", "counter_write_request_timeout"), ("cascontention", "cas_contention_timeout"),
         ("truncate", "truncate_request_timeout"), ("misc", "request_timeout"),
         ("internodeconnect", "internode_tcp_connect_timeout"),
     ]
 
-    private static func timeoutSetting(_ word: String) throws(AdminClientError) -> String {
-        if let found = timeoutSettings.first(where: { $0.word == word }) { return found.setting }
-        if word == "internodeuser" || word == "internodestreaminguser" {
+    private static func timeoutSetting(_ typeName: String) throws(AdminClientError) -> String {
+        if let found = timeoutSettings.first(where: { $0.typeName == typeName }) { return found.setting }
+        if typeName == "internodeuser" || typeName == "internodestreaminguser" {
             throw .failed("There is no such timeout: gossip detects stalled internode connections.")
         }
-        throw .invalid("The timeout types are \(timeoutSettings.map(\.word).joined(separator: ", ")).")
+        throw .invalid("The timeout types are \(timeoutSettings.map(\.typeName).joined(separator: ", ")).")
     }
 
     private static let timeouts: [NodetoolCommand] = [
@@ -203,12 +203,12 @@ enum SettingValue {
 
     /// Converts a size or a rate such as `64MiB/s` to a unit such as `MiB/s`.
     static func inUnit(_ text: String, _ unit: String, isPrecise: Bool) -> String {
-        let (number, own) = parts(text)
+        let (number, sourceUnit) = parts(text)
         let factors: [String: Double] = ["": 1, "B": 1, "KiB": 1_024, "MiB": 1_048_576, "GiB": 1_073_741_824]
         func factor(_ unit: String) -> Double {
             factors[unit.hasSuffix("/s") ? String(unit.dropLast(2)) : unit] ?? 1
         }
-        let value: Double = number * factor(own) / factor(unit)
+        let value: Double = number * factor(sourceUnit) / factor(unit)
         // A value rounded to 0 would read as "unlimited".
         if value > 0, value < 1, !isPrecise { return NumberText.decimal(max(value, 0.001), places: 3) }
         return isPrecise ? String(value) : NumberText.decimal(value, places: 0)

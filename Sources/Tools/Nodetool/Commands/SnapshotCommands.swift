@@ -15,7 +15,7 @@ enum SnapshotCommands {
                     ["-kt", "--kt-list", "-kc", "--kc.list"], value: "LIST", "Only these tables, as KEYSPACE.TABLE,…"),
                 .init(["-sf", "--skip-flush"], "Do not flush memtables first."),
                 .init(["--ttl"], value: "DURATION", "Delete the snapshot automatically after this time, such as 12h."),
-            ] + NodetoolCall.operationOptions, { (call) throws(AdminClientError) in try await make(call) }),
+            ] + NodetoolCall.operationOptions, { (call) throws(AdminClientError) in try await takeSnapshot(call) }),
         NodetoolCommand(
             "listsnapshots", "List snapshots and their sizes",
             options: [
@@ -49,7 +49,7 @@ enum SnapshotCommands {
         },
     ]
 
-    private static func make(_ call: NodetoolCall) async throws(AdminClientError) -> NodetoolOutput {
+    private static func takeSnapshot(_ call: NodetoolCall) async throws(AdminClientError) -> NodetoolOutput {
         var query: [HTTPRequest.Parameter] = .given([
             "tag": call.value("-t"), "ttl": call.value("--ttl"), "skip_flush": call.has("-sf") ? "true" : nil,
         ])

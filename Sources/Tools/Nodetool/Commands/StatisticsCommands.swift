@@ -53,10 +53,10 @@ enum StatisticsCommands {
         // The node responds only after the sampling period.
         let client = try await call.withTimeout(for: duration)
         let json: JSONValue = try await client.get("/toppartitions", query)
-        let known: [String] = ["READS", "WRITES", "WRITE_SIZE"]
-        let requested: [String] = call.value("-a").map { $0.split(separator: ",").map { $0.uppercased() } } ?? known
-        guard requested.allSatisfy(known.contains) else {
-            throw .invalid("The samplers are \(known.joined(separator: ", ")).")
+        let samplers: [String] = ["READS", "WRITES", "WRITE_SIZE"]
+        let requested: [String] = call.value("-a").map { $0.split(separator: ",").map { $0.uppercased() } } ?? samplers
+        guard requested.allSatisfy(samplers.contains) else {
+            throw .invalid("The samplers are \(samplers.joined(separator: ", ")).")
         }
         return NodetoolOutput(json, PartitionText.top(json, requested))
     }

@@ -5,7 +5,7 @@ import DataModel
 enum SwitchCommands {
     static let all: [NodetoolCommand] = clients + gossip + hints + compaction + backup + certificates
 
-    private static func change(
+    private static func postCommand(
         _ name: String, _ summary: String, _ path: String
     ) -> NodetoolCommand {
         NodetoolCommand(name, summary) { (call) throws(AdminClientError) in
@@ -27,7 +27,7 @@ enum SwitchCommands {
     private static func running(_ json: JSONValue) -> String { json["running"].isTrue ? "running" : "not running" }
 
     /// The `maystop` command, for rolling restart scripts.
-    private static let stopping = NodetoolCommand(
+    private static let mayStop = NodetoolCommand(
         "maystop", "Check whether this node can be stopped without losing QUORUM",
         options: [.init(["--wait"], value: "SECONDS", "Wait up to this long for it to become safe.")]
     ) { (call) throws(AdminClientError) in
@@ -38,27 +38,27 @@ enum SwitchCommands {
     }
 
     private static let clients: [NodetoolCommand] = [
-        stopping,
+        mayStop,
         statusCommand("statusbinary", "Show whether the native transport is running", "/binary", running),
-        change("enablebinary", "Enable the native transport", "/binary/enable"),
-        change("disablebinary", "Disable the native transport and close client connections", "/binary/disable"),
+        postCommand("enablebinary", "Enable the native transport", "/binary/enable"),
+        postCommand("disablebinary", "Disable the native transport and close client connections", "/binary/disable"),
     ]
 
     private static let certificates: [NodetoolCommand] = [
-        change("reloadssl", "Reload TLS certificates and keys for new connections", "/certificates/reload")
+        postCommand("reloadssl", "Reload TLS certificates and keys for new connections", "/certificates/reload")
     ]
 
     private static let gossip: [NodetoolCommand] = [
         statusCommand("statusgossip", "Show whether gossip is running", "/gossip", running),
-        change("enablegossip", "Enable gossip", "/gossip/enable"),
-        change("disablegossip", "Disable gossip; other nodes will mark this node down", "/gossip/disable"),
+        postCommand("enablegossip", "Enable gossip", "/gossip/enable"),
+        postCommand("disablegossip", "Disable gossip; other nodes will mark this node down", "/gossip/disable"),
     ]
 
     private static let hints: [NodetoolCommand] = [
-        change("enablehandoff", "Enable storing hints on this node", "/hints/enable"),
-        change("disablehandoff", "Disable storing hints on this node", "/hints/disable"),
-        change("pausehandoff", "Pause hint delivery", "/hints/pause"),
-        change("resumehandoff", "Resume hint delivery", "/hints/resume"),
+        postCommand("enablehandoff", "Enable storing hints on this node", "/hints/enable"),
+        postCommand("disablehandoff", "Disable storing hints on this node", "/hints/disable"),
+        postCommand("pausehandoff", "Pause hint delivery", "/hints/pause"),
+        postCommand("resumehandoff", "Resume hint delivery", "/hints/resume"),
         NodetoolCommand(
             "enablehintsfordc", "Enable storing hints for a datacenter", operands: "DATACENTER", 1...1
         ) { (call) throws(AdminClientError) in

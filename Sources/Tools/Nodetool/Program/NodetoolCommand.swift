@@ -12,11 +12,11 @@ package struct NodetoolCommand: Sendable, Equatable {
         /// Whether the option is accepted only for compatibility with Cassandra. `help` then says why it has no effect.
         let isIgnored: Bool
 
-        init(_ names: [String], value: String? = nil, _ help: String, isUnnecessary: Bool = false) {
+        init(_ names: [String], value: String? = nil, _ help: String, isIgnored: Bool = false) {
             self.names = names
             self.value = value
             self.help = help
-            self.isIgnored = isUnnecessary
+            self.isIgnored = isIgnored
         }
     }
 
@@ -63,7 +63,7 @@ package struct NodetoolCommand: Sendable, Equatable {
         self.options = []
         self.action = action
         switch action {
-        case .unnecessary(let sentence), .unsupported(let sentence): summary = sentence
+        case .unnecessary(let explanation), .unsupported(let explanation): summary = explanation
         case .request: summary = ""
         }
     }

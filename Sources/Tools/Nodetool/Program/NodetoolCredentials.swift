@@ -21,9 +21,9 @@ package struct NodetoolCredentials: Sendable {
     /// - Parameter name: the user whose password is needed; nil if that is unknown too.
     /// - Returns: nil if no credentials are available.
     func credentials(of name: String? = nil) -> AdminClient.Credentials? {
-        let isOwn: Bool = name == nil || user == nil || name == user
+        let isEnvironmentUser: Bool = name == nil || user == nil || name == user
         guard let name = name ?? user ?? prompt("Username: ", false), !name.isEmpty,
-            let secret = (isOwn ? password : nil) ?? prompt("Password: ", true)
+            let secret = (isEnvironmentUser ? password : nil) ?? prompt("Password: ", true)
         else { return nil }
         return AdminClient.Credentials(user: name, password: secret)
     }

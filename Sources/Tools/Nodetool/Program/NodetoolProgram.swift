@@ -89,10 +89,10 @@ package struct NodetoolProgram: Sendable {
     private func run(_ command: NodetoolCommand, _ arguments: NodetoolArguments) async -> Int32 {
         for warning in arguments.warnings { writeError("nodetool: \(warning)\n") }
         switch command.action {
-        case .unnecessary(let sentence):
-            show(NodetoolOutput(.record(["message": .string(sentence)]), sentence + "\n"), arguments.format)
-        case .unsupported(let sentence):
-            writeError("nodetool: \(sentence)\n")
+        case .unnecessary(let explanation):
+            show(NodetoolOutput(.record(["message": .string(explanation)]), explanation + "\n"), arguments.format)
+        case .unsupported(let explanation):
+            writeError("nodetool: \(explanation)\n")
             return NodetoolProgram.failed
         case .request(let work):
             do throws(AdminClientError) {

@@ -9,7 +9,7 @@ enum ClusterText {
         var text = "Cluster Information:\n\tName: \(report.name)\n\tSnitch: \(report.snitch)\n"
         text += "\tDynamicEndPointSnitch: \(report.isSnitchDynamic ? "enabled" : "disabled")\n"
         text += "\tPartitioner: \(report.partitioner)\n\tSchema versions:\n"
-        for holders in report.schemaVersions { text += "\t\t\(holders.version): \(list(holders.endpoints))\n\n" }
+        for group in report.schemaVersions { text += "\t\t\(group.version): \(list(group.endpoints))\n\n" }
         if !report.unreachable.isEmpty { text += "\t\tUNREACHABLE: \(list(report.unreachable))\n\n" }
         text += "Stats for all nodes:\n\tLive: \(report.liveCount)\n\tJoining: \(report.joiningCount)\n"
         text += "\tMoving: \(report.movingCount)\n\tLeaving: \(report.leavingCount)\n"
@@ -18,7 +18,7 @@ enum ClusterText {
             text += "\t\(datacenter.name) #Nodes: \(datacenter.nodeCount) #Down: \(datacenter.downCount)\n"
         }
         text += "\nDatabase versions:\n"
-        for holders in report.releaseVersions { text += "\t\(holders.version): \(list(holders.endpoints))\n\n" }
+        for group in report.releaseVersions { text += "\t\(group.version): \(list(group.endpoints))\n\n" }
         text += "Keyspaces:\n"
         for keyspace in report.keyspaces {
             let options: String = keyspace.options.map { "\($0.name)=\($0.value)" }.joined(separator: ", ")

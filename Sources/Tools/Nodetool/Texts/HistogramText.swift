@@ -18,8 +18,8 @@ enum HistogramText {
                     label,
                     [
                         decimal(table["read_latency_micros"], key), decimal(table["write_latency_micros"], key),
-                        decimal(table["sstables_per_read"], key), whole(table["partition_size_bytes"], key),
-                        whole(table["cell_count"], key),
+                        decimal(table["sstables_per_read"], key), integer(table["partition_size_bytes"], key),
+                        integer(table["cell_count"], key),
                     ], 18)
             }
             return text + "\n"
@@ -46,7 +46,7 @@ enum HistogramText {
         distribution == .null ? "NaN" : NumberText.decimal(distribution[key].decimalValue, places: 2)
     }
 
-    private static func whole(_ distribution: JSONValue, _ key: String) -> String {
+    private static func integer(_ distribution: JSONValue, _ key: String) -> String {
         distribution == .null ? "NaN" : String(distribution[key].integerValue)
     }
 }

@@ -10,9 +10,9 @@ enum NodeText {
             ("Generation No", String(report.isGossiping ? report.generation : 0)),
             ("Uptime (seconds)", String(report.uptimeSeconds)),
         ]
-        if let used = report.residentByteCount, let whole = report.memoryByteCount {
+        if let used = report.residentByteCount, let total = report.memoryByteCount {
             // There is no managed heap, so report the resident memory and the total memory.
-            lines.append(("Heap Memory (MB)", "\(megabytes(used)) / \(megabytes(whole))"))
+            lines.append(("Heap Memory (MB)", "\(megabytes(used)) / \(megabytes(total))"))
         }
         lines += [
             ("Data Center", report.datacenter), ("Rack", report.rack), ("Shards", String(report.shardCount)),
@@ -32,8 +32,8 @@ enum NodeText {
         }
         if let condition = report.condition { lines.append(("Condition", condition)) }
         if !report.certificates.isEmpty {
-            let ends: [String] = report.certificates.map { "\($0.port) until \($0.endDate)" }
-            lines.append(("Certificates", ends.joined(separator: ", ")))
+            let expirations: [String] = report.certificates.map { "\($0.port) until \($0.endDate)" }
+            lines.append(("Certificates", expirations.joined(separator: ", ")))
         }
         if let percent = report.percentRepaired { lines.append(("Percent Repaired", "\(percent)%")) }
         if report.tokens.count == 1 || showsTokens {

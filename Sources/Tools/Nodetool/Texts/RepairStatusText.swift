@@ -18,7 +18,7 @@ enum RepairStatusText {
             : "Ranges are not verified continuously.\n"
         if !isDetailed { text += clusterRepair(json["cluster_repair"]) + running(json["running_repairs"].elements) }
         text += isDetailed ? rangeTable(ranges) : overview(ranges) + waits(ranges)
-        text += sum(ranges.map { $0["state"].plainText })
+        text += stateTotals(ranges.map { $0["state"].plainText })
         let failure: JSONValue = json["last_failure"]
         return failure == .null ? text : text + "Last failure: \(failure.plainText)\n"
     }
@@ -90,12 +90,12 @@ enum RepairStatusText {
     }
 
     /// Returns the number of ranges in total and by state.
-    private static func sum(_ found: [String]) -> String {
+    private static func stateTotals(_ rangeStates: [String]) -> String {
         let counts: [String] = (["running"] + states).compactMap { state in
-            let count: Int = found.count { $0 == state }
+            let count: Int = rangeStates.count { $0 == state }
             return count == 0 ? nil : "\(count) \(state)"
         }
-        return counts.isEmpty ? "" : "\(RepairText.count(found.count, "range")): \(counts.joined(separator: ", "))\n"
+        return counts.isEmpty ? "" : "\(RepairText.count(rangeStates.count, "range")): \(counts.joined(separator: ", "))\n"
     }
 
     private static func age(_ seconds: JSONValue) -> String { seconds == .null ? "never" : "\(duration(seconds)) ago" }

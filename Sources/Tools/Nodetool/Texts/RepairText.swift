@@ -9,20 +9,20 @@ enum RepairText {
 
     /// Returns the progress line of a repair; nil if its progress is unknown.
     ///
-    /// The node reports `id · thousandths done · rows compared · rows streamed · bytes streamed · [milliseconds left]`.
+    /// The node reports `id · thousandths done · rows compared · rows streamed · bytes streamed · [milliseconds remainingMilliseconds]`.
     static func progress(_ report: OperationReport) -> String? {
         if let activity = report.activity, activity.hasPrefix("Waiting") { return activity }
         let parts: [Substring] = (report.activity ?? "").split(separator: " ")
-        guard let progressText = progress(activity: report.activity ?? ""), let share = Int(parts[1]) else { return nil }
-        return "\(bar(share, width: barWidth)) \(report.done)/\(report.total) ranges, \(progressText)"
+        guard let progressText = progress(activity: report.activity ?? ""), let thousandths = Int(parts[1]) else { return nil }
+        return "\(bar(thousandths, width: barWidth)) \(report.done)/\(report.total) ranges, \(progressText)"
     }
 
     /// The same for a narrow terminal, with the most important figures first; nil before the repair has started.
     static func shortProgress(_ report: OperationReport) -> String? {
         let parts: [Substring] = (report.activity ?? "").split(separator: " ")
-        guard progress(activity: report.activity ?? "") != nil, let share = Int(parts[1]) else { return nil }
-        var line: String = "\(bar(share, width: shortBarWidth)) \(report.done)/\(report.total) ranges"
-        if parts.count > 5, let left = Int(parts[5]) { line += ", \(duration(left)) left" }
+        guard progress(activity: report.activity ?? "") != nil, let thousandths = Int(parts[1]) else { return nil }
+        var line: String = "\(bar(thousandths, width: shortBarWidth)) \(report.done)/\(report.total) ranges"
+        if parts.count > 5, let remainingMilliseconds = Int(parts[5]) { line += ", \(duration(remainingMilliseconds)) left" }
         for detail in [", \(parts[2]) rows", ", \(parts[3]) streamed"]
         where line.count + detail.count <= ProgressLine.width {
             line += detail
@@ -51,7 +51,7 @@ enum RepairText {
             return nil
         }
         var line = "\(parts[2]) rows compared, \(parts[3]) streamed (\(NumberText.byteCount(bytes)))"
-        if parts.count > 5, let left = Int(parts[5]) { line += ", \(duration(left)) left" }
+        if parts.count > 5, let remainingMilliseconds = Int(parts[5]) { line += ", \(duration(remainingMilliseconds)) left" }
         return line
     }
 
@@ -84,9 +84,9 @@ enum RepairText {
             + "tombstones are retained: a replica was skipped, restarted, backed up, or received a stream or an "
             + "import, clocks differ, or the ring is changing. Repair again later.\n"
         return table.text() + (unverified > 0 ? note : "")
-            + json["obstacles"].elements.map { obstacle in
-                let count: Int = obstacle["ranges"].integerValue
-                return "\(obstacle["reason"].plainText): \(count) \(count == 1 ? "range" : "ranges") not repaired\n"
+            + json["obstacles"].elements.map { failure in
+                let count: Int = failure["ranges"].integerValue
+                return "\(failure["reason"].plainText): \(count) \(count == 1 ? "range" : "ranges") not repaired\n"
             }.joined() + skipped(json)
             + RepairPreviewText.text(json["differing_tables"].elements, isDetailed: isDetailed)
     }

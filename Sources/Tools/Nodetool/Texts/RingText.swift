@@ -27,7 +27,7 @@ enum RingText {
             }
             tables.append(table)
         }
-        let widths: [Int] = widest(tables)
+        let widths: [Int] = columnWidths(tables)
         var parts: [String] = []
         for (datacenter, table) in zip(report.datacenters, tables) {
             let title = "Datacenter: \(datacenter)"
@@ -83,7 +83,7 @@ enum RingText {
         report.note.map { "Note: \($0)\n" } ?? ""
     }
 
-    private static func widest(_ tables: [TextTable]) -> [Int] {
+    private static func columnWidths(_ tables: [TextTable]) -> [Int] {
         var widths: [Int] = []
         for table in tables {
             for (column, width) in table.widths.enumerated() {

@@ -21,13 +21,13 @@ enum StreamText {
         var text = ""
         for stream in distinct(streams, by: ["id", "title"]) {
             text += "\(stream["title"].plainText) \(stream["id"].plainText)\n"
-            let own: [JSONValue] = streams.filter { $0["id"] == stream["id"] && $0["title"] == stream["title"] }
-            for peer in distinct(own, by: ["peer", "port"]) {
+            let operationStreams: [JSONValue] = streams.filter { $0["id"] == stream["id"] && $0["title"] == stream["title"] }
+            for peer in distinct(operationStreams, by: ["peer", "port"]) {
                 text += "    /\(address(peer, withPorts))\n"
-                let withPeer: [JSONValue] = own.filter { $0["peer"] == peer["peer"] && $0["port"] == peer["port"] }
-                for (direction, words) in [("receiving", ("Receiving", "received")), ("sending", ("Sending", "sent"))] {
+                let withPeer: [JSONValue] = operationStreams.filter { $0["peer"] == peer["peer"] && $0["port"] == peer["port"] }
+                for (direction, verbs) in [("receiving", ("Receiving", "received")), ("sending", ("Sending", "sent"))] {
                     let sessions: [JSONValue] = withPeer.filter { $0["direction"] == .string(direction) }
-                    if !sessions.isEmpty { text += Sum(sessions).text(words.0, words.1, isHuman: isHuman) }
+                    if !sessions.isEmpty { text += Totals(sessions).text(verbs.0, verbs.1, isHuman: isHuman) }
                 }
             }
         }
@@ -48,7 +48,7 @@ enum StreamText {
     }
 
     /// The totals of one operation, peer and direction. A sending node has one stream for each table.
-    private struct Sum {
+    private struct Totals {
         var files = 0
         var fileTotal = 0
         var bytes = 0
@@ -77,12 +77,12 @@ enum StreamText {
 
         func text(_ verb: String, _ participle: String, isHuman: Bool) -> String {
             // The totals are estimates, which the transferred amounts may exceed.
-            let wholeBytes: Int = max(bytes, byteTotal)
-            let wholeFiles: Int = max(files, fileTotal)
+            let expectedBytes: Int = max(bytes, byteTotal)
+            let expectedFiles: Int = max(files, fileTotal)
             func size(_ count: Int) -> String { isHuman ? NumberText.byteCount(count) : "\(count) bytes" }
-            var text: String = "        \(verb) \(wholeFiles) files, \(size(wholeBytes)) total. "
-            text += "Already \(participle) \(files) files (\(percent(files, wholeFiles))), "
-            text += "\(size(bytes)) total (\(percent(bytes, wholeBytes)))\n"
+            var text: String = "        \(verb) \(expectedFiles) files, \(size(expectedBytes)) total. "
+            text += "Already \(participle) \(files) files (\(percent(files, expectedFiles))), "
+            text += "\(size(bytes)) total (\(percent(bytes, expectedBytes)))\n"
             var details: [String] = []
             if tableTotal > 0 { details.append("\(tables) of \(tableTotal) tables") }
             if rows > 0 { details.append("\(rows) rows \(participle)") }

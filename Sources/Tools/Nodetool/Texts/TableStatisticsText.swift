@@ -50,11 +50,11 @@ struct TableSelection {
 
 /// Formats the output of `tablestats` as Cassandra does, because scripts parse it.
 enum TableStatisticsText {
-    private enum Form {
+    private enum Format {
         case count, bytes, milliseconds, ratio, decimal
     }
 
-    private static let metrics: [(label: String, key: String, form: Form)] = [
+    private static let metrics: [(label: String, key: String, format: Format)] = [
         ("SSTable count", "sstable_count", .count),
         ("Max SSTable size", "max_sstable_size", .bytes),
         ("Space used (live)", "space_used_live", .bytes),
@@ -114,17 +114,17 @@ enum TableStatisticsText {
     }
 
     private static func lines(_ table: JSONValue, _ isHuman: Bool, margin: String) -> String {
-        metrics.map { figure in
-            let value: JSONValue = table[figure.key]
+        metrics.map { metric in
+            let value: JSONValue = table[metric.key]
             let shown: String
-            switch figure.form {
+            switch metric.format {
             case .count: shown = value.plainText
             case .bytes: shown = isHuman ? NumberText.byteCount(value.integerValue) : value.plainText
             case .milliseconds: shown = milliseconds(value) + " ms"
             case .ratio: shown = NumberText.decimal(value.decimalValue, places: 5)
             case .decimal: shown = value == .null ? "NaN" : NumberText.decimal(value.decimalValue, places: 3)
             }
-            return "\(margin)\(figure.label): \(shown)\n"
+            return "\(margin)\(metric.label): \(shown)\n"
         }.joined()
     }
 

@@ -14,13 +14,13 @@ enum StageText {
         var dropped = TextTable(separator: " ")
         dropped.add("Message lane", "Dropped", "Expired", "Refused", "Undelivered", "Timed out requests")
         for lane in json["dropped_messages"].elements {
-            let sent: Int = lane["expired_before_sending"].integerValue
-            let read: Int = lane["expired_before_reading"].integerValue
+            let expiredUnsent: Int = lane["expired_before_sending"].integerValue
+            let expiredUnread: Int = lane["expired_before_reading"].integerValue
             let refused: Int = lane["refused"].integerValue
             let undelivered: Int = lane["undelivered"].integerValue
             dropped.add(
-                TextTable.padded(lane["lane"].plainText, 28), String(sent + read + refused + undelivered),
-                String(sent + read), String(refused), String(undelivered), lane["timed_out_requests"].plainText)
+                TextTable.padded(lane["lane"].plainText, 28), String(expiredUnsent + expiredUnread + refused + undelivered),
+                String(expiredUnsent + expiredUnread), String(refused), String(undelivered), lane["timed_out_requests"].plainText)
         }
         return stages.text() + "\nDropped messages by lane\n" + dropped.text()
     }
@@ -32,32 +32,32 @@ enum CompactionText {
         func bytes(_ value: JSONValue) -> String {
             isHuman ? NumberText.byteCount(value.integerValue) : value.plainText
         }
-        var head = TextTable(separator: " ")
-        head.add("concurrent compactors", json["concurrent_compactors"].plainText)
-        head.add("pending tasks", json["pending_tasks"].plainText)
+        var header = TextTable(separator: " ")
+        header.add("concurrent compactors", json["concurrent_compactors"].plainText)
+        header.add("pending tasks", json["pending_tasks"].plainText)
         for entry in json["pending_by_table"].elements {
-            head.add("- \(entry["keyspace"].plainText).\(entry["table"].plainText)", entry["tasks"].plainText)
+            header.add("- \(entry["keyspace"].plainText).\(entry["table"].plainText)", entry["tasks"].plainText)
         }
         if json["pending_files"].integerValue > 0 {
             let files: String = json["pending_files"].plainText
-            head.add("SSTables to compact", "\(files) of \(NumberText.byteCount(json["pending_bytes"].integerValue))")
+            header.add("SSTables to compact", "\(files) of \(NumberText.byteCount(json["pending_bytes"].integerValue))")
         }
         if json["slowed_shards"].integerValue > 0 {
-            head.add(
+            header.add(
                 "writes are throttled on", "\(json["slowed_shards"].plainText) shards, because compaction is behind")
         }
         for entry in json["postponed"].elements {
-            head.add(
+            header.add(
                 "- \(entry["keyspace"].plainText).\(entry["table"].plainText) is postponed", entry["reason"].plainText)
         }
-        head.add("compactions completed", json["compactions_completed"].plainText)
-        head.add("data compacted", bytes(json["data_compacted"]))
+        header.add("compactions completed", json["compactions_completed"].plainText)
+        header.add("data compacted", bytes(json["data_compacted"]))
         let throughput: Int = json["compaction_throughput"].integerValue
-        head.add(
+        header.add(
             "compaction throughput (MiB/s)",
             throughput == 0 ? "unlimited" : NumberText.decimal(Double(throughput) / 1_048_576, places: 1))
         let running: [JSONValue] = json["compactions"].elements
-        var text: String = head.text(widths: [40, 1])
+        var text: String = header.text(widths: [40, 1])
         if running.isEmpty { return text }
         var table = TextTable(separator: " ")
         if asTable {
@@ -89,10 +89,10 @@ enum CompactionText {
     }
 
     private static func duration(_ seconds: Int) -> String {
-        func two(_ number: Int) -> String {
+        func twoDigits(_ number: Int) -> String {
             TextTable.leftPadded(String(number), 2).map { $0 == " " ? "0" : String($0) }.joined()
         }
-        return "\(seconds / 3_600)h\(two(seconds / 60 % 60))m\(two(seconds % 60))s"
+        return "\(seconds / 3_600)h\(twoDigits(seconds / 60 % 60))m\(twoDigits(seconds % 60))s"
     }
 
     static func history(_ json: JSONValue, isHuman: Bool) -> String {
@@ -165,17 +165,17 @@ enum ClientText {
     private static func all(_ connections: [JSONValue], showsOptions: Bool) -> String {
         if connections.isEmpty { return "" }
         var table = TextTable(separator: " ")
-        let head: [String] = [
+        let header: [String] = [
             "Address", "SSL", "Cipher", "Protocol", "Version", "User", "Keyspace", "Requests", "Driver-Name",
             "Driver-Version",
         ]
-        table.add(cells: showsOptions ? head + ["Client-Options"] : head)
+        table.add(cells: showsOptions ? header + ["Client-Options"] : header)
         for client in connections {
             var cells: [String] = [
                 "/\(client["address"].plainText):\(client["port"].plainText)", client["ssl"].plainText,
-                word(client["cipher"]), word(client["protocol"]), client["version"].plainText, word(client["user"]),
-                client["keyspace"].plainText, client["requests"].plainText, word(client["driver_name"]),
-                word(client["driver_version"]),
+                textOrUndefined(client["cipher"]), textOrUndefined(client["protocol"]), client["version"].plainText, textOrUndefined(client["user"]),
+                client["keyspace"].plainText, client["requests"].plainText, textOrUndefined(client["driver_name"]),
+                textOrUndefined(client["driver_version"]),
             ]
             if showsOptions {
                 let options: [String] = client["client_options"].members.map { "\($0.name)=\($0.value.plainText)" }
@@ -186,7 +186,7 @@ enum ClientText {
         return table.text() + "\n"
     }
 
-    private static func word(_ value: JSONValue) -> String { value == .null ? "undefined" : value.plainText }
+    private static func textOrUndefined(_ value: JSONValue) -> String { value == .null ? "undefined" : value.plainText }
 
     private static func byProtocol(_ json: JSONValue) -> String {
         var table = TextTable(separator: " ")

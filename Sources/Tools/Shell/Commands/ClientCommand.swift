@@ -72,13 +72,13 @@ package enum ClientCommand: Equatable, Sendable {
                 return .improper(command: "SERIAL CONSISTENCY")
             }
             return chosen
-        case "tracing": return switched(rest, "TRACING", takesNumber: false) { .tracing($0) }
-        case "paging": return switched(rest, "PAGING", takesNumber: true) { .paging($0) }
+        case "tracing": return parseSwitch(rest, "TRACING", takesNumber: false) { .tracing($0) }
+        case "paging": return parseSwitch(rest, "PAGING", takesNumber: true) { .paging($0) }
         case "on": return onError(rest.map { $0.lowercased() })
         case "edit": return rest.isEmpty ? .edit : .improper(command: "EDIT")
         case "expand" where rest.map { $0.lowercased() } == ["auto"]: return .expandAutomatically
-        case "expand": return switched(rest, "EXPAND", takesNumber: false) { .expand($0) }
-        case "elapsed", "timing": return switched(rest, "ELAPSED", takesNumber: false) { .elapsed($0) }
+        case "expand": return parseSwitch(rest, "EXPAND", takesNumber: false) { .expand($0) }
+        case "elapsed", "timing": return parseSwitch(rest, "ELAPSED", takesNumber: false) { .elapsed($0) }
         case "unicode": return rest.isEmpty ? .unicode : .improper(command: "UNICODE")
         case "describe", "desc": return .describe(statement: text, subject: rest.first?.lowercased() ?? "")
         case "show": return BackupStatement.begins(text) ? nil : show(rest)
@@ -136,7 +136,7 @@ package enum ClientCommand: Equatable, Sendable {
         return make(level)
     }
 
-    private static func switched(
+    private static func parseSwitch(
         _ words: [String], _ command: String, takesNumber: Bool, make: (Switch) -> ClientCommand
     ) -> ClientCommand {
         guard let word = words.first else { return make(.show) }
@@ -205,10 +205,10 @@ package enum CommandWords {
             return word
         }
         var text = ""
-        var isSecond = false
+        var isEscapingQuote = false
         for character in scalars.dropFirst().dropLast() {
-            isSecond = character == quote && !isSecond
-            if !isSecond { text.unicodeScalars.append(character) }
+            isEscapingQuote = character == quote && !isEscapingQuote
+            if !isEscapingQuote { text.unicodeScalars.append(character) }
         }
         return text
     }

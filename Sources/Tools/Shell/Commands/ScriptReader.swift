@@ -55,17 +55,17 @@ package struct ScriptReader {
         let pieces: [StatementSplitter.Piece] = split(line, end: lineEnd)
         var entries: [Entry] = []
         var end: Int = lineOffset
-        var isFresh: Bool = lineStarts.count == 1
+        var startsOnThisLine: Bool = lineStarts.count == 1
         for piece in pieces {
-            if let whole = joined(piece) { entries.append(whole) }
+            if let completed = joined(piece) { entries.append(completed) }
             end = piece.range.upperBound
-            isFresh = true
+            startsOnThisLine = true
         }
         // The earlier lines belong to complete statements.
-        if isFresh { lineStarts.removeFirst(lineStarts.count - 1) }
+        if startsOnThisLine { lineStarts.removeFirst(lineStarts.count - 1) }
         // The rest of the line may be a command, which needs no semicolon.
         if batch == nil, splitter.remainder == .statement,
-            isFresh ? startsCommand(line, from: end - lineOffset) : wasInsideComment && isCommandPending,
+            startsOnThisLine ? startsCommand(line, from: end - lineOffset) : wasInsideComment && isCommandPending,
             let piece = splitter.takeRemainder()
         {
             entries.append(entry(piece))

@@ -103,7 +103,7 @@ package struct CSVReader {
         while offset < bytes.count, unclosedQuoteLine == nil {
             let byte: UInt8 = bytes[offset]
             offset += 1
-            let isSecondHalf: Bool = hasCarriageReturn && byte == UInt8(ascii: "\n")
+            let endsCRLF: Bool = hasCarriageReturn && byte == UInt8(ascii: "\n")
             hasCarriageReturn = false
             let isSkipped: Bool = line <= dialect.skippedLineCount
             if byte == UInt8(ascii: "\r") || byte == UInt8(ascii: "\n") && previousByte != UInt8(ascii: "\r") {
@@ -111,7 +111,7 @@ package struct CSVReader {
             }
             previousByte = byte
             if isSkipped { nextRowLine = line }
-            if isSecondHalf || isSkipped { continue }
+            if endsCRLF || isSkipped { continue }
             if step(byte), let row = takeRow() { return row }
         }
         if isFinished, state == .plainEscape {

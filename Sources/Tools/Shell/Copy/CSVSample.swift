@@ -36,8 +36,8 @@ struct CSVSample: Sendable {
         -> [CopySetting]
     {
         var candidates: [[CopySetting]] = [[]]
-        if !options.states("delimiter") { candidates += CSVSample.delimiters.map { [CopySetting("delimiter", $0)] } }
-        if !options.states("skipinitialspace") {
+        if !options.specifies("delimiter") { candidates += CSVSample.delimiters.map { [CopySetting("delimiter", $0)] } }
+        if !options.specifies("skipinitialspace") {
             candidates += candidates.map { $0 + [CopySetting("skipinitialspace", "true")] }
         }
         let width: Int = header.listed.isEmpty ? header.tableColumns.count : header.listed.count
@@ -62,7 +62,7 @@ struct CSVSample: Sendable {
             bestScore = score
             best = candidate
             // SKIPROWS may be meant for the header. With both, it would skip rows of data.
-            if let names, options.hasHeader || !options.states("header") && options.skippedRows == 0 {
+            if let names, options.hasHeader || !options.specifies("header") && options.skippedRows == 0 {
                 if names.line != rows[0].line { best.append(CopySetting("skiplines", String(names.line - 1))) }
                 if !options.hasHeader { best.append(CopySetting("header", "true")) }
                 if let extra = header.extraNames(names.fields) { best.append(CopySetting("skipcols", extra)) }
@@ -82,7 +82,7 @@ struct CSVSample: Sendable {
                 message:
                     "The delimiter is ambiguous. Repeat the dry run with \(clauses.joined(separator: " or with ")).")
         }
-        return best.filter { !options.states($0.name) }
+        return best.filter { !options.specifies($0.name) }
     }
 
     private func hasValidRow(_ source: CopyRows, _ options: CopyOptions) throws(CopyCommand.Fault) -> Bool {

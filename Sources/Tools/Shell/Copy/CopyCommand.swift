@@ -101,7 +101,7 @@ private struct CopyParser {
         var columns: [String] = []
         if accept(.symbol("(")) {
             repeat { columns.append(try name()) } while accept(.symbol(","))
-            guard accept(.symbol(")")) else { throw fault() }
+            guard accept(.symbol(")")) else { throw syntaxError() }
         }
         let direction: CopyCommand.Direction
         if acceptWord("to") {
@@ -109,27 +109,27 @@ private struct CopyParser {
         } else if acceptWord("from") {
             direction = .from
         } else {
-            throw fault()
+            throw syntaxError()
         }
         var path: String?
         if index < lexemes.count, case .string(let text) = lexemes[index] {
             path = text
             index += 1
         } else if !acceptWord(direction == .to ? "stdout" : "stdin") {
-            throw fault()
+            throw syntaxError()
         }
         var options = CopyOptions()
         if acceptWord("with") {
             repeat { try option(&options, direction) } while acceptWord("and")
         }
         _ = accept(.symbol(";"))
-        guard index == lexemes.count else { throw fault() }
+        guard index == lexemes.count else { throw syntaxError() }
         let settings: [String: String] = defaults.copyOptions(
             direction, table: "\(keyspace ?? sessionKeyspace ?? "").\(table)")
         guard settings["dryrun"] == nil else {
             throw CopyCommand.Fault(message: "In cqlshrc: DRYRUN cannot be a default; set it in the statement")
         }
-        for (name, value) in settings.sorted(by: { $0.key < $1.key }) where !options.states(name) {
+        for (name, value) in settings.sorted(by: { $0.key < $1.key }) where !options.specifies(name) {
             do throws(CopyCommand.Fault) {
                 try options.set(name, value, direction)
             } catch { throw CopyCommand.Fault(message: "In cqlshrc: \(error.message)") }
@@ -150,9 +150,9 @@ private struct CopyParser {
     private mutating func option(
         _ options: inout CopyOptions, _ direction: CopyCommand.Direction
     ) throws(CopyCommand.Fault) {
-        guard index < lexemes.count, case .name(let name) = lexemes[index] else { throw fault() }
+        guard index < lexemes.count, case .name(let name) = lexemes[index] else { throw syntaxError() }
         index += 1
-        guard accept(.symbol("=")), index < lexemes.count else { throw fault() }
+        guard accept(.symbol("=")), index < lexemes.count else { throw syntaxError() }
         let value: String
         switch lexemes[index] {
         case .name(var text):
@@ -163,24 +163,24 @@ private struct CopyParser {
             }
             value = text
         case .string(let text): value = text
-        default: throw fault()
+        default: throw syntaxError()
         }
         index += 1
-        options.stated.append(CopySetting(name.lowercased(), value))
+        options.explicitSettings.append(CopySetting(name.lowercased(), value))
         try options.set(name.lowercased(), value, direction)
     }
 
-    private func fault() -> CopyCommand.Fault {
+    private func syntaxError() -> CopyCommand.Fault {
         CopyCommand.Fault(message: "Improper COPY command.")
     }
 
     private mutating func name() throws(CopyCommand.Fault) -> String {
-        guard index < lexemes.count else { throw fault() }
+        guard index < lexemes.count else { throw syntaxError() }
         defer { index += 1 }
         switch lexemes[index] {
         case .name(let name): return name.lowercased()
         case .quotedName(let name): return name
-        default: throw fault()
+        default: throw syntaxError()
         }
     }
 

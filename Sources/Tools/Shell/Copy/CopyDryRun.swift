@@ -34,7 +34,7 @@ struct CopyDryRun {
         do {
             // The detected options also help explain an error that ends the dry run.
             defer {
-                let added: [CopySetting] = Array(command.options.stated.dropFirst(given.options.stated.count))
+                let added: [CopySetting] = Array(command.options.explicitSettings.dropFirst(given.options.explicitSettings.count))
                 if !added.isEmpty { session.printLine("Detected: \(CopySetting.clause(added))") }
             }
             try await detectOptions(&command, in: session)
@@ -43,7 +43,7 @@ struct CopyDryRun {
             if command.path != nil { try await tryRemedies(&check, command, in: session) }
             command.options = check.options
         }
-        report(check, of: command, isAsGiven: command == given, in: session)
+        report(check, of: command, isUnchanged: command == given, in: session)
     }
 
     /// Adds the settings that are detected from the beginning of the first file.
@@ -56,7 +56,7 @@ struct CopyDryRun {
             sample = try await CopyFile.examined(path, session.host.disk, command.options).sample
         } catch let fault as CopyFile.EncodingFault {
             // Among several files, one in UTF-8 would be misread in the encoding of another.
-            guard let encoding = fault.text.likelyEncoding, paths.count == 1, !command.options.states("encoding")
+            guard let encoding = fault.text.likelyEncoding, paths.count == 1, !command.options.specifies("encoding")
             else { throw fault }
             command.options = try command.options.adding([CopySetting("encoding", encoding.rawValue)])
             sample = try await CopyFile.examined(path, session.host.disk, command.options).sample
@@ -73,8 +73,8 @@ struct CopyDryRun {
         }
         let source: CopyRows = try await session.prepareImport(into: table, command.options, client).source
         command.options = try command.options.adding(ValueFormats.settings(for: rows, source, command.options))
-        if !command.options.hasHeader, !command.options.states("header"), command.options.skippedRows == 0,
-            rows.count > 1, source.isLabels(rows[0]), !source.isLabels(rows[1])
+        if !command.options.hasHeader, !command.options.specifies("header"), command.options.skippedRows == 0,
+            rows.count > 1, source.isLikelyHeader(rows[0]), !source.isLikelyHeader(rows[1])
         {
             command.options = try command.options.adding([CopySetting("header", "true")])
         }
@@ -134,7 +134,7 @@ struct CopyDryRun {
         if check.hasEscapes, check.failureCount > 0, !advised.contains(CopyWarnings.literalBackslashes) {
             remedies.insert(CopyWarnings.literalBackslashes, at: 0)
         }
-        for remedy in remedies where !check.options.states(remedy.name) {
+        for remedy in remedies where !check.options.specifies(remedy.name) {
             var changed: CopyCommand = command
             changed.options = try check.options.adding([remedy])
             let other: CopyCheck = try await checkRows(changed, in: session)
@@ -147,16 +147,16 @@ struct CopyDryRun {
     }
 
     private func report(
-        _ check: CopyCheck, of command: CopyCommand, isAsGiven: Bool, in session: isolated any CopySession
+        _ check: CopyCheck, of command: CopyCommand, isUnchanged: Bool, in session: isolated any CopySession
     ) {
         if !check.preview.isEmpty { session.printLine((["First row:"] + check.preview).joined(separator: "\n  ")) }
         for line in check.headerWarnings + check.warnings.map(\.line) { session.terminal.writeError(line) }
-        for sentence in check.counts.messages { session.reportError(sentence) }
+        for message in check.counts.messages { session.reportError(message) }
         session.printLine(
             "\(check.validCount) rows are valid, \(check.counts.parseErrors) invalid (\(check.counts.skipped) skipped)."
         )
         if let fault = check.fault { return session.reportError(fault.message) }
-        if !isAsGiven { session.reportError("The statement needs the detected options.") }
+        if !isUnchanged { session.reportError("The statement needs the detected options.") }
         guard check.validCount > 0 else { return }
         session.printLine(check.failureCount == 0 ? "To import them:" : "After correcting the invalid rows:")
         session.printLine("  " + importStatement(command))
@@ -166,7 +166,7 @@ struct CopyDryRun {
         let name: String = [table.keyspace, table.name].map(Identifier.quotedIfNeeded).joined(separator: ".")
         let columns: String = command.columns.map(Identifier.quotedIfNeeded).joined(separator: ", ")
         let source: String = command.path.map(Identifier.stringLiteral) ?? "STDIN"
-        let clause: String = CopySetting.clause(command.options.stated.filter { $0.name != "dryrun" })
+        let clause: String = CopySetting.clause(command.options.explicitSettings.filter { $0.name != "dryrun" })
         var level: String = ""
         for case .consistency(let given?) in prefix?.commands ?? [] { level = "CONSISTENCY \(given.name) " }
         return "\(level)COPY \(name)\(columns.isEmpty ? "" : " (\(columns))") FROM \(source)"

@@ -35,8 +35,8 @@ struct CopyExport: Sendable {
                 + "use %Y %y %m %d %H %I %p %M %S %f %z %Z %F %T or %s")
     }
 
-    private func readPage(_ sent: QueryOptions, _ backoff: RateLimitBackoff) async throws -> QueryResult {
-        try await backoff.run { try await client.query(table.selection(options), options: sent) }
+    private func readPage(_ pageOptions: QueryOptions, _ backoff: RateLimitBackoff) async throws -> QueryResult {
+        try await backoff.run { try await client.query(table.selection(options), options: pageOptions) }
     }
 
     private func write(to output: inout CopyOutput, in session: isolated any CopySession) async throws {
@@ -47,9 +47,9 @@ struct CopyExport: Sendable {
         }
         let values = CopyValues(options)
         let backoff: RateLimitBackoff = RateLimitBackoff(session.host.time)
-        var sent: QueryOptions = session.queryOptions
-        sent.pageSize = options.pageSize
-        var page: QueryResult = try await readPage(sent, backoff)
+        var pageOptions: QueryOptions = session.queryOptions
+        pageOptions.pageSize = options.pageSize
+        var page: QueryResult = try await readPage(pageOptions, backoff)
         try checkTimeFormat(for: page.rows.columns.map(\.type))
         var writer = CSVWriter(options.dialect)
         let names: [String] = table.columns.map(\.name)
@@ -58,11 +58,11 @@ struct CopyExport: Sendable {
         var losses: CopyLosses = CopyLosses(options)
         defer { for line in losses.warnings { session.terminal.writeError(line) } }
         while true {
-            let state: [UInt8]? = page.pagingState
-            sent.pagingState = state
-            let nextPageOptions: QueryOptions = sent
+            let pagingState: [UInt8]? = page.pagingState
+            pageOptions.pagingState = pagingState
+            let nextPageOptions: QueryOptions = pageOptions
             // The server reads the next page while this one is written.
-            async let following: QueryResult? = state == nil ? nil : readPage(nextPageOptions, backoff)
+            async let nextPage: QueryResult? = pagingState == nil ? nil : readPage(nextPageOptions, backoff)
             for row in page.rows {
                 var fields: [CSVField] = []
                 for (index, column) in row.columns.enumerated() {
@@ -82,7 +82,7 @@ struct CopyExport: Sendable {
             if path == nil, session.isOutputLost { break }
             if let text = progress.report() { session.printText(text) }
             do {
-                guard let read = try await following else { break }
+                guard let read = try await nextPage else { break }
                 page = read
             } catch is CancellationError {
                 isInterrupted = true

@@ -61,10 +61,10 @@ struct CopyHeader {
                 !columns.contains(column)
                     && EditDistance.between(name.lowercased(), column.name) <= min(2, name.count / 2)
             }
-            let question: String = similar.map { " Did you mean '\($0.name)'?" } ?? ""
+            let suggestion: String = similar.map { " Did you mean '\($0.name)'?" } ?? ""
             throw CopyCommand.Fault(
                 message: "The header of '\(path)' names '\(name)', which is not a column of \(table) "
-                    + "(\(names)).\(question) List the columns in file order: COPY \(table) (…) FROM …; use SKIPCOLS to skip "
+                    + "(\(names)).\(suggestion) List the columns in file order: COPY \(table) (…) FROM …; use SKIPCOLS to skip "
                     + "columns.")
         }
         for (index, column) in columns.enumerated() where columns[..<index].contains(column) {

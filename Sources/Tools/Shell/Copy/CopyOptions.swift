@@ -23,7 +23,7 @@ package struct CopyOptions: Equatable, Sendable {
     /// The options of the statement that have no effect.
     package var ignoredOptions: Set<String> = []
     /// The options that the statement sets, in its order.
-    var stated: [CopySetting] = []
+    var explicitSettings: [CopySetting] = []
 
     // Options of COPY FROM.
     /// Whether rows are only checked.
@@ -83,7 +83,7 @@ package struct CopyOptions: Equatable, Sendable {
     private mutating func apply(
         _ name: String, _ value: String, _ direction: CopyCommand.Direction
     ) throws(CopyCommand.Fault) -> Bool {
-        let value: String = CopyOptions.withEscapes.contains(name) ? CopyOptions.unescaped(value) : value
+        let value: String = CopyOptions.namesAllowingEscapes.contains(name) ? CopyOptions.unescaped(value) : value
         switch name {
         case "delimiter": dialect.delimiter = try byte(name, value)
         case "quote": dialect.quote = try byte(name, value)
@@ -191,7 +191,7 @@ package struct CopyOptions: Equatable, Sendable {
     }
 
     /// Options whose value may have escapes, such as `\t` and `\x01`.
-    private static let withEscapes: Set<String> = [
+    private static let namesAllowingEscapes: Set<String> = [
         "delimiter", "quote", "escape", "null", "decimalsep", "thousandssep",
     ]
 

@@ -62,7 +62,7 @@ struct CopyProgress {
     func throttleDelay(sentCount: Int, limit: Int) -> Duration? {
         guard limit > 0 else { return nil }
         let due: UInt64 = UInt64(sentCount) &* 1_000_000_000 / UInt64(limit)
-        let passed: UInt64 = time.monotonicNanoseconds &- startedNanoseconds
-        return due > passed &+ 1_000_000 ? .nanoseconds(Int64(due &- passed)) : nil
+        let elapsed: UInt64 = time.monotonicNanoseconds &- startedNanoseconds
+        return due > elapsed &+ 1_000_000 ? .nanoseconds(Int64(due &- elapsed)) : nil
     }
 }

@@ -10,7 +10,7 @@ extension CopyRows {
     }
 
     /// Whether a row has only words, although a column needs digits: a header with names other than the table's.
-    func isLabels(_ fields: [CSVField]) -> Bool {
+    func isLikelyHeader(_ fields: [CSVField]) -> Bool {
         let needsDigits: Bool = markers.contains { marker in
             CopyValues.isNumber(marker.type)
                 || [CQLType.date, .time, .timestamp, .uuid, .timeuuid].contains(marker.type)

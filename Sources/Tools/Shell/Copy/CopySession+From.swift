@@ -13,8 +13,8 @@ private struct RowsInFlight {
 
 extension CopyRows {
     /// Returns the request that must finish before these rows are sent. A serial table has no timestamps to order them.
-    fileprivate func predecessor(of rows: [CopyRow], in waiting: [RowsInFlight]) -> (any BackgroundWork)? {
-        isSerial ? waiting.last { isSamePartition($0.rows[0], rows[0]) }?.work : nil
+    fileprivate func predecessor(of rows: [CopyRow], in inFlight: [RowsInFlight]) -> (any BackgroundWork)? {
+        isSerial ? inFlight.last { isSamePartition($0.rows[0], rows[0]) }?.work : nil
     }
 }
 
@@ -86,8 +86,8 @@ private struct CopyRowWriter: Sendable {
             } catch {
                 guard count < attemptLimit, !stop.isRequested, isRetryable(error) else { return error }
                 if mayDuplicateElements(of: rows, after: error) { return error }
-                let pause: Duration = .milliseconds(50 << min(count, 6))
-                guard (try? await time.sleep(for: pause)) != nil else { return error }
+                let delay: Duration = .milliseconds(50 << min(count, 6))
+                guard (try? await time.sleep(for: delay)) != nil else { return error }
                 count += 1
             }
         }
@@ -192,7 +192,7 @@ extension CopySession {
         printLine("\nStarting copy of \(table.shownName) with columns [\(table.shownColumns)].")
         var progress = CopyProgress(options, host.time, isShown: terminal.isOutputTerminal && !input.isStandardInput)
         var counts = CopyCounts(options, header: options.hasHeader ? names : nil)
-        let writing = CopyRowWriter(
+        let rowWriter = CopyRowWriter(
             client: client, statement: statement, options: copyQueryOptions, isCounter: source.isCounter,
             attemptLimit: options.attemptLimit, time: host.time, backoff: RateLimitBackoff(host.time),
             stop: StopRequest())
@@ -200,14 +200,14 @@ extension CopySession {
             path: expandingTilde(options.errorPath ?? "import_\(table.keyspace)_\(table.name).err"), inputPaths: input.paths,
             disk: host.disk)
         let earlierErrorCount: Int = errorCount
-        let fault: (any Error)? = await withTaskCancellationHandler {
-            await copyRows(&input, source, writing, options, &counts, &progress, &errorFile)
+        let readError: (any Error)? = await withTaskCancellationHandler {
+            await copyRows(&input, source, rowWriter, options, &counts, &progress, &errorFile)
         } onCancel: {
-            writing.stop.request()
+            rowWriter.stop.request()
         }
         printText(progress.lastReport())
         await reportImport(&counts, progress, table, options, input, &errorFile)
-        if let fault { throw fault }
+        if let readError { throw readError }
         if input.isStandardInput, errorCount == earlierErrorCount {
             InputRows(inputLines: inputLines).end(hasFailed: false, in: self, isRow: source.isRow)
         }
@@ -217,56 +217,56 @@ extension CopySession {
     ///
     /// - Returns: the error that stopped reading, if any. The rows before it have been imported.
     private func copyRows(
-        _ input: inout CopyInput, _ source: CopyRows, _ writing: CopyRowWriter, _ options: CopyOptions,
+        _ input: inout CopyInput, _ source: CopyRows, _ rowWriter: CopyRowWriter, _ options: CopyOptions,
         _ counts: inout CopyCounts, _ progress: inout CopyProgress, _ errorFile: inout CopyErrorFile
     ) async -> (any Error)? {
-        var waiting: [RowsInFlight] = []
+        var inFlight: [RowsInFlight] = []
         var batch = CopyBatch(source, partitionLimit: options.batchLimit)
-        var fault: (any Error)?
+        var readError: (any Error)?
         do {
             while let fields = try await input.nextRow(for: source, &counts) {
-                let timestamp: Int64 = timestamps.next(wallMicroseconds: writing.time.wallMicroseconds)
+                let timestamp: Int64 = timestamps.next(wallMicroseconds: rowWriter.time.wallMicroseconds)
                 do throws(CopyValues.Fault) {
                     guard let full = batch.add(try source.row(fields, timestamp: timestamp)) else { continue }
-                    waiting.append(send(full, writing, after: source.predecessor(of: full, in: waiting)))
+                    inFlight.append(send(full, rowWriter, after: source.predecessor(of: full, in: inFlight)))
                 } catch {
                     counts.reject(fields, error, at: input.location)
                 }
-                if waiting.count >= Self.copyInFlightLimit {
-                    await finish(waiting.removeFirst(), &counts, &progress)
+                if inFlight.count >= Self.copyInFlightLimit {
+                    await finish(inFlight.removeFirst(), &counts, &progress)
                 }
                 if errorFile.isDue(counts) { await errorFile.write(counts.takeFailedRows(), in: self) }
                 counts.isAbandoned = counts.exceedsLimits
                 if counts.isAbandoned { break }
                 if let text = progress.report() { printText(text) }
                 if let limit = options.rateLimit,
-                    let pause = progress.throttleDelay(
+                    let delay = progress.throttleDelay(
                         sentCount: counts.read - counts.skipped - counts.parseErrors, limit: limit)
                 {
-                    try await host.time.sleep(for: pause)
+                    try await host.time.sleep(for: delay)
                 }
             }
             if input.isStandardInput { try Task.checkCancellation() }
         } catch is CancellationError {
             counts.isInterrupted = true
         } catch {
-            fault = error
+            readError = error
         }
         let rest: [CopyRow] = batch.take()
-        if !rest.isEmpty { waiting.append(send(rest, writing, after: source.predecessor(of: rest, in: waiting))) }
-        for rows in waiting { await finish(rows, &counts, &progress) }
-        return fault
+        if !rest.isEmpty { inFlight.append(send(rest, rowWriter, after: source.predecessor(of: rest, in: inFlight))) }
+        for rows in inFlight { await finish(rows, &counts, &progress) }
+        return readError
     }
 
-    private func send(_ rows: [CopyRow], _ writing: CopyRowWriter, after earlier: (any BackgroundWork)?) -> RowsInFlight
+    private func send(_ rows: [CopyRow], _ rowWriter: CopyRowWriter, after earlier: (any BackgroundWork)?) -> RowsInFlight
     {
-        let answer = FailedRowsBox()
+        let failedRows = FailedRowsBox()
         let work: any BackgroundWork = host.background.run("rows", on: host.loops[0]) {
             await earlier?.wait()
-            let failures: [(fields: [CSVField], error: any Error)] = await writing.write(rows)
-            answer.failures.withLock { $0 = failures }
+            let failures: [(fields: [CSVField], error: any Error)] = await rowWriter.write(rows)
+            failedRows.failures.withLock { $0 = failures }
         }
-        return RowsInFlight(rows: rows, work: work, failedRows: answer)
+        return RowsInFlight(rows: rows, work: work, failedRows: failedRows)
     }
 
     /// Without a timestamp, because each row has its own.
@@ -292,7 +292,7 @@ extension CopySession {
         _ input: CopyInput, _ errorFile: inout CopyErrorFile
     ) async {
         for warning in input.warnings.all(options) { terminal.writeError(warning.line) }
-        for sentence in counts.messages { reportError(sentence) }
+        for message in counts.messages { reportError(message) }
         let failedCount: Int = counts.parseErrors + counts.insertErrors
         if failedCount > 0 {
             if counts.exceedsLimits {

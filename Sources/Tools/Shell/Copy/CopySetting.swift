@@ -23,13 +23,13 @@ struct CopySetting: Equatable, Sendable {
 
 extension CopyOptions {
     /// Whether the statement itself sets an option.
-    func states(_ name: String) -> Bool { stated.contains { $0.name == name } }
+    func specifies(_ name: String) -> Bool { explicitSettings.contains { $0.name == name } }
 
     /// Returns the options of a COPY FROM with these settings added to its statement.
     func adding(_ settings: [CopySetting]) throws(CopyCommand.Fault) -> CopyOptions {
         var options: CopyOptions = self
         for setting in settings { try options.set(setting.name, setting.value, .from) }
-        options.stated += settings
+        options.explicitSettings += settings
         return options
     }
 }

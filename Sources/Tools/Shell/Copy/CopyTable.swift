@@ -74,9 +74,9 @@ struct CopyTable: Sendable {
     func insertion(_ options: CopyOptions, _ columns: [CopyColumn]) -> String {
         let names: [String] = columns.map { CQLIdentifier.quoted($0.name) }
         if !columns.contains(where: { $0.isCounter }) {
-            let marks: String = columns.map { _ in "?" }.joined(separator: ", ")
+            let markers: String = columns.map { _ in "?" }.joined(separator: ", ")
             let using: [String] = (options.timeToLive.map { ["TTL \($0)"] } ?? []) + (isSerial ? [] : ["TIMESTAMP ?"])
-            return "INSERT INTO \(quotedTable) (\(names.joined(separator: ", "))) VALUES (\(marks))"
+            return "INSERT INTO \(quotedTable) (\(names.joined(separator: ", "))) VALUES (\(markers))"
                 + (using.isEmpty ? "" : " USING " + using.joined(separator: " AND "))
         }
         let counters: [String] = columns.filter { $0.isCounter }.map { column in

@@ -32,14 +32,14 @@ struct CopyWarnings {
     /// The likely formats of all numeric timestamps; nil means milliseconds.
     private var timestampFormats: Set<String?> = []
 
-    mutating func note(_ fields: [CSVField], _ source: CopyRows, at place: @autoclosure () -> String) {
+    mutating func note(_ fields: [CSVField], _ source: CopyRows, at location: @autoclosure () -> String) {
         guard fields.count == source.fieldCount else { return }
         rowCount += 1
-        if rowCount == 1, source.isColumnNames(fields) { headerLocation = place() }
+        if rowCount == 1, source.isColumnNames(fields) { headerLocation = location() }
         if rowCount > 1, repeatedHeaderLocation == nil, let first = source.markers.first,
             first.column.isNamed(fields[first.index].text), source.isColumnNames(fields)
         {
-            repeatedHeaderLocation = place()
+            repeatedHeaderLocation = location()
         }
         var keepsSpace: Bool = false
         for marker in source.markers {
@@ -50,13 +50,13 @@ struct CopyWarnings {
                 guard let number = Int(field.text.drop { $0 == " " }), number != 0 else { continue }
                 let format: String? = CopyWarnings.likelyFormat(of: number)
                 timestampFormats.insert(format)
-                if format != nil, earlyTimestamp == nil { earlyTimestamp = "\(number) in \(place())" }
+                if format != nil, earlyTimestamp == nil { earlyTimestamp = "\(number) in \(location())" }
                 if lateTimestamp == nil, CopyWarnings.epochMicroseconds.contains(number) {
-                    lateTimestamp = "\(number) in \(place())"
+                    lateTimestamp = "\(number) in \(location())"
                 }
             case .list, .set, .map, .tuple:
                 let first: UInt8? = field.text.utf8.first { !"[{( ".utf8.contains($0) }
-                if jsonLocation == nil, first == UInt8(ascii: "\"") { jsonLocation = place() }
+                if jsonLocation == nil, first == UInt8(ascii: "\"") { jsonLocation = location() }
             default: break
             }
         }
@@ -95,7 +95,7 @@ struct CopyWarnings {
         if let earlyTimestamp, options.timeFormat?.isNumeric != true {
             let text: String = "the timestamp \(earlyTimestamp) was read as milliseconds, which is a time in 1970"
             if timestampFormats.count == 1, case let format?? = timestampFormats.first,
-                !options.states("datetimeformat")
+                !options.specifies("datetimeformat")
             {
                 warnings.append(
                     Warning(text: text + ". If that is wrong", remedy: CopySetting("datetimeformat", format)))
@@ -103,7 +103,7 @@ struct CopyWarnings {
                 warnings.append(Warning(text: text, remedy: nil))
             }
         }
-        return warnings.filter { warning in warning.remedy.map { !options.states($0.name) } ?? true }
+        return warnings.filter { warning in warning.remedy.map { !options.specifies($0.name) } ?? true }
     }
 
     private static func likelyFormat(of number: Int) -> String? {

@@ -24,9 +24,9 @@ struct PathPattern {
             }
             let found: [String] = PathPattern.isPattern(path) ? try await matches(path) : []
             if found.isEmpty {
-                let isFolder: Bool = try await disk.kind(of: path) != nil
+                let isDirectory: Bool = try await disk.kind(of: path) != nil
                 throw CopyCommand.Fault(
-                    message: isFolder
+                    message: isDirectory
                         ? "Can't open '\(path)' for reading: it is a directory; use '\(path)/*.csv' for the files in it"
                         : "Can't open '\(path)' for reading: no matching file found")
             }

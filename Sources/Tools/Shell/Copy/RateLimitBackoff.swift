@@ -25,20 +25,20 @@ final class RateLimitBackoff: Sendable {
     }
 
     /// - Parameter isStopped: whether to throw the last rejection instead of retrying.
-    func run<Answer>(
-        until isStopped: () -> Bool = { false }, _ request: () async throws -> Answer
-    ) async throws -> Answer {
-        var pause: Duration = RateLimitBackoff.initialDelay
+    func run<Response>(
+        until isStopped: () -> Bool = { false }, _ request: () async throws -> Response
+    ) async throws -> Response {
+        var delay: Duration = RateLimitBackoff.initialDelay
         while true {
             do {
-                let answer: Answer = try await request()
+                let response: Response = try await request()
                 rejectedSinceNanoseconds.withLock { $0 = nil }
-                return answer
+                return response
             } catch {
                 guard RateLimitBackoff.isRateLimited(error), recordRejection() else { throw error }
-                try await time.sleep(for: pause)
+                try await time.sleep(for: delay)
                 if isStopped() { throw error }
-                pause = min(pause * 2, RateLimitBackoff.maximumDelay)
+                delay = min(delay * 2, RateLimitBackoff.maximumDelay)
             }
         }
     }

@@ -27,17 +27,17 @@ enum ValueFormats {
             source.markers.map { (field: row[$0.index], type: $0.type) }
         }
         // A year of two digits could be any part of a date.
-        let dated: [Cell] = cells.filter { cell in
+        let dateCells: [Cell] = cells.filter { cell in
             (cell.type == .date || cell.type == .timestamp)
                 && cell.field.text.split { !$0.isNumber }.contains { $0.count == 4 }
         }
-        let instants: [[CopySetting]] = dates.flatMap { date in times.map { [CopySetting("datetimeformat", date + $0)] }
+        let timestampFormats: [[CopySetting]] = dates.flatMap { date in times.map { [CopySetting("datetimeformat", date + $0)] }
         }
         var found: [CopySetting] = try best(numbers, cells.filter { CopyValues.isNumber($0.type) }, options)
         found += try best(
             booleans.map { [CopySetting("boolstyle", $0)] }, cells.filter { $0.type == .boolean }, options)
-        found += try best(dates.map { [CopySetting("dateformat", $0)] }, dated.filter { $0.type == .date }, options)
-        found += try best(instants, dated.filter { $0.type == .timestamp }, options)
+        found += try best(dates.map { [CopySetting("dateformat", $0)] }, dateCells.filter { $0.type == .date }, options)
+        found += try best(timestampFormats, dateCells.filter { $0.type == .timestamp }, options)
         return found
     }
 
@@ -48,8 +48,8 @@ enum ValueFormats {
         if failureCount == 0 { return [] }
         var readings: [(settings: [CopySetting], values: [[UInt8]?], failureCount: Int)] = []
         for candidate in candidates {
-            let added: [CopySetting] = candidate.filter { !options.stated.contains($0) }
-            if added.contains(where: { options.states($0.name) }) { continue }
+            let added: [CopySetting] = candidate.filter { !options.explicitSettings.contains($0) }
+            if added.contains(where: { options.specifies($0.name) }) { continue }
             let values: [[UInt8]?] = parsed(cells, try options.adding(added))
             readings.append((added, values, values.count { $0 == nil }))
         }

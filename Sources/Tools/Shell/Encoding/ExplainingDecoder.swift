@@ -38,12 +38,12 @@ package struct UnreadableText: Error, Equatable, Sendable {
 /// Converts user input to UTF-8. On failure, it guesses the actual encoding.
 package struct ExplainingDecoder {
     private var decoder: TextDecoder
-    private var wideCharacterCount = 0
+    private var multibyteCount = 0
 
     /// Counting further adds no evidence.
-    private static let wideCharacterLimit: Int = 100_000
+    private static let multibyteLimit: Int = 100_000
     /// The chunk size for a complete text, which is also the sample size for guessing its encoding.
-    private static let pieceByteCount: Int = 256 * 1_024
+    private static let chunkByteCount: Int = 256 * 1_024
 
     /// - Parameter encoding: nil for UTF-8 or for the encoding of a byte order mark.
     init(_ encoding: TextEncoding? = nil) {
@@ -55,8 +55,8 @@ package struct ExplainingDecoder {
         var decoder = ExplainingDecoder(encoding)
         var text: [UInt8] = []
         text.reserveCapacity(bytes.count)
-        for start in stride(from: 0, to: bytes.count, by: pieceByteCount) {
-            let end: Int = min(bytes.count, start + pieceByteCount)
+        for start in stride(from: 0, to: bytes.count, by: chunkByteCount) {
+            let end: Int = min(bytes.count, start + chunkByteCount)
             text += try decoder.decode(Array(bytes[start..<end]), isLast: end == bytes.count)
         }
         return text
@@ -68,8 +68,8 @@ package struct ExplainingDecoder {
     mutating func decode(_ bytes: [UInt8], isLast: Bool) throws(UnreadableText) -> [UInt8] {
         do throws(UndecodableText) {
             let text: [UInt8] = try decoder.decode(bytes, isLast: isLast)
-            if wideCharacterCount < ExplainingDecoder.wideCharacterLimit {
-                wideCharacterCount += text.count { $0 >= 0xC0 }
+            if multibyteCount < ExplainingDecoder.multibyteLimit {
+                multibyteCount += text.count { $0 >= 0xC0 }
             }
             return text
         } catch {
@@ -81,6 +81,6 @@ package struct ExplainingDecoder {
         guard let western = fault.likelyEncoding else { return nil }
         // UTF-16 without a byte order mark is recognized by its zero bytes.
         if fault.encoding != .utf8 || fault.byte < 0x80 { return .known(western) }
-        return LikelyEncoding(bytes, earlierCount: wideCharacterCount, western: western)
+        return LikelyEncoding(bytes, earlierCount: multibyteCount, western: western)
     }
 }

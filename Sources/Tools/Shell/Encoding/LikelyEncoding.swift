@@ -13,11 +13,11 @@ enum LikelyEncoding: Equatable, Sendable {
     ///   - earlierCount: the number of valid multibyte UTF-8 characters before this chunk.
     ///   - western: the encoding to assume if accented letters occur among ASCII letters.
     init(_ bytes: [UInt8], earlierCount: Int, western: TextEncoding) {
-        let (wholeCount, brokenCount): (Int, Int) = LikelyEncoding.characters(bytes)
+        let (validCount, invalidCount): (Int, Int) = LikelyEncoding.characters(bytes)
         let runs = LetterRuns(bytes)
-        if wholeCount + earlierCount >= max(1, brokenCount) {
+        if validCount + earlierCount >= max(1, invalidCount) {
             self = .corruptUTF8
-        } else if runs.foreignCount <= runs.westernCount {
+        } else if runs.nonWesternCount <= runs.westernCount {
             self = .known(western)
         } else {
             self = runs.areCyrillic ? .known(.windows1251) : .unsupported
@@ -25,23 +25,23 @@ enum LikelyEncoding: Equatable, Sendable {
     }
 
     /// Counts the valid multibyte UTF-8 characters and the invalid bytes.
-    private static func characters(_ bytes: [UInt8]) -> (whole: Int, broken: Int) {
-        var (whole, broken, index): (Int, Int, Int) = (0, 0, 0)
+    private static func characters(_ bytes: [UInt8]) -> (valid: Int, invalid: Int) {
+        var (valid, invalid, index): (Int, Int, Int) = (0, 0, 0)
         while index < bytes.count {
             let byte: UInt8 = bytes[index]
             let length: Int = byte < 0x80 ? 1 : byte >= 0xF0 ? 4 : byte >= 0xE0 ? 3 : 2
             let character: ArraySlice<UInt8> = bytes[index..<min(bytes.count, index + length)]
             if length == 1 || String(validating: character, as: UTF8.self) != nil {
-                whole += length == 1 ? 0 : 1
+                valid += length == 1 ? 0 : 1
                 index += length
             } else {
                 // The end of the chunk may split a character.
                 let isTruncated: Bool = character.count < length && character.dropFirst().allSatisfy { $0 & 0xC0 == 0x80 }
-                if !isTruncated || byte < 0xC2 { broken += 1 }
+                if !isTruncated || byte < 0xC2 { invalid += 1 }
                 index += 1
             }
         }
-        return (whole, broken)
+        return (valid, invalid)
     }
 }
 
@@ -51,7 +51,7 @@ enum LikelyEncoding: Equatable, Sendable {
 /// adjacent or, as in Shift-JIS, at every second position.
 private struct LetterRuns {
     private(set) var westernCount = 0
-    private(set) var foreignCount = 0
+    private(set) var nonWesternCount = 0
     /// The frequency of each byte in the non-Western runs.
     private var counts = [Int](repeating: 0, count: 256)
 
@@ -73,7 +73,7 @@ private struct LetterRuns {
             westernCount += letters.count
             return
         }
-        foreignCount += letters.count
+        nonWesternCount += letters.count
         for letter in letters { counts[Int(letter)] += 1 }
     }
 
@@ -90,8 +90,8 @@ private struct LetterRuns {
     /// unlike in Greek, Arabic and KOI8. It is frequent in Hebrew too, but Hebrew has no letters below 0xE0 or above
     /// 0xFA.
     var areCyrillic: Bool {
-        let signCount: Int = counts[0x80..<0xC0].reduce(0, +)
+        let symbolCount: Int = counts[0x80..<0xC0].reduce(0, +)
         let otherCount: Int = counts[0xC0..<0xE0].reduce(0, +) + counts[0xFB...].reduce(0, +)
-        return signCount * 8 <= foreignCount && counts[0xE0] > counts[0xE1] && otherCount > 0
+        return symbolCount * 8 <= nonWesternCount && counts[0xE0] > counts[0xE1] && otherCount > 0
     }
 }

@@ -11,9 +11,9 @@ package enum HelpText {
 
     /// What HELP shows without a topic.
     package static var overview: String {
-        let own: [String] = (commands + [copy, describe]).map(\.name).sorted()
-        return "\nDocumented shell commands:\n===========================\n" + NameColumns.drawn(own)
-            + "\nCQL help topics:\n================\n" + NameColumns.drawn(topics.filter { !own.contains($0) })
+        let commandNames: [String] = (commands + [copy, describe]).map(\.name).sorted()
+        return "\nDocumented shell commands:\n===========================\n" + NameColumns.drawn(commandNames)
+            + "\nCQL help topics:\n================\n" + NameColumns.drawn(topics.filter { !commandNames.contains($0) })
             + "\nUse HELP <topic> for details."
     }
 

@@ -109,8 +109,8 @@ package enum FloatText {
             // cqlsh truncates the logarithm toward zero, so digits before the point add to the precision.
             let order: Int = decimal.exponent - 1
             let isPowerOfTen: Bool = order < 0 && shortestDigits(number.magnitude) == "1"
-            let cut: Int = order >= 0 || isPowerOfTen ? order : order + 1
-            if cut >= -4, cut < precision { digitCount = precision + cut + 1 }
+            let truncatedOrder: Int = order >= 0 || isPowerOfTen ? order : order + 1
+            if truncatedOrder >= -4, truncatedOrder < precision { digitCount = precision + truncatedOrder + 1 }
         }
         digitCount = max(1, digitCount)
         decimal.round(to: digitCount)

@@ -35,8 +35,8 @@ package enum PlainRows {
                 let bytes: [UInt8]? = row.bytes(at: index)
                 // COPY writes 1 for 1.0, as cqlsh does. Here, numbers use CQL's format.
                 let isFloating: Bool = column.type == .float || column.type == .double
-                let whole: String? = isFloating ? bytes.flatMap { column.type.plainText(of: $0.span.bytes) } : nil
-                fields.append(whole.map { CSVField($0) } ?? values.csvField(of: bytes, type: column.type))
+                let floatText: String? = isFloating ? bytes.flatMap { column.type.plainText(of: $0.span.bytes) } : nil
+                fields.append(floatText.map { CSVField($0) } ?? values.csvField(of: bytes, type: column.type))
                 losses.note(bytes, type: column.type, writtenAs: fields[index])
             }
             writer.write(fields: fields)

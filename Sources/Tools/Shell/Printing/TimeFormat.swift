@@ -17,8 +17,8 @@ package struct TimeFormat: Equatable, Sendable {
     package func text(milliseconds: Int64) -> String? {
         // Whole minutes, so that the text with its offset denotes the same instant.
         let zoneMinutes: Int64 = Int64(timeZone?.secondsAheadOfUTC(milliseconds / 1_000) ?? 0) / 60
-        let (local, isOutside) = milliseconds.addingReportingOverflow(zoneMinutes * 60_000)
-        guard !isOutside else { return nil }
+        let (local, overflowed) = milliseconds.addingReportingOverflow(zoneMinutes * 60_000)
+        guard !overflowed else { return nil }
         var days: Int64 = local / 86_400_000
         var ofDay: Int64 = local % 86_400_000
         if ofDay < 0 {
@@ -79,17 +79,17 @@ package struct TimeFormat: Equatable, Sendable {
     func reading(_ text: String) -> (milliseconds: Int64, hasShortYear: Bool)? {
         var fields = Fields()
         var rest = Substring(text)
-        var form = Substring(
+        var remainingPattern = Substring(
             pattern.split(separator: "%F", omittingEmptySubsequences: false).joined(separator: "%Y-%m-%d")
                 .split(separator: "%T", omittingEmptySubsequences: false).joined(separator: "%H:%M:%S"))
-        while let first = form.first {
-            form = form.dropFirst()
-            guard first == "%", let letter = form.first else {
+        while let first = remainingPattern.first {
+            remainingPattern = remainingPattern.dropFirst()
+            guard first == "%", let letter = remainingPattern.first else {
                 guard rest.first == first else { return nil }
                 rest = rest.dropFirst()
                 continue
             }
-            form = form.dropFirst()
+            remainingPattern = remainingPattern.dropFirst()
             guard fields.read(letter, from: &rest) else { return nil }
         }
         return rest.isEmpty ? fields.milliseconds.map { ($0, fields.hasShortYear) } : nil
@@ -133,10 +133,10 @@ package struct TimeFormat: Equatable, Sendable {
                 guard let offset = TimeFormat.zone(&rest) else { return false }
                 zoneMinutes = offset
             case "p":
-                let half: String = rest.prefix(2).uppercased()
+                let meridiem: String = rest.prefix(2).uppercased()
                 rest = rest.dropFirst(2)
-                isAfternoon = half == "PM"
-                return isAfternoon || half == "AM"
+                isAfternoon = meridiem == "PM"
+                return isAfternoon || meridiem == "AM"
             case "%": return rest.popFirst() == "%"
             default:
                 let run: Substring = TimeFormat.digits(&rest, atMost: letter == "Y" ? 4 : 2)

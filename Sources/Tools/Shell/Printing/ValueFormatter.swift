@@ -31,14 +31,14 @@ package struct ValueFormatter: Sendable {
         if bytes.byteCount == 0, !ValueFormatter.hasEmptyValue(type) { return isExact ? null : string("") }
         switch type {
         case .text, .ascii: return string(String(decoding: [UInt8](copying: bytes), as: UTF8.self), isQuoted: isNested)
-        case .blob, .custom: return painted("0x" + bytes.hexadecimal, .darkMagenta)
+        case .blob, .custom: return colored("0x" + bytes.hexadecimal, .darkMagenta)
         case .list, .set, .map, .tuple, .userDefined, .vector:
-            return (try? parts(of: bytes, type)) ?? painted("0x" + bytes.hexadecimal, .darkMagenta)
+            return (try? parts(of: bytes, type)) ?? colored("0x" + bytes.hexadecimal, .darkMagenta)
         default:
-            guard let plain = scalar(bytes, type) else { return painted("0x" + bytes.hexadecimal, .darkMagenta) }
+            guard let plain = scalar(bytes, type) else { return colored("0x" + bytes.hexadecimal, .darkMagenta) }
             let isTime: Bool = isExact && (type == .date || type == .time)
             let isQuoted: Bool = isNested && (type == .inet || type == .timestamp || isTime)
-            return painted(isQuoted ? "'\(plain)'" : plain, .green)
+            return colored(isQuoted ? "'\(plain)'" : plain, .green)
         }
     }
 
@@ -47,14 +47,14 @@ package struct ValueFormatter: Sendable {
         StyledText(escaped(name, isQuoted: false), color: isColored ? color : nil)
     }
 
-    package var null: StyledText { painted("null", .red) }
+    package var null: StyledText { colored("null", .red) }
 
     /// Formats text that is not a column value, such as the activity of a trace.
     package func string(_ text: String, isQuoted: Bool = false) -> StyledText {
         let shown: String = escaped(text, isQuoted: isQuoted)
         guard isColored else { return StyledText(shown, color: nil) }
         // With colors, an escape is distinguished by its color, so backslashes need no doubling.
-        let marks: String = TextColor.darkMagenta.rawValue
+        let escapeColor: String = TextColor.darkMagenta.rawValue
         var styled: String = TextColor.yellow.rawValue
         var width = 0
         var rest = Substring(shown)
@@ -68,7 +68,7 @@ package struct ValueFormatter: Sendable {
             let isBackslash: Bool = rest.dropFirst().first == "\\"
             let length: Int = rest.hasPrefix("\\x") ? 4 : rest.hasPrefix("\\u") ? 6 : 2
             let escape: Substring = rest.prefix(length)
-            styled += isBackslash ? "\\" : marks + escape + TextColor.yellow.rawValue
+            styled += isBackslash ? "\\" : escapeColor + escape + TextColor.yellow.rawValue
             width += isBackslash ? 1 : escape.count
             rest = rest.dropFirst(length)
         }
@@ -76,10 +76,10 @@ package struct ValueFormatter: Sendable {
     }
 
     package func number(_ number: Int64) -> StyledText {
-        painted(String(number), .green)
+        colored(String(number), .green)
     }
 
-    private func painted(_ text: String, _ color: TextColor) -> StyledText {
+    private func colored(_ text: String, _ color: TextColor) -> StyledText {
         StyledText(text, color: isColored ? color : nil)
     }
 
@@ -171,20 +171,20 @@ package struct ValueFormatter: Sendable {
     }
 
     private func pair(_ left: StyledText, _ right: StyledText) -> StyledText {
-        let colon: StyledText = painted(": ", .blue)
+        let colon: StyledText = colored(": ", .blue)
         return StyledText(
             plain: left.plain + ": " + right.plain, styled: left.styled + colon.styled + right.styled,
             width: left.width + 2 + right.width)
     }
 
     private func joined(_ opening: String, _ parts: [StyledText], _ closing: String) -> StyledText {
-        let comma: String = painted(", ", .blue).styled
+        let comma: String = colored(", ", .blue).styled
         let plain: String = parts.map(\.plain).joined(separator: ", ")
         let styled: String = parts.map(\.styled).joined(separator: comma)
         let width: Int = parts.reduce(2 + 2 * max(0, parts.count - 1)) { $0 + $1.width }
         return StyledText(
             plain: opening + plain + closing,
-            styled: painted(opening, .blue).styled + styled + painted(closing, .blue).styled, width: width)
+            styled: colored(opening, .blue).styled + styled + colored(closing, .blue).styled, width: width)
     }
 
     /// The text with backslashes doubled and control characters as escapes.

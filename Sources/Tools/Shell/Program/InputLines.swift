@@ -95,12 +95,12 @@ package final class InputLines: Sendable {
 
     /// Returns the next line without consuming it.
     package func peek() -> String? {
-        func look() -> String? {
+        func peekBuffered() -> String? {
             var copy: LineSplitter = state.withLock { $0.lines }
             return copy.next()
         }
-        while look() == nil, wait() {}
-        return look()
+        while peekBuffered() == nil, wait() {}
+        return peekBuffered()
     }
 
     /// Whether the next lines, up to `\.`, are the rows of a COPY.

@@ -8,7 +8,7 @@ package struct ShellConfiguration: Equatable, Sendable {
     private var strayLines: [Int] = []
 
     /// The settings that the shell reads, apart from those of COPY and the host names in `[certfiles]`.
-    private static let known: [String: Set<String>] = [
+    private static let knownSettings: [String: Set<String>] = [
         "authentication": ["username", "password", "credentials", "keyspace"],
         "auth_provider": ["username", "password"],
         "connection": ["hostname", "port", "timeout", "request_timeout", "ssl"],
@@ -19,7 +19,7 @@ package struct ShellConfiguration: Equatable, Sendable {
     ]
 
     /// Settings whose values cannot contain spaces or quotes. In others, such as passwords, every character counts.
-    private static let singleWords: Set<String> = [
+    private static let singleWordSettings: Set<String> = [
         "hostname", "port", "timeout", "request_timeout", "ssl", "keyspace", "version", "max_trace_wait", "color",
         "timezone", "float_precision", "double_precision", "header",
     ]
@@ -48,14 +48,14 @@ package struct ShellConfiguration: Equatable, Sendable {
                 section = bare.dropFirst().prefix { $0 != "]" }.lowercased()
                 continue
             }
-            guard let mark = bare.firstIndex(where: { $0 == "=" || $0 == ":" }) else {
+            guard let separator = bare.firstIndex(where: { $0 == "=" || $0 == ":" }) else {
                 strayLines.append(index + 1)
                 continue
             }
-            let name: String = ShellConfiguration.trimmed(bare[..<mark]).lowercased()
-            let value: String = String(ShellConfiguration.trimmed(bare[bare.index(after: mark)...]))
+            let name: String = ShellConfiguration.trimmed(bare[..<separator]).lowercased()
+            let value: String = String(ShellConfiguration.trimmed(bare[bare.index(after: separator)...]))
             sections[section, default: [:]][name] =
-                ShellConfiguration.singleWords.contains(name) ? ShellConfiguration.word(value) : value
+                ShellConfiguration.singleWordSettings.contains(name) ? ShellConfiguration.word(value) : value
         }
     }
 
@@ -77,9 +77,9 @@ package struct ShellConfiguration: Equatable, Sendable {
     ///
     /// - Parameter table: `keyspace.table`.
     func copyOptions(_ direction: CopyCommand.Direction, table: String) -> [String: String] {
-        let own: String = direction == .to ? "copy-to" : "copy-from"
+        let directionSection: String = direction == .to ? "copy-to" : "copy-from"
         var options: [String: String] = [:]
-        for section in ["copy", own, "copy:\(table.lowercased())", "\(own):\(table.lowercased())"] {
+        for section in ["copy", directionSection, "copy:\(table.lowercased())", "\(directionSection):\(table.lowercased())"] {
             for (name, value) in settings(of: section) where CopyOptions.hasEffect(name, direction) {
                 let isQuoted: Bool = value.count > 1 && value.hasPrefix("'") && value.hasSuffix("'")
                 options[name] = isQuoted ? String(value.dropFirst().dropLast()) : value
@@ -107,7 +107,7 @@ package struct ShellConfiguration: Equatable, Sendable {
             return self[section, "classname"] == "PlainTextAuthProvider"
         case ("ui", "time_format"): return timeFormat != nil
         case ("ui", "color"): return ShellConfiguration.boolean(value) != nil
-        default: return ShellConfiguration.known[section]?.contains(name) ?? false
+        default: return ShellConfiguration.knownSettings[section]?.contains(name) ?? false
         }
     }
 

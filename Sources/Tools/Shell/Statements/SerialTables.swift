@@ -24,6 +24,6 @@ package struct SerialTables: Sendable {
     /// - Parameter keyspace: nil for any.
     package func mayContain(_ table: String, in keyspace: String?) -> Bool {
         guard let keyspaces else { return true }
-        return keyspaces[table].map { (own: Set<String>) in keyspace.map(own.contains) ?? true } ?? false
+        return keyspaces[table].map { (names: Set<String>) in keyspace.map(names.contains) ?? true } ?? false
     }
 }

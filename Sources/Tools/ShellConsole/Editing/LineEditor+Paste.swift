@@ -57,9 +57,9 @@ extension LineEditor {
         var line: [UInt8] = []
         var last: UInt8 = 0
         for byte in bytes {
-            let isSecondHalf: Bool = last == UInt8(ascii: "\r") && byte == UInt8(ascii: "\n")
+            let endsCRLF: Bool = last == UInt8(ascii: "\r") && byte == UInt8(ascii: "\n")
             last = byte
-            if isSecondHalf { continue }
+            if endsCRLF { continue }
             if byte == UInt8(ascii: "\r") || byte == UInt8(ascii: "\n") {
                 lines.append(String(decoding: line, as: UTF8.self))
                 line = []

@@ -39,8 +39,8 @@ package struct LineEditor: Sendable {
     private var killed: [Character] = []
     private var isKilling = false
     private var search: Search?
-    /// An invalid UTF-8 byte, which `mark` represents in the line.
-    private var stray: UInt8?
+    /// An invalid UTF-8 byte, which `replacementCharacter` represents in the line.
+    private var invalidByte: UInt8?
     /// Whether characters were dropped because the line was full.
     private var isOverfull = false
     /// The pending pasted lines, in reverse order.
@@ -50,7 +50,7 @@ package struct LineEditor: Sendable {
 
     /// The maximum length of a line.
     private static let characterLimit: Int = 1 << 20
-    private static let mark: Character = "\u{FFFD}"
+    private static let replacementCharacter: Character = "\u{FFFD}"
 
     package init(history: LineHistory = LineHistory()) {
         self.history = history
@@ -64,7 +64,7 @@ package struct LineEditor: Sendable {
         stash = []
         isKilling = false
         search = nil
-        stray = nil
+        invalidByte = nil
         isOverfull = false
     }
 
@@ -80,9 +80,9 @@ package struct LineEditor: Sendable {
     /// Consumes a byte from the terminal.
     package mutating func feed(_ byte: UInt8) -> Action? {
         let key: Key? = decoder.feed(byte)
-        if let found = decoder.takeStray() {
-            _ = press(.character(LineEditor.mark))
-            stray = found
+        if let found = decoder.takeInvalidByte() {
+            _ = press(.character(LineEditor.replacementCharacter))
+            invalidByte = found
         }
         return key.flatMap { press($0) }
     }
@@ -184,10 +184,10 @@ package struct LineEditor: Sendable {
                 "The line has more than \(LineEditor.characterLimit) characters and was discarded. Save it in a "
                     + "file and use SOURCE '<file>'.")
         }
-        if let stray, text.contains(LineEditor.mark) {
+        if let invalidByte, text.contains(LineEditor.replacementCharacter) {
             dropPasted()
             return .rejected(
-                "The line was not accepted: the byte \(LineEditor.digits(stray)), shown as \(LineEditor.mark), "
+                "The line was not accepted: the byte \(LineEditor.digits(invalidByte)), shown as \(LineEditor.replacementCharacter), "
                     + "is not UTF-8. Correct it, and set the terminal to UTF-8.")
         }
         let line = String(text)

@@ -101,7 +101,7 @@ struct InteractiveLoop {
         let session: ShellSession = self.session
         for (index, entry) in entries.enumerated() {
             if running.takeInterrupt() {
-                discardPendingInput(isMore: false, cause: "Interrupted")
+                discardPendingInput(hasMoreEntries: false, cause: "Interrupted")
                 terminal.writeError("Interrupted: this statement was not executed.\n")
                 break
             }
@@ -111,11 +111,11 @@ struct InteractiveLoop {
             let isStopped: Bool = await session.stoppingErrorCount > before
             // With --tty the input can be a pipe, in which case all remaining input is the script.
             if isStopped, !terminal.isInputTerminal {
-                discardPendingInput(isMore: true, cause: "Stopped")
+                discardPendingInput(hasMoreEntries: true, cause: "Stopped")
                 return true
             }
             if isInterrupted || isStopped {
-                discardPendingInput(isMore: index + 1 < entries.count, cause: isInterrupted ? "Interrupted" : "Stopped")
+                discardPendingInput(hasMoreEntries: index + 1 < entries.count, cause: isInterrupted ? "Interrupted" : "Stopped")
                 break
             }
         }
@@ -141,8 +141,8 @@ struct InteractiveLoop {
     }
 
     /// Discards what was typed or pasted with the statement.
-    private mutating func discardPendingInput(isMore: Bool, cause: String) {
-        let isForgotten: Bool = isMore || reader.isInsideStatement || editor.hasPasted || typedOffset < typed.count
+    private mutating func discardPendingInput(hasMoreEntries: Bool, cause: String) {
+        let discardsInput: Bool = hasMoreEntries || reader.isInsideStatement || editor.hasPasted || typedOffset < typed.count
         // Without bracketed paste, a long text arrives in parts, and the later ones are still in the terminal.
         if typedOffset < typed.count || typed.count >= InteractiveLoop.pastePartByteCount, terminal.enterRawMode() {
             while terminal.hasInput(withinMilliseconds: 100), !terminal.read().isEmpty {}
@@ -153,7 +153,7 @@ struct InteractiveLoop {
         typedOffset = 0
         reader = ScriptReader()
         pendingLines = []
-        if isForgotten {
+        if discardsInput {
             terminal.writeError("\(cause): the input after this statement was not executed.\n")
         }
     }
@@ -201,16 +201,16 @@ struct InteractiveLoop {
     }
 
     private mutating func addToHistory() async {
-        let whole: String = pendingLines.joined(separator: "\n")
-        let isSecret: Bool = LineHistory.hasPassword(whole)
-        editor.history.add(whole, isSecret: isSecret)
-        if !whole.allSatisfy(\.isWhitespace) { previousInput = whole }
+        let input: String = pendingLines.joined(separator: "\n")
+        let isSecret: Bool = LineHistory.hasPassword(input)
+        editor.history.add(input, isSecret: isSecret)
+        if !input.allSatisfy(\.isWhitespace) { previousInput = input }
         await session.setHistory(editor.history.shown)
         guard let historyPath, let home = terminal.environmentVariable("HOME") else { return }
         if let contents = try? files.read(historyPath), contents != savedHistory.contents {
             savedHistory = LineHistory(contents: contents)
         }
-        if !isSecret { savedHistory.add(whole) }
+        if !isSecret { savedHistory.add(input) }
         do {
             try files.write(savedHistory.contents, to: historyPath, isPrivate: true)
         } catch {

@@ -26,11 +26,11 @@ package final class InterruptibleWork: Sendable {
             let value: Value = await body()
             holder.value.withLock { $0 = value }
         }
-        let isLate: Bool = state.withLock { state in
+        let wasInterrupted: Bool = state.withLock { state in
             state.work = work
             return state.isInterrupted
         }
-        if isLate { work.cancel() }
+        if wasInterrupted { work.cancel() }
         await work.wait()
         let isInterrupted: Bool = state.withLock { state in
             defer { state = State() }

@@ -38,14 +38,14 @@ package struct KeyDecoder {
     private var bytes: [UInt8] = []
     private var isPasteTooLong = false
     /// A byte that is not valid UTF-8.
-    private var stray: UInt8?
+    private var invalidByte: UInt8?
 
     package init() {}
 
     /// Takes the invalid byte that preceded the last key, if any.
-    package mutating func takeStray() -> UInt8? {
-        defer { stray = nil }
-        return stray
+    package mutating func takeInvalidByte() -> UInt8? {
+        defer { invalidByte = nil }
+        return invalidByte
     }
 
     /// Consumes a byte. Returns nil until a key is complete.
@@ -76,7 +76,7 @@ package struct KeyDecoder {
         case .character(let missing):
             guard byte & 0xC0 == 0x80 else {
                 // The character is truncated, and this byte starts something else.
-                stray = bytes.first
+                invalidByte = bytes.first
                 state = .ground
                 return start(byte)
             }
@@ -87,7 +87,7 @@ package struct KeyDecoder {
             }
             state = .ground
             if let character = String(validating: bytes, as: UTF8.self)?.first { return .character(character) }
-            stray = bytes.first
+            invalidByte = bytes.first
             return nil
         case .paste: return paste(byte)
         }
@@ -124,7 +124,7 @@ package struct KeyDecoder {
         case 0xE0...0xEF: return begin(byte, missing: 2)
         case 0xF0...0xF4: return begin(byte, missing: 3)
         case 0x80...:
-            stray = byte
+            invalidByte = byte
             return nil
         default: return KeyDecoder.control(byte)
         }

@@ -45,9 +45,9 @@ struct Pager {
 
     /// Shows whole lines; false if the user quit, which discards the rest of this text only.
     mutating func write(_ text: String, scrollsSideways: Bool) -> Bool {
-        let forgotten: Int = max(0, bottom - Pager.lineLimit)
-        lines.removeFirst(forgotten)
-        (bottom, stop) = (bottom - forgotten, stop - forgotten)
+        let droppedCount: Int = max(0, bottom - Pager.lineLimit)
+        lines.removeFirst(droppedCount)
+        (bottom, stop) = (bottom - droppedCount, stop - droppedCount)
         var splitter: LineSplitter = LineSplitter()
         splitter.append(Array(text.utf8))
         splitter.finish()

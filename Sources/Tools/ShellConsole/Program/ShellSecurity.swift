@@ -81,11 +81,11 @@ package struct ShellSecurity: Equatable, Sendable {
     }
 
     private static func read(_ path: String, _ home: String?, _ files: any ShellFiles) throws -> [UInt8] {
-        let whole: String = path.hasPrefix("~/") ? (home ?? "~") + path.dropFirst() : path
+        let expandedPath: String = path.hasPrefix("~/") ? (home ?? "~") + path.dropFirst() : path
         do {
-            return try files.read(whole)
+            return try files.read(expandedPath)
         } catch {
-            throw ShellOptions.ConfigurationFault(message: "cannot read the file '\(whole)' for TLS")
+            throw ShellOptions.ConfigurationFault(message: "cannot read the file '\(expandedPath)' for TLS")
         }
     }
 

@@ -52,9 +52,9 @@ struct AvailabilityAdvice {
             "\(level.name) needs \(required) \(required == 1 ? "replica" : "replicas")"
             + (level == .eachQuorum ? " in the worst affected datacenter" : "")
         let counted: String = "\(needs), and \(usable) \(usable == 1 ? "is" : "are") available now."
-        let isPart: Bool = try row["replica_sets", as: Int32.self] ?? 1 > 1
+        let spansRanges: Bool = try row["replica_sets", as: Int32.self] ?? 1 > 1
         let names: String = replicas.isEmpty ? "none" : replicas.joined(separator: ", ")
-        return [counted, (isPart ? "Replicas of the worst affected range: " : "Replicas: ") + names]
+        return [counted, (spansRanges ? "Replicas of the worst affected range: " : "Replicas: ") + names]
     }
 
     private func alternatives(_ rows: [Row], isConditional: Bool) throws -> [String] {

@@ -23,13 +23,13 @@ extension ShellSession {
             printLine("Current consistency level is \(settings.consistency.name).")
             printLine("Current serial consistency level is \(settings.serialConsistency.name).")
         case .tracing(let choice):
-            settings.isTracing = switched(settings.isTracing, choice, "TRACING", "Tracing")
+            settings.isTracing = applySwitch(settings.isTracing, choice, "TRACING", "Tracing")
         case .expand(.off)
         where (isInteractive || screenWidth != nil) && !settings.isExpanded && settings.isExpandedWhenWide:
             settings.isExpandedWhenWide = false
             printLine("Disabled Expanded output, also of wide rows.")
         case .expand(let choice):
-            settings.isExpanded = switched(settings.isExpanded, choice, "EXPAND", "Expanded output")
+            settings.isExpanded = applySwitch(settings.isExpanded, choice, "EXPAND", "Expanded output")
         case .expandAutomatically:
             (settings.isExpanded, settings.isExpandedWhenWide) = (false, true)
             printLine("Wide results are fitted to the terminal.")
@@ -41,7 +41,7 @@ extension ShellSession {
         case .unknownShortcut(let name):
             reportError("Unknown command \(name). HELP SHORTCUTS lists the backslash commands.")
         case .elapsed(let choice):
-            settings.showsElapsed = switched(settings.showsElapsed, choice, "ELAPSED", "Elapsed time")
+            settings.showsElapsed = applySwitch(settings.showsElapsed, choice, "ELAPSED", "Elapsed time")
         case .unicode: printLine("Encoding: UTF-8\nDefault encoding: UTF-8")
         case .showReplicas(let token, let keyspace): await printReplicas(token, keyspace)
         case .paging(let choice): changePaging(choice)
@@ -72,7 +72,7 @@ extension ShellSession {
         }
     }
 
-    private func switched(
+    private func applySwitch(
         _ isOn: Bool, _ choice: ClientCommand.Switch, _ command: String, _ description: String
     ) -> Bool {
         switch choice {
@@ -88,7 +88,7 @@ extension ShellSession {
         case .off:
             if isOn { printLine("Disabled \(description).") } else { reportError("\(description) is not enabled.") }
             return false
-        case .toggle: return switched(isOn, isOn ? .off : .on, command, description)
+        case .toggle: return applySwitch(isOn, isOn ? .off : .on, command, description)
         case .value: break
         }
         return isOn
@@ -99,7 +99,7 @@ extension ShellSession {
             settings.isPaging = true
             settings.pageSize = Int32(clamping: count)
         } else {
-            settings.isPaging = switched(settings.isPaging, choice, "PAGING", "Query paging")
+            settings.isPaging = applySwitch(settings.isPaging, choice, "PAGING", "Query paging")
         }
         if settings.isPaging {
             printLine("Page size: \(settings.pageSize)")
@@ -114,14 +114,14 @@ extension ShellSession {
             if let capturePath {
                 return reportError("Already capturing output to \(capturePath). Use CAPTURE OFF to disable.")
             }
-            let full: String = expandingTilde(path)
+            let expandedPath: String = expandingTilde(path)
             do {
-                try files.append([], to: full)
+                try files.append([], to: expandedPath)
             } catch {
-                return reportError("Could not open '\(full)' for append: \(error)")
+                return reportError("Could not open '\(expandedPath)' for append: \(error)")
             }
-            capturePath = full
-            printLine("Now capturing query output to '\(full)'.")
+            capturePath = expandedPath
+            printLine("Now capturing query output to '\(expandedPath)'.")
         case .captureOff:
             if capturePath == nil { return reportError("Not currently capturing output.") }
             capturePath = nil
@@ -133,19 +133,19 @@ extension ShellSession {
     }
 
     private func runFile(_ path: String) async {
-        let full: String = expandingTilde(path)
+        let expandedPath: String = expandingTilde(path)
         guard sourceDepth < ShellSession.sourceLimit else {
-            return reportError("Could not open '\(full)': more than \(ShellSession.sourceLimit) nested SOURCE files")
+            return reportError("Could not open '\(expandedPath)': more than \(ShellSession.sourceLimit) nested SOURCE files")
         }
         let contents: [UInt8]
         do {
-            contents = try files.read(full)
+            contents = try files.read(expandedPath)
         } catch {
-            return reportError("Could not open '\(full)': \(error)")
+            return reportError("Could not open '\(expandedPath)': \(error)")
         }
         let outerLocation: String? = errorLocation
         sourceDepth += 1
-        _ = await runScript(contents, source: full, isArgument: false)
+        _ = await runScript(contents, source: expandedPath, isArgument: false)
         sourceDepth -= 1
         errorLocation = outerLocation
     }
@@ -191,7 +191,7 @@ extension ShellSession {
             return ServerNames(
                 cluster: try row["cluster_name", as: String.self] ?? "",
                 release: try row["release_version", as: String.self] ?? "",
-                language: try row["cql_version", as: String.self] ?? "")
+                cqlVersion: try row["cql_version", as: String.self] ?? "")
         } catch {
             reportError(ErrorText.text(error))
             return nil
@@ -225,7 +225,7 @@ extension ShellSession {
         guard let names = await serverNames() else { return }
         let version: String = (client?.version).map { "v\($0.rawValue)" } ?? "unknown"
         printLine(
-            "[martlet \(options.shellVersion) | Cassandra \(names.release) | CQL spec \(names.language) | "
+            "[martlet \(options.shellVersion) | Cassandra \(names.release) | CQL spec \(names.cqlVersion) | "
                 + "Native protocol \(version)]")
     }
 }

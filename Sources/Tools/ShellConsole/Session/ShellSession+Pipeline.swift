@@ -46,7 +46,7 @@ extension ShellSession {
         {
             await finish(first)
         }
-        let (text, options, answer): (String, QueryOptions, StatementResultBox) = (
+        let (text, options, resultBox): (String, QueryOptions, StatementResultBox) = (
             entry.text, queryOptions, StatementResultBox()
         )
         let work: any BackgroundWork = host.background.run("statement", on: host.loops[0]) {
@@ -56,13 +56,13 @@ extension ShellSession {
             } catch {
                 result = .failure(error)
             }
-            answer.result.withLock { $0 = result }
+            resultBox.result.withLock { $0 = result }
         }
         inFlightByteCount += byteCount
         inFlight.append(
             StatementInFlight(
                 text: text, location: source.map { "\($0):\(entry.line):" }, options: options, work: work,
-                resultBox: answer))
+                resultBox: resultBox))
         return true
     }
 

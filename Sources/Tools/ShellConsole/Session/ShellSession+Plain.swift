@@ -6,10 +6,10 @@ import Shell
 /// Machine-readable results: CSV or JSON, with nothing else on standard output.
 extension ShellSession {
     func showPlain(
-        _ first: QueryResult, _ statement: String, _ sent: QueryOptions, _ shown: inout ResultDisplayState
+        _ first: QueryResult, _ statement: String, _ requestOptions: QueryOptions, _ displayState: inout ResultDisplayState
     ) async throws {
         var page: QueryResult = first
-        var next: QueryOptions = sent
+        var next: QueryOptions = requestOptions
         if options.resultFormat == .csv { show(PlainRows.header(first.rows)) }
         var losses: CopyLosses = CopyLosses(CopyOptions())
         defer { for line in losses.warnings { terminal.writeError(line) } }
@@ -25,7 +25,7 @@ extension ShellSession {
             guard let state = page.pagingState, let client, capturePath != nil || !terminal.isOutputLost else { return }
             next.pagingState = state
             page = try await client.query(statement, options: next)
-            shown.add(page)
+            displayState.add(page)
         }
     }
 }

@@ -11,29 +11,29 @@ extension ShellSession {
         let started: UInt64 = host.time.monotonicNanoseconds
         do {
             let isTraced: Bool = settings.isTracing && !readsTraces(statement)
-            let sent: QueryOptions = queryOptions
-            let result = try await client.query(statement, options: sent, isTraced: isTraced)
+            let requestOptions: QueryOptions = queryOptions
+            let result = try await client.query(statement, options: requestOptions, isTraced: isTraced)
             if case .schemaChange = result.outcome { schema = SchemaNames(client) }
-            var shown = ResultDisplayState(result)
+            var displayState = ResultDisplayState(result)
             if case .rows(let rows) = result.outcome {
                 if options.resultFormat != .table {
-                    try await showPlain(result, statement, sent, &shown)
+                    try await showPlain(result, statement, requestOptions, &displayState)
                 } else if ShellSession.isQuery(statement) {
-                    try await showPages(result, statement, sent, isTraced: isTraced, &shown)
+                    try await showPages(result, statement, requestOptions, isTraced: isTraced, &displayState)
                 } else {
                     // A conditional statement or a query plan: no count of rows.
                     show("\n")
-                    _ = await show(rows, hasHeader: true, firstNumber: 1, &shown)
+                    _ = await show(rows, hasHeader: true, firstNumber: 1, &displayState)
                 }
             }
             if settings.showsElapsed {
-                let elapsed: UInt64 = host.time.monotonicNanoseconds &- started &- shown.displayNanoseconds
+                let elapsed: UInt64 = host.time.monotonicNanoseconds &- started &- displayState.displayNanoseconds
                 showSupplement(
                     "(\(ClockText.milliseconds(nanoseconds: elapsed, hasFraction: isInteractive && screenWidth != nil))ms elapsed)\n"
                 )
             }
-            showWarnings(shown.warnings)
-            for identifier in shown.tracingIDs where !(isInteractive && Task.isCancelled) {
+            showWarnings(displayState.warnings)
+            for identifier in displayState.tracingIDs where !(isInteractive && Task.isCancelled) {
                 guard await showTrace(identifier, isPartial: false) else { break }
             }
         } catch {
@@ -83,41 +83,41 @@ extension ShellSession {
     }
 
     private func showPages(
-        _ first: QueryResult, _ statement: String, _ sent: QueryOptions, isTraced: Bool,
-        _ shown: inout ResultDisplayState
+        _ first: QueryResult, _ statement: String, _ requestOptions: QueryOptions, isTraced: Bool,
+        _ displayState: inout ResultDisplayState
     ) async throws {
         var page: QueryResult = first
-        var next: QueryOptions = sent
+        var next: QueryOptions = requestOptions
         var count = 0
         show("\n")
         while true {
             let rows: ResultRows = page.rows
             if !rows.isEmpty || count == 0 && page.pagingState == nil {
                 let wantsMore: Bool = await show(
-                    rows, hasHeader: count == 0 || isInteractive, firstNumber: count + 1, &shown)
+                    rows, hasHeader: count == 0 || isInteractive, firstNumber: count + 1, &displayState)
                 count += rows.count
                 guard wantsMore else { return show("(stopped after fetching \(count) rows)\n") }
             }
             guard let state = page.pagingState, let client, capturePath != nil || !terminal.isOutputLost else { break }
-            if isInteractive, capturePath == nil, await !asksForMore(&shown) {
+            if isInteractive, capturePath == nil, await !asksForMore(&displayState) {
                 return show("(stopped after fetching \(count) rows)\n")
             }
             next.pagingState = state
             page = try await client.query(statement, options: next, isTraced: isTraced)
-            shown.add(page)
+            displayState.add(page)
         }
         show((isInteractive ? "" : "\n") + "(\(count) rows)\n")
     }
 
     /// Waits for the user to request the next page. Returns false if the user quits.
-    private func asksForMore(_ shown: inout ResultDisplayState) async -> Bool {
+    private func asksForMore(_ displayState: inout ResultDisplayState) async -> Bool {
         if heldOutput?.isFull == false { return true }
         if heldOutput == nil, let height = pager?.height {
             if settings.pageSize < height { pager?.pause() }
             return true
         }
         let started: UInt64 = host.time.monotonicNanoseconds
-        defer { shown.displayNanoseconds += host.time.monotonicNanoseconds &- started }
+        defer { displayState.displayNanoseconds += host.time.monotonicNanoseconds &- started }
         await showHeldOutput()
         if Task.isCancelled { return false }
         terminal.write("---MORE---")
@@ -130,8 +130,8 @@ extension ShellSession {
         terminal.leaveRawMode()
         terminal.write("\n")
         if keys.first == 0x03 { _ = running.interrupt() }
-        let ends: [UInt8] = [UInt8(ascii: "q"), UInt8(ascii: "Q"), 0x03, 0x04]
-        return keys.first.map { !ends.contains($0) } ?? false
+        let quitKeys: [UInt8] = [UInt8(ascii: "q"), UInt8(ascii: "Q"), 0x03, 0x04]
+        return keys.first.map { !quitKeys.contains($0) } ?? false
     }
 
     func table(of rows: ResultRows) async -> ResultTable {
@@ -141,12 +141,12 @@ extension ShellSession {
     }
 
     /// Shows one page of a result; false if the user quit the pager.
-    private func show(_ rows: ResultRows, hasHeader: Bool, firstNumber: Int, _ shown: inout ResultDisplayState) async
+    private func show(_ rows: ResultRows, hasHeader: Bool, firstNumber: Int, _ displayState: inout ResultDisplayState) async
         -> Bool
     {
         let started: UInt64 = host.time.monotonicNanoseconds
-        defer { shown.displayNanoseconds += host.time.monotonicNanoseconds &- started }
-        let text: String = draw(await table(of: rows), hasHeader: hasHeader, firstNumber: firstNumber, &shown)
+        defer { displayState.displayNanoseconds += host.time.monotonicNanoseconds &- started }
+        let text: String = draw(await table(of: rows), hasHeader: hasHeader, firstNumber: firstNumber, &displayState)
         return show(table: text, isFitted: settings.isExpanded || settings.isExpandedWhenWide)
     }
 
@@ -160,7 +160,7 @@ extension ShellSession {
         return true
     }
 
-    private func draw(_ table: ResultTable, hasHeader: Bool, firstNumber: Int, _ shown: inout ResultDisplayState)
+    private func draw(_ table: ResultTable, hasHeader: Bool, firstNumber: Int, _ displayState: inout ResultDisplayState)
         -> String
     {
         if settings.isExpanded, !table.rows.isEmpty {
@@ -170,11 +170,11 @@ extension ShellSession {
             if let plan = PlanTree(table) { return plan.drawn(fitting: width) }
             // Scripts parse the rows of -e and -f even on a terminal, for example through `docker exec -t`.
             if isInteractive {
-                shown.hasFittedPage = true
+                displayState.hasFittedPage = true
                 return table.drawn(fitting: width, firstNumber: firstNumber)
             }
         }
-        return table.drawn(hasHeader: hasHeader || shown.hasFittedPage, hasLastBlank: isInteractive)
+        return table.drawn(hasHeader: hasHeader || displayState.hasFittedPage, hasLastBlank: isInteractive)
     }
 
     /// Returns the kind of each column, which determines the color of its name.

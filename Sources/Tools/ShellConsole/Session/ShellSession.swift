@@ -34,7 +34,7 @@ package actor ShellSession: CopySession {
     struct ServerNames {
         var cluster: String
         var release: String
-        var language: String
+        var cqlVersion: String
     }
 
     package nonisolated let options: ShellOptions
@@ -242,8 +242,8 @@ package actor ShellSession: CopySession {
     }
 
     private func run(_ prefix: LevelPrefix) async {
-        let former: Settings = settings
-        defer { settings = former }
+        let savedSettings: Settings = settings
+        defer { settings = savedSettings }
         for command in prefix.commands {
             switch command {
             case .consistency(let level?): settings.consistency = level

@@ -29,8 +29,8 @@ struct TraceReader {
         while true {
             found = try await readTrace(identifier)
             if found?.microseconds != nil || isPartial { return found }
-            let passed = Duration.nanoseconds(Int64(clamping: time.monotonicNanoseconds &- start))
-            if passed >= waitLimit { return found }
+            let elapsed = Duration.nanoseconds(Int64(clamping: time.monotonicNanoseconds &- start))
+            if elapsed >= waitLimit { return found }
             try await time.sleep(for: pause)
             pause = min(pause * 2, .milliseconds(500))
         }
