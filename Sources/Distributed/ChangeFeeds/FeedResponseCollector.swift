@@ -14,35 +14,35 @@ final class FeedResponseCollector: Awaited<Bool>, @unchecked Sendable {
         on loop: any Loop
     ) async -> [NodeID: Result<[UInt8], MessageFailure>] {
         if requests.isEmpty { return [:] }
-        let (fanout, count): (FeedResponseCollector, Int) = (FeedResponseCollector(), requests.count)
+        let (collector, count): (FeedResponseCollector, Int) = (FeedResponseCollector(), requests.count)
         for (target, body) in requests {
             node.services.host.background.run("ask about changes", on: loop) {
                 let outcome: Result<[UInt8], MessageFailure>
                 do throws(MessageFailure) {
                     outcome = .success(try await node.services.messages.request(verb, body, to: target, timeout: timeout))
                 } catch { outcome = .failure(error) }
-                fanout.outcomes[target] = outcome
-                if fanout.outcomes.count == count { fanout.finish(true) }
+                collector.outcomes[target] = outcome
+                if collector.outcomes.count == count { collector.finish(true) }
             }
         }
         // A node that is stopping starts no work, and its requests to itself have no timeout.
-        let timer: any LoopTimer = loop.schedule(after: timeout) { fanout.finish(false) }
+        let timer: any LoopTimer = loop.schedule(after: timeout) { collector.finish(false) }
         defer { timer.cancel() }
-        _ = await fanout.wait()
-        return fanout.outcomes
+        _ = await collector.wait()
+        return collector.outcomes
     }
 }
 
 extension ClusterView {
     /// Whether a node is worth waiting for.
-    func responds(_ node: NodeID) -> Bool { node == local || liveness.isAlive(node) && !messages.isSilent(node) }
+    func isResponsive(_ node: NodeID) -> Bool { node == local || liveness.isAlive(node) && !messages.isSilent(node) }
 }
 
 extension ReplicaPlan {
     /// The positions of the replicas for which a condition holds.
-    func positions(where holds: (NodeID) -> Bool) -> UInt64 {
+    func positions(where predicate: (NodeID) -> Bool) -> UInt64 {
         (0..<min(set.count, ConsistencyRequirement.maximumReplicaCount)).reduce(0) {
-            holds(set.node(at: $1)) ? $0 | 1 << UInt64($1) : $0
+            predicate(set.node(at: $1)) ? $0 | 1 << UInt64($1) : $0
         }
     }
 

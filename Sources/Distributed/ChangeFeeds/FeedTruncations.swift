@@ -33,7 +33,7 @@ struct FeedTruncations: Sendable {
             // Twice, because a statement on one node can start a write on another, such as a counter's leader.
             for _ in 0..<2 { try await drain(members, closing, until: deadline) }
         } catch {
-            _ = await requestStatus(members.filter(node.shards[0].view.responds), opening)
+            _ = await requestStatus(members.filter(node.shards[0].view.isResponsive), opening)
             throw error
         }
         let renewal: any BackgroundWork = host.background.run("hold back writes", on: host.loops[0]) {
@@ -101,12 +101,12 @@ struct FeedTruncations: Sendable {
         while let table = remaining.first {
             // No table has this ID, so the request advances no clock.
             let request: StatusRequest = StatusRequest(log: UUID(high: 0, low: 0), base: table.id, time: 0)
-            let answers: [NodeID: FeedStatus] = await requestStatus(asked, request)
+            let responses: [NodeID: FeedStatus] = await requestStatus(asked, request)
             // Every member takes part in a truncation, so the silent ones are not needed.
-            asked.removeAll { answers[$0] == nil }
+            asked.removeAll { responses[$0] == nil }
             let isTruncating: Bool =
-                node.truncation.isTruncating(table.id) || answers.values.contains(where: \.isTruncating)
-            if let stamp = answers.values.map(\.truncation).max(), !isTruncating {
+                node.truncation.isTruncating(table.id) || responses.values.contains(where: \.isTruncating)
+            if let stamp = responses.values.map(\.truncation).max(), !isTruncating {
                 let times: TruncationTimes = node.services.truncations
                 if stamp > times.started(table.id) { try await times.adopt(stamp, of: table.id) }
             } else if retryCount < FeedTruncations.retryLimit {

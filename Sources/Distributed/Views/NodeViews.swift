@@ -122,9 +122,9 @@ package final class NodeViews: @unchecked Sendable {
             let members: [NodeID] = registry.members
             let request: [UInt8] = StatusRequest(view: view, kind: .buildStatus).bytes
             let results: [Result<BuildProgress, any Error>] = await registry.concurrently(members) { member in
-                let answer: [UInt8] = try await registry.sendRequest(
+                let response: [UInt8] = try await registry.sendRequest(
                     member, .viewStatus, request, timeout: CheckRun.statusTimeout)
-                var reader: ByteReader = ByteReader(answer.span.bytes)
+                var reader: ByteReader = ByteReader(response.span.bytes)
                 return try BuildProgress(from: &reader)
             }
             return Array(zip(members, results))

@@ -27,7 +27,7 @@ struct FeedQuorum {
 
     private static let attemptLimit: Int = 6
     /// A replica returns at least this many changes, in case the others have few.
-    private static let smallestShare: Int = 256
+    private static let minimumChangeCount: Int = 256
 
     /// Splits `tokens` into ring ranges with their replica plans, in ascending order.
     func parts(of tokens: ClosedRange<Token>) throws -> [Part] {
@@ -46,7 +46,7 @@ struct FeedQuorum {
     }
 
     /// Whether a datacenter has all replicas of some tokens.
-    func isAll(in datacenter: String, _ tokens: ClosedRange<Token>) throws -> Bool {
+    func hasAllReplicas(in datacenter: String, _ tokens: ClosedRange<Token>) throws -> Bool {
         try parts(of: tokens).allSatisfy { part in
             (0..<part.plan.set.count).allSatisfy { part.plan.set.datacenter(at: $0) == datacenter }
         }
@@ -82,26 +82,26 @@ struct FeedQuorum {
             let request: ReadRequest = ReadRequest(
                 log: position.log, placementEpoch: shard.view.placementEpoch, start: position.nextTime,
                 through: through,
-                limit: min(limit, max(FeedQuorum.smallestShare, share)), tokens: tokens)
+                limit: min(limit, max(FeedQuorum.minimumChangeCount, share)), tokens: tokens)
             return (target, request.bytes)
         }
         let results: [NodeID: Result<[UInt8], MessageFailure>] = await FeedResponseCollector.send(
             .changeRead, requests, timeout: timeout, node, on: shard.replica.store.loop)
-        var answers: [NodeID: ChangeReadResponse] = [:]
+        var responses: [NodeID: ChangeReadResponse] = [:]
         var failures: [NodeID: ReplicaFailure] = [:]
         for (target, result) in results {
             switch result {
-            case .success(let bytes): answers[target] = try ChangeReadResponse(bytes)
+            case .success(let bytes): responses[target] = try ChangeReadResponse(bytes)
             case .failure(.refused(_, let code, _)): failures[target] = ReplicaFailure(rawValue: code) ?? .unknown
             case .failure: break
             }
         }
-        for part in parts { try check(part, answers, failures, from: position.nextTime) }
-        var outcome: Outcome = Outcome(through: answers.values.reduce(through) { min($0, $1.through) })
-        for (target, answer) in answers.sorted(by: { $0.key < $1.key }) {
+        for part in parts { try check(part, responses, failures, from: position.nextTime) }
+        var outcome: Outcome = Outcome(through: responses.values.reduce(through) { min($0, $1.through) })
+        for (target, response) in responses.sorted(by: { $0.key < $1.key }) {
             outcome.nodes.insert(target)
-            outcome.schemaEpoch = max(outcome.schemaEpoch, answer.schemaEpoch)
-            for (time, bytes) in answer.records where time <= outcome.through {
+            outcome.schemaEpoch = max(outcome.schemaEpoch, response.schemaEpoch)
+            for (time, bytes) in response.records where time <= outcome.through {
                 outcome.records.append(try ChangeRecord(bytes.span.bytes))
             }
         }
@@ -128,17 +128,17 @@ struct FeedQuorum {
     }
 
     private func check(
-        _ part: Part, _ answers: [NodeID: ChangeReadResponse], _ failures: [NodeID: ReplicaFailure], from: Int64
+        _ part: Part, _ responses: [NodeID: ChangeReadResponse], _ failures: [NodeID: ReplicaFailure], from: Int64
     )
         throws
     {
         let plan: ReplicaPlan = part.plan
-        let complete: UInt64 = plan.positions { answers[$0]?.incomplete.intersects(part.tokens) == false }
-        let expired: UInt64 = plan.positions { answers[$0].map { $0.horizon >= from } ?? false }
+        let complete: UInt64 = plan.positions { responses[$0]?.incomplete.intersects(part.tokens) == false }
+        let expired: UInt64 = plan.positions { responses[$0].map { $0.horizon >= from } ?? false }
         guard let missing = shortage(plan, complete & ~expired) else { return }
         if expired != 0, shortage(plan, plan.allPositions & ~expired) != nil { throw FeedFailure.expired }
         var reasons: [NodeID: ReplicaFailure] = failures.filter { plan.set.contains($0.key) }
-        for target in plan.nodes(at: ~complete | expired) where answers[target] != nil { reasons[target] = .unknown }
+        for target in plan.nodes(at: ~complete | expired) where responses[target] != nil { reasons[target] = .unknown }
         throw reasons.isEmpty
             ? CoordinationFailure.readTimedOut(
                 level, received: missing.alive, required: missing.required, hasData: false)

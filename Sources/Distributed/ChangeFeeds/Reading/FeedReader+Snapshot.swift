@@ -19,7 +19,7 @@ extension FeedReader {
         }
         let closing: FeedQuorum.Outcome = try await quorum.read(
             after: position, through: position.time, limit: 1, silent: silent)
-        try await reachSchema(closing.schemaEpoch)
+        try await waitForSchema(closing.schemaEpoch)
         let last: Token = position.tokens.upperBound
         for part in first <= last ? try quorum.parts(of: first...last) : [] {
             if resumed == nil { page.position.snapshot = .from(part.tokens.lowerBound) }

@@ -46,7 +46,7 @@ package struct FeedReader {
     /// A node that takes longer counts as failed, and the changes that it is sending may be repeated.
     private static let statusTimeout: Duration = .seconds(2)
     /// How long a read waits for writes in flight. A replica that hangs holds them for the write timeout.
-    private static let settleWait: Duration = .seconds(3)
+    private static let settleTimeout: Duration = .seconds(3)
     private static let maximumPollInterval: Duration = .milliseconds(100)
 
     package init(
@@ -67,11 +67,11 @@ package struct FeedReader {
     package mutating func read(stopsWaiting: () -> Bool = { false }) async throws -> FeedPage {
         var deadline: Duration = now + request.wait
         var eventCount: UInt32 = try feed().eventCount
-        var status: FeedStatus = try await probe()
+        var status: FeedStatus = try await fetchStatus()
         var page: FeedPage = FeedPage(after: try await start(&status), limit: request.limit)
         if page.isFull { return page }
         if page.position.snapshot != nil { return try await readSnapshot(into: page) }
-        var pause: Duration = .milliseconds(5)
+        var pollInterval: Duration = .milliseconds(5)
         while true {
             if stopsWaiting() { deadline = now }
             let (seen, next): (ChangeRecord.History, Int64) = (page.position.history, page.position.nextTime)
@@ -83,10 +83,10 @@ package struct FeedReader {
                 try await fill(&page, status, history)
                 if !page.events.isEmpty || !page.isCaughtUp || now >= deadline { return page }
             }
-            try await time.sleep(for: max(.zero, min(pause, deadline - now)))
-            pause = min(pause * 2, FeedReader.maximumPollInterval)
+            try await time.sleep(for: max(.zero, min(pollInterval, deadline - now)))
+            pollInterval = min(pollInterval * 2, FeedReader.maximumPollInterval)
             eventCount = try feed().eventCount
-            status = try await probe()
+            status = try await fetchStatus()
         }
     }
 
@@ -94,11 +94,11 @@ package struct FeedReader {
         async throws
     {
         // A reader with a backlog need not wait for the writes in flight.
-        let hasBacklog: Bool = .microseconds(status.settled - page.position.time) > FeedReader.settleWait
-        var through: Int64 = hasBacklog ? status.settled : try await settle(status)
+        let hasBacklog: Bool = .microseconds(status.settled - page.position.time) > FeedReader.settleTimeout
+        var through: Int64 = hasBacklog ? status.settled : try await waitUntilSettled(status)
         guard try await add(to: &page, through: through) else { return }
         if hasBacklog, through < status.newest {
-            through = try await settle(status)
+            through = try await waitUntilSettled(status)
             guard try await add(to: &page, through: through) else { return }
         }
         if through >= status.newest { page.isCaughtUp = try page.addEvents(upTo: history, of: feed()) }
@@ -108,7 +108,7 @@ package struct FeedReader {
     private func add(to page: inout FeedPage, through: Int64) async throws -> Bool {
         let outcome: FeedQuorum.Outcome = try await quorum.read(
             after: page.position, through: through, limit: max(1, request.limit - page.events.count), silent: silent)
-        try await reachSchema(outcome.schemaEpoch)
+        try await waitForSchema(outcome.schemaEpoch)
         return try page.add(records(of: outcome), through: outcome.through, of: feed()) && outcome.through == through
     }
 
@@ -124,31 +124,31 @@ package struct FeedReader {
     }
 
     /// Waits for a schema epoch, because changes can have columns that this node does not know yet.
-    func reachSchema(_ epoch: UInt64) async throws(CoordinationFailure) {
+    func waitForSchema(_ epoch: UInt64) async throws(CoordinationFailure) {
         do { try await quorum.shard.replica.waitForSchema(epoch) } catch {
             throw .readTimedOut(request.level, received: 0, required: 1, hasData: false)
         }
     }
 
     /// Waits until the newest change of a status is settled, and returns the settled time.
-    private mutating func settle(_ status: FeedStatus) async throws -> Int64 {
-        let deadline: Duration = now + min(FeedReader.settleWait, request.timeout)
-        var (settled, pause): (Int64, Duration) = (status.settled, .milliseconds(1))
+    private mutating func waitUntilSettled(_ status: FeedStatus) async throws -> Int64 {
+        let deadline: Duration = now + min(FeedReader.settleTimeout, request.timeout)
+        var (settled, pollInterval): (Int64, Duration) = (status.settled, .milliseconds(1))
         while settled < status.newest, now < deadline {
-            try await time.sleep(for: pause)
-            pause = min(pause * 2, FeedReader.maximumPollInterval)
-            settled = try await probe().settled
+            try await time.sleep(for: pollInterval)
+            pollInterval = min(pollInterval * 2, FeedReader.maximumPollInterval)
+            settled = try await fetchStatus().settled
         }
         return settled
     }
 
     /// Waits for a status from after the end of its truncation. Returns false if that takes too long.
     private mutating func waitForTruncation(_ status: inout FeedStatus) async throws -> Bool {
-        let deadline: Duration = now + min(FeedReader.settleWait, request.timeout)
+        let deadline: Duration = now + min(FeedReader.settleTimeout, request.timeout)
         repeat {
             let earlier: FeedStatus = status
             if earlier.isTruncating { try await time.sleep(for: FeedReader.maximumPollInterval) }
-            status = try await probe()
+            status = try await fetchStatus()
             if !earlier.isTruncating, status.truncation <= earlier.truncation { return true }
         } while now < deadline
         return false
@@ -159,8 +159,8 @@ package struct FeedReader {
     private mutating func settleBetweenTruncations(_ status: inout FeedStatus) async throws -> Int64 {
         let deadline: Duration = now + request.timeout
         while true {
-            let settled: Int64 = try await settle(status)
-            let later: FeedStatus = try await probe()
+            let settled: Int64 = try await waitUntilSettled(status)
+            let later: FeedStatus = try await fetchStatus()
             // An old write in flight can hold the time back before changes that the truncation has removed.
             let isPast: Bool = status.truncation == 0 || settled >= status.newest
             if isPast, !status.isTruncating, !later.isTruncating, later.truncation <= status.truncation {
@@ -178,7 +178,7 @@ package struct FeedReader {
     ///
     /// Nodes respond at different moments. If one reports a new truncation, the others may have responded before a
     /// write that preceded it, so all are queried again.
-    private mutating func probe() async throws -> FeedStatus {
+    private mutating func fetchStatus() async throws -> FeedStatus {
         while true {
             var known: Int64 = latestTruncation
             if case .after(let position) = request.start { known = max(known, position.history.truncation) }
@@ -193,14 +193,14 @@ package struct FeedReader {
         let view: ClusterView = quorum.shard.view
         let members: [NodeID] = view.topology.members.filter { $0.state != .left }.map(\.id)
         let body: [UInt8] = StatusRequest(log: log, base: base.id, time: max(latestTime, view.clock.data.agreed)).bytes
-        let answers: [NodeID: [UInt8]] = await FeedResponseCollector.send(
-            .changeStatus, members.filter(view.responds).map { ($0, body) },
+        let responses: [NodeID: [UInt8]] = await FeedResponseCollector.send(
+            .changeStatus, members.filter(view.isResponsive).map { ($0, body) },
             timeout: min(FeedReader.statusTimeout, request.timeout), quorum.node, on: quorum.shard.replica.store.loop
         ).compactMapValues { try? $0.get() }
-        silent = Set(members).subtracting(answers.keys)
+        silent = Set(members).subtracting(responses.keys)
         // The newest change is known for certain only if a quorum of each range has responded.
         if !silent.isEmpty { try quorum.requireQuorums(of: request.tokens ?? startTokens, without: silent) }
-        let statuses: [FeedStatus] = try answers.values.map { try FeedStatus($0) }
+        let statuses: [FeedStatus] = try responses.values.map { try FeedStatus($0) }
         guard let first = statuses.first else {
             throw CoordinationFailure.unavailable(request.level, required: 1, alive: 0)
         }
@@ -224,7 +224,7 @@ package struct FeedReader {
         let feed: ChangeFeed = try feed()
         var position: FeedPosition
         switch request.start {
-        case .after(let given): position = given
+        case .after(let resumePosition): position = resumePosition
         case .oldest: position = self.position(at: status.horizon, in: feed, status)
         case .time(let time):
             if feed.lostAt > 0, time <= feed.lostAt { throw FeedFailure.expired }
@@ -252,7 +252,7 @@ package struct FeedReader {
             (position.snapshot, position.hasTombstones) = (.from(position.tokens.lowerBound), hasTombstones)
         }
         let datacenter: String? = try quorum.soleDatacenter(of: position.tokens)
-        if let bound = position.datacenter, bound != datacenter, try !quorum.isAll(in: bound, position.tokens) {
+        if let bound = position.datacenter, bound != datacenter, try !quorum.hasAllReplicas(in: bound, position.tokens) {
             throw FeedFailure.otherDatacenter(bound)
         }
         position.datacenter = datacenter
@@ -271,7 +271,7 @@ package struct FeedReader {
     private mutating func lastTruncation(before position: FeedPosition, _ status: FeedStatus) async throws -> Int64 {
         let assumed: Int64 = position.history.truncation
         guard assumed > 0, assumed == status.truncation, isTruncationKnownToAll else { return assumed }
-        let through: Int64 = try await settle(status)
+        let through: Int64 = try await waitUntilSettled(status)
         let outcome: FeedQuorum.Outcome = try await quorum.read(
             after: position, through: through, limit: 1, silent: silent)
         return try FeedPage.merged(records(of: outcome)).reduce(assumed) { min($0, $1.history.truncation) }

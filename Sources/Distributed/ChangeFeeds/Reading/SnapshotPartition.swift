@@ -27,7 +27,7 @@ struct SnapshotPartition {
     private let partition: FeedEvent.Partition
     private let token: Token
     /// How far earlier pages have read this partition.
-    private var passed: (clustering: [UInt8], stage: SnapshotStage)?
+    private var resumePoint: (clustering: [UInt8], stage: SnapshotStage)?
     private var ranges: ArraySlice<RangeDeletion>
     /// The furthest end of the range deletions returned so far.
     private var rangeEnd: [UInt8]
@@ -38,7 +38,7 @@ struct SnapshotPartition {
         ranges = cursor.rangeDeletions[...]
         rangeEnd = position?.rangeEnd(in: [UInt8](cursor.key)) ?? []
         if case .after(let mark, let stage, _) = position, mark.key == partition.key, let clustering = mark.clustering {
-            passed = (clustering, stage)
+            resumePoint = (clustering, stage)
         }
         if !cursor.partitionDeletion.isNone {
             add(.partitionDeletion(partition, cursor.partitionDeletion), at: [], .partitionDeletion, to: &items)
@@ -73,9 +73,9 @@ struct SnapshotPartition {
             let content: FeedEvent.Content = .rangeDeletion(partition, range)
             if isUnread(range.start, .rangeDeletion) {
                 items.append(item(content, at: range.start, .rangeDeletion))
-            } else if reachesFurther, let passed {
+            } else if reachesFurther, let resumePoint {
                 // Other replicas may have split it, so that earlier pages had only its beginning.
-                items.append(item(content, at: passed.clustering, passed.stage))
+                items.append(item(content, at: resumePoint.clustering, resumePoint.stage))
             }
         }
     }
@@ -87,9 +87,9 @@ struct SnapshotPartition {
     }
 
     private func isUnread(_ clustering: [UInt8], _ stage: SnapshotStage) -> Bool {
-        guard let passed else { return true }
-        let order: Int = ByteOrder.compare(clustering, passed.clustering)
-        return order == 0 ? stage.follows(passed.stage) : order > 0
+        guard let resumePoint else { return true }
+        let order: Int = ByteOrder.compare(clustering, resumePoint.clustering)
+        return order == 0 ? stage.follows(resumePoint.stage) : order > 0
     }
 
     private func item(_ content: FeedEvent.Content, at clustering: [UInt8], _ stage: SnapshotStage) -> Item {

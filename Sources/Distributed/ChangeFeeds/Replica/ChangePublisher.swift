@@ -24,13 +24,13 @@ struct ChangePublisher {
             guard let table = node.tables.find(log), let plan = try? shard.view.plan(for: table, record.token) else {
                 return nil
             }
-            let targets: UInt64 = plan.positions(where: shard.view.responds)
+            let targets: UInt64 = plan.positions(where: shard.view.isResponsive)
             let body: [UInt8] = PublishRequest(log: log, placementEpoch: plan.placement, record: record).bytes
-            let answers: [NodeID: [UInt8]] = await FeedResponseCollector.send(
+            let responses: [NodeID: [UInt8]] = await FeedResponseCollector.send(
                 .changePublish, plan.nodes(at: targets).map { ($0, body) }, timeout: ChangePublisher.timeout, node,
                 on: shard.replica.store.loop
             ).compactMapValues { try? $0.get() }
-            let stored: UInt64 = plan.positions { answers[$0] == [] }
+            let stored: UInt64 = plan.positions { responses[$0] == [] }
             let (global, local): (ConsistencyRequirement, ConsistencyRequirement) = (
                 plan.writeRule(.quorum), plan.writeRule(.localQuorum)
             )
@@ -38,7 +38,7 @@ struct ChangePublisher {
                 if global.isMet(by: stored) { return .quorum }
                 return local.isMet(by: stored) ? .localQuorum : nil
             }
-            if let closed = answers.values.compactMap(ChangePublisher.closedTime).max() {
+            if let closed = responses.values.compactMap(ChangePublisher.closedTime).max() {
                 let time: Int64 = closed + Int64(attempt) * ChangePublisher.leadMicroseconds
                 record.stamp.time = clock.next(atLeast: time, isHeld: false)
             } else {
@@ -48,8 +48,8 @@ struct ChangePublisher {
         return nil
     }
 
-    private static func closedTime(in answer: [UInt8]) -> Int64? {
-        var reader: ByteReader = ByteReader(answer.span.bytes)
+    private static func closedTime(in response: [UInt8]) -> Int64? {
+        var reader: ByteReader = ByteReader(response.span.bytes)
         return try? reader.readTime()
     }
 }

@@ -12,12 +12,12 @@ struct ChangeReplica: Sendable {
 
     private static var byteLimit: Int { internalLimit(2 << 20, small: 4 << 10) }
     /// A shard reads at least this many changes, in case the others have few.
-    private static let smallestShare: Int = 256
+    private static let minimumChangeCount: Int = 256
     private static let rowsPerYield: Int = 128
     private static let drainNanoseconds: UInt64 = 1_000_000_000
 
     func status(_ request: StatusRequest) async -> FeedStatus {
-        let isDrained: Bool = await moveGates(request)
+        let isDrained: Bool = await applyGateRequest(request)
         // In this order, every change from before the truncation is at most `newest`.
         let truncation: Int64 = node.services.truncations.started(request.base)
         // Deleted changes count too, or a new position could begin before the horizon.
@@ -35,7 +35,7 @@ struct ChangeReplica: Sendable {
     }
 
     /// Returns false if writes that had passed a closed gate have yet to reach all their replicas.
-    private func moveGates(_ request: StatusRequest) async -> Bool {
+    private func applyGateRequest(_ request: StatusRequest) async -> Bool {
         guard let (lease, isClosed) = request.gate else { return true }
         for shard in node.replica.shards {
             await shard.store.loop.value { () -> Void in
@@ -82,31 +82,31 @@ struct ChangeReplica: Sendable {
         try await ledger.close(request.through)
         let slices: ShardSlices = node.replica.slices
         let shards: [Int] = node.shards.indices.filter { request.tokens.intersects(slices.tokens(of: $0)) }
-        let limit: Int = min(request.limit, max(ChangeReplica.smallestShare, request.limit / max(1, shards.count)))
+        let limit: Int = min(request.limit, max(ChangeReplica.minimumChangeCount, request.limit / max(1, shards.count)))
         let tasks: [LoopWork<ChangeReadResponse, any Error>] = shards.map { index in
             let shard: ShardCoordination = node.shards[index]
             return LoopWork("read changes", on: shard.replica.store.loop, of: node.services.host) {
                 try await ChangeReplica.read(request, limit: limit, on: shard)
             }
         }
-        var answer: ChangeReadResponse = ChangeReadResponse(through: request.through)
+        var response: ChangeReadResponse = ChangeReadResponse(through: request.through)
         for work in tasks {
             let part: ChangeReadResponse = try await work.value()
-            answer.through = min(answer.through, part.through)
-            answer.schemaEpoch = max(answer.schemaEpoch, part.schemaEpoch)
-            answer.incomplete = answer.incomplete.union(part.incomplete)
-            answer.records += part.records
+            response.through = min(response.through, part.through)
+            response.schemaEpoch = max(response.schemaEpoch, part.schemaEpoch)
+            response.incomplete = response.incomplete.union(part.incomplete)
+            response.records += part.records
         }
-        answer.records.sort { $0.time < $1.time }
+        response.records.sort { $0.time < $1.time }
         var byteCount: Int = 0
-        for record in answer.records where byteCount < ChangeReplica.byteLimit {
+        for record in response.records where byteCount < ChangeReplica.byteLimit {
             byteCount += record.bytes.count
-            if byteCount >= ChangeReplica.byteLimit { answer.through = min(answer.through, record.time) }
+            if byteCount >= ChangeReplica.byteLimit { response.through = min(response.through, record.time) }
         }
-        answer.records.removeAll { [through = answer.through] in $0.time > through }
+        response.records.removeAll { [through = response.through] in $0.time > through }
         // Last, because changes can expire during the read.
-        answer.horizon = ledger.clock.horizons[request.log] ?? 0
-        return answer
+        response.horizon = ledger.clock.horizons[request.log] ?? 0
+        return response
     }
 
     private static func read(_ request: ReadRequest, limit: Int, on shard: ShardCoordination) async throws
@@ -117,30 +117,30 @@ struct ChangeReplica: Sendable {
             throw ReplicaError.unknownTable(request.log)
         }
         guard shard.view.placementEpoch == request.placementEpoch else { throw ReplicaError.otherPlacement }
-        var answer: ChangeReadResponse = ChangeReadResponse(
+        var response: ChangeReadResponse = ChangeReadResponse(
             through: request.through, schemaEpoch: shard.replica.schemaEpoch, incomplete: log.incompleteRanges)
-        guard request.start <= request.through else { return answer }
-        let tokens: TokenRanges = TokenRanges(request.tokens.runs.flatMap { answer.incomplete.missing(in: $0) })
-        if tokens.isEmpty { return answer }
+        guard request.start <= request.through else { return response }
+        let tokens: TokenRanges = TokenRanges(request.tokens.runs.flatMap { response.incomplete.missing(in: $0) })
+        if tokens.isEmpty { return response }
         let page: TimelinePage = try await log.timeline(request.start...request.through, in: tokens, limit: limit)
         let position: LogPosition = store.log.lastPosition
-        answer.through = page.through
+        response.through = page.through
         var scratch: ByteWriter = ByteWriter()
         var byteCount: Int = 0
-        for (index, entry) in page.entries.enumerated() where entry.time <= answer.through {
+        for (index, entry) in page.entries.enumerated() where entry.time <= response.through {
             guard let bytes = try await record(at: entry.rowKey, in: log, &scratch) else { continue }
-            answer.records.append((entry.time, bytes))
+            response.records.append((entry.time, bytes))
             byteCount += bytes.count
-            if byteCount >= byteLimit { answer.through = entry.time }
+            if byteCount >= byteLimit { response.through = entry.time }
             if (index + 1) % rowsPerYield == 0 { await Task.yield() }
         }
-        if !answer.records.isEmpty { try await shard.replica.waitUntilDurable(position) }
+        if !response.records.isEmpty { try await shard.replica.waitUntilDurable(position) }
         // Rows that were missing may have been cleaned up, dropped or lost meanwhile.
         guard shard.view.placementEpoch == request.placementEpoch else { throw ReplicaError.otherPlacement }
         if log.isDropped { throw ReplicaError.unknownTable(request.log) }
-        answer.incomplete = answer.incomplete.union(log.incompleteRanges)
-        answer.schemaEpoch = shard.replica.schemaEpoch
-        return answer
+        response.incomplete = response.incomplete.union(log.incompleteRanges)
+        response.schemaEpoch = shard.replica.schemaEpoch
+        return response
     }
 
     private static func record(at rowKey: IndexedRowKey, in log: TableStore, _ scratch: inout ByteWriter) async throws

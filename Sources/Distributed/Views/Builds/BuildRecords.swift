@@ -89,10 +89,10 @@ final class BuildRecords: @unchecked Sendable {
     private var unpublished: BuildProgress? { registry.entries.first { !isPublished($0.build) }?.build }
 
     private func publishNext(_ write: NodeViews.StatusWriter) async throws -> Bool {
-        if let gone = dropped.first {
+        if let droppedBuild = dropped.first {
             // A new view of the same name overwrites the row, which a deletion with the same timestamp would prevent.
-            if !registry.entries.contains(where: { ($0.build.keyspace, $0.build.name) == (gone.keyspace, gone.name) }) {
-                try await write(gone.keyspace, gone.name, nil)
+            if !registry.entries.contains(where: { ($0.build.keyspace, $0.build.name) == (droppedBuild.keyspace, droppedBuild.name) }) {
+                try await write(droppedBuild.keyspace, droppedBuild.name, nil)
             }
             published[dropped.removeFirst().id] = nil
             return true

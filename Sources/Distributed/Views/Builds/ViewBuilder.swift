@@ -101,7 +101,7 @@ final class ViewBuilder: @unchecked Sendable {
         var batches: [ViewBatch] = []
         try await page.decode { key, row in
             guard let update = try projection.project(row, at: key) else {
-                return try oversizedKeys.noteAbsent(row, at: key, from: projection, now: replica.trustedSeconds)
+                return try oversizedKeys.warnIfOversized(row, at: key, from: projection, now: replica.trustedSeconds)
             }
             if update.row.isEmpty { return }
             let mutations: [[UInt8]] = update.mutations(byteLimit: replica.store.log.mutationLimit)

@@ -6,7 +6,7 @@ struct CheckFindings: Equatable, Sendable {
     /// Hashes of the fixed keys, so that a row that several replicas fix concurrently counts once.
     private var keys: Set<UInt64> = []
     /// The number of fixes that did not fit in `keys`.
-    private var furtherCount: Int = 0
+    private var overflowCount: Int = 0
     /// Whether any fix had `RowCorrection.overrides` set.
     private(set) var overrides: Bool = false
 
@@ -14,7 +14,7 @@ struct CheckFindings: Equatable, Sendable {
 
     init() {}
 
-    var fixedRowCount: Int { keys.count + furtherCount }
+    var fixedRowCount: Int { keys.count + overflowCount }
 
     mutating func noteFix(of key: RowKey, overrides: Bool) {
         let bytes: [UInt8] = key.partition + key.clustering
@@ -24,23 +24,23 @@ struct CheckFindings: Equatable, Sendable {
 
     mutating func add(_ other: CheckFindings) {
         for key in other.keys.sorted() { insert(key) }
-        furtherCount += other.furtherCount
+        overflowCount += other.overflowCount
         if other.overrides { overrides = true }
     }
 
     private mutating func insert(_ key: UInt64) {
-        if keys.count < CheckFindings.keyLimit { keys.insert(key) } else if !keys.contains(key) { furtherCount += 1 }
+        if keys.count < CheckFindings.keyLimit { keys.insert(key) } else if !keys.contains(key) { overflowCount += 1 }
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
         overrides = try reader.readFlag()
-        furtherCount = Int(try reader.readUInt32())
+        overflowCount = Int(try reader.readUInt32())
         for _ in 0..<(try reader.readLength()) { insert(try reader.readUInt64()) }
     }
 
     func write(to writer: inout ByteWriter) {
         writer.writeFlag(overrides)
-        writer.write(UInt32(clamping: furtherCount))
+        writer.write(UInt32(clamping: overflowCount))
         writer.writeLength(keys.count)
         for key in keys.sorted() { writer.write(key) }
     }

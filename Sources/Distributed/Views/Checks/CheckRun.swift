@@ -63,8 +63,8 @@ final class CheckRun: @unchecked Sendable {
     private func begin(_ participants: [NodeID]) async throws {
         let members: [NodeID] = registry.members
         let results: [Result<Void, any Error>] = await registry.concurrently(members) { [self] member in
-            let answer: [UInt8] = try await sendStatusRequest(member, .beginCheck)
-            var reader: ByteReader = ByteReader(answer.span.bytes)
+            let response: [UInt8] = try await sendStatusRequest(member, .beginCheck)
+            var reader: ByteReader = ByteReader(response.span.bytes)
             requests[member] = try reader.readInt64()
         }
         for (member, result) in zip(members, results) where participants.contains(member) { try result.get() }
@@ -92,13 +92,13 @@ final class CheckRun: @unchecked Sendable {
         (request.side, request.position) = (side, ScanPosition())
         while request.position != nil, failure == nil {
             guard progress(share) else { throw ViewFailure("an operator stopped the check") }
-            let answer: ViewScanResponse = try ViewScanResponse(
+            let response: ViewScanResponse = try ViewScanResponse(
                 try await registry.sendRequest(node, .viewCheck, request.bytes, timeout: CheckRun.stepTimeout))
-            leaves.add(answer.leaves)
-            findings.add(answer.findings)
+            leaves.add(response.leaves)
+            findings.add(response.findings)
             share +=
-                weight * (ScanPosition.share(before: answer.position) - ScanPosition.share(before: request.position))
-            request.position = answer.position
+                weight * (ScanPosition.share(before: response.position) - ScanPosition.share(before: request.position))
+            request.position = response.position
         }
     }
 }

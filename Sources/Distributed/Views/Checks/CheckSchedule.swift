@@ -20,7 +20,7 @@ struct CheckSchedule: Sendable {
     private var endedAt: Duration
     private var activeAt: Duration?
     private var overriddenAt: Duration?
-    private var hasLastOverridden: Bool = false
+    private var didLastCheckOverride: Bool = false
 
     /// A check that has been inactive for this long has lost its coordinator, or no longer needs this node.
     private static let inactivityTimeout: Duration = .seconds(20)
@@ -65,8 +65,8 @@ struct CheckSchedule: Sendable {
         (activeAt, failure) = (nil, end.failure)
         fixedRowCount += end.fixedRowCount
         // A row that every check overrides must not keep the intervals short.
-        if end.overrides, !hasLastOverridden { overriddenAt = now }
-        hasLastOverridden = end.overrides
+        if end.overrides, !didLastCheckOverride { overriddenAt = now }
+        didLastCheckOverride = end.overrides
         guard end.failure == nil, end.request >= firstRequest else { return false }
         (endedAt, checkedAtMicroseconds) = (now, wallMicroseconds)
         if end.request >= lastRequest { pending = nil } else { pending?.since = now }

@@ -23,7 +23,7 @@ struct CheckStep: Sendable {
     private let oversizedKeys: OversizedKeyWarning
     private var node: NodeCoordination { registry.node }
 
-    private static let duration: Duration = .seconds(5)
+    private static let timeLimit: Duration = .seconds(5)
     private static let probeTimeout: Duration = .seconds(20)
     private static let concurrentFixCount: Int = 16
     /// The throttle cost of single-row reads, in bytes.
@@ -53,21 +53,21 @@ struct CheckStep: Sendable {
 
     private func scan(comparing leaves: Set<UInt16>?) async throws -> ViewScanResponse {
         let ranges: TokenRanges = scope.tokens(of: node.services.local)
-        let deadline: Duration = registry.now + CheckStep.duration
-        var answer: ViewScanResponse = ViewScanResponse(position: request.position)
-        while let step = answer.position?.step(in: ranges, node.replica.slices) {
-            guard try await throttle.settle(until: deadline) else { return answer }
+        let deadline: Duration = registry.now + CheckStep.timeLimit
+        var response: ViewScanResponse = ViewScanResponse(position: request.position)
+        while let step = response.position?.step(in: ranges, node.replica.slices) {
+            guard try await throttle.settle(until: deadline) else { return response }
             try requireSameRing()
             let (page, sums, suspects): (LocalPage, LeafSums, [Suspect]) = try await node.replica.run(on: step.shard) {
                 try await read(step.command, on: $0, comparing: leaves)
             }
             throttle.charge(page.cost + suspects.count * CheckStep.probeCost)
-            answer.leaves.add(sums)
-            if !suspects.isEmpty { answer.findings.add(try await fix(differing(among: suspects))) }
-            answer.position = step.position(after: page)
+            response.leaves.add(sums)
+            if !suspects.isEmpty { response.findings.add(try await fix(differing(among: suspects))) }
+            response.position = step.position(after: page)
         }
-        answer.position = nil
-        return answer
+        response.position = nil
+        return response
     }
 
     private func read(
@@ -79,7 +79,7 @@ struct CheckStep: Sendable {
         try await page.decode { key, row in
             guard let digest = try content.digest(of: row, at: key, side) else {
                 if side == .base {
-                    try oversizedKeys.noteAbsent(row, at: key, from: scope.projection, now: content.now)
+                    try oversizedKeys.warnIfOversized(row, at: key, from: scope.projection, now: content.now)
                 }
                 return
             }
@@ -110,15 +110,15 @@ struct CheckStep: Sendable {
             }
             probes += byNode.sorted { $0.key < $1.key }.map { ($0.key, side, $0.value) }
         }
-        let answers: [Result<[UInt8], any Error>] = await registry.concurrently(probes) { probe in
+        let responses: [Result<[UInt8], any Error>] = await registry.concurrently(probes) { probe in
             var probeRequest: ScanRequest = request
             (probeRequest.side, probeRequest.position) = (probe.side, nil)
             probeRequest.kind = .probe(probe.indexes.compactMap { suspects[$0].key(probe.side) })
             return try await registry.sendRequest(
                 probe.node, .viewCheck, probeRequest.bytes, timeout: CheckStep.probeTimeout)
         }
-        for (probe, answer) in zip(probes, answers) {
-            let bytes: [UInt8] = try answer.get()
+        for (probe, response) in zip(probes, responses) {
+            let bytes: [UInt8] = try response.get()
             var reader: ByteReader = ByteReader(bytes.span.bytes)
             for index in probe.indexes where try reader.readUInt64() != suspects[index].digest.hash {
                 differing.insert(index)
@@ -128,7 +128,7 @@ struct CheckStep: Sendable {
     }
 
     private func peer(for suspect: Suspect, _ side: ViewSide) -> NodeID? {
-        guard let token = suspect.key(side)?.token, let own = suspect.key(request.side)?.token else { return nil }
+        guard let token = suspect.key(side)?.token, let localToken = suspect.key(request.side)?.token else { return nil }
         let (replicas, local): ([NodeID], NodeID) = (scope.replicas(of: token), node.services.local)
         if side == request.side {
             guard replicas.count > 1, let position = replicas.firstIndex(of: local) else { return nil }
@@ -136,7 +136,7 @@ struct CheckStep: Sendable {
         }
         // The pairing is symmetric.
         let others: ReplicaSet = scope.placement.replicas(of: token)
-        let partner: NodeID? = ViewPairing.partner(of: local, base: scope.placement.replicas(of: own), view: others)
+        let partner: NodeID? = ViewPairing.partner(of: local, base: scope.placement.replicas(of: localToken), view: others)
             .map { others.node(at: $0) }
         return replicas.first { $0 == partner } ?? replicas.first
     }

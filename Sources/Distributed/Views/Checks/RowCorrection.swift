@@ -21,7 +21,7 @@ struct RowCorrection {
         expected.deletion = base.deletion
         if let implied, implied.key == key { expected = implied.row }
         row = try RowCorrection.merge(stored, expected)
-        row.cells.removeAll { !content.knows($0) }
+        row.cells.removeAll { !content.isInSchema($0) }
         if content.hasKeyColumn, !content.isVisible(expected) {
             hide(base)
         } else {

@@ -15,7 +15,7 @@ struct RowFixer: Sendable {
 
     private static let timeoutMilliseconds: UInt32 = 5_000
     /// A replica that has not finished a truncation after this long has missed it.
-    private static let truncationMicroseconds: Int64 = 60_000_000
+    private static let truncationTimeoutMicroseconds: Int64 = 60_000_000
 
     /// Also fixes the row that the base row implies, if that has another key. Called on any loop.
     func fix(_ key: RowKey, base: RowKey?) async throws -> CheckFindings {
@@ -63,7 +63,7 @@ struct RowFixer: Sendable {
         // The ticket admits rows from a replica that has not yet performed a truncation that has begun here.
         let stamp: Int64 = node.services.truncations.started(table)
         if merged.pages.contains(where: { $0.truncation < stamp }),
-            stamp > time.wallMicroseconds - RowFixer.truncationMicroseconds
+            stamp > time.wallMicroseconds - RowFixer.truncationTimeoutMicroseconds
         {
             throw ViewFailure("the table is being truncated")
         }
@@ -84,11 +84,11 @@ struct RowFixer: Sendable {
                     "a value and its view key, at token \(update.key.token.value), exceed half of commitlog_segment_size; "
                         + "raise that setting or shorten the value")
             }
-            let (plan, end): (ReplicaPlan, WriteOutcome) = (try plan(update.key.token, on: shard), WriteOutcome())
+            let (plan, outcome): (ReplicaPlan, WriteOutcome) = (try plan(update.key.token, on: shard), WriteOutcome())
             shard.writes.write(
                 mutation.span.bytes, to: store.table(update.table), plan, positions: plan.allPositions, ticket: ticket,
-                timeoutMilliseconds: RowFixer.timeoutMilliseconds, observer: end, tag: 0)
-            try await end.wait().get()
+                timeoutMilliseconds: RowFixer.timeoutMilliseconds, observer: outcome, tag: 0)
+            try await outcome.wait().get()
         }
     }
 

@@ -50,9 +50,9 @@ final class ViewChecker: @unchecked Sendable {
     /// Turns the events since the last call into check requests.
     func collectRequests() {
         let (reasons, now): ([UUID: String], Duration) = (requests.drain(), registry.now)
-        let present: (epoch: UInt64, lost: [NodeID]) = (registry.topology.epoch, registry.lostNodes)
-        let hasRingChanged: Bool = ring.map { $0 != present } ?? false
-        ring = present
+        let currentRing: (epoch: UInt64, lost: [NodeID]) = (registry.topology.epoch, registry.lostNodes)
+        let hasRingChanged: Bool = ring.map { $0 != currentRing } ?? false
+        ring = currentRing
         let written: FormatVersion = registry.node.shards[0].view.messages.formats
         let hasUpgraded: Bool = formats.map { $0 < written } ?? false
         formats = written
@@ -61,7 +61,7 @@ final class ViewChecker: @unchecked Sendable {
         for entry in registry.entries {
             let tables: [UUID] = [entry.projection.base.id, entry.id]
             let stamps: [Int64] = tables.flatMap { [times.started($0), times.finished($0)] }
-            if let known = entry.truncations, known != stamps { entry.checks.request("a table was truncated", at: now) }
+            if let previous = entry.truncations, previous != stamps { entry.checks.request("a table was truncated", at: now) }
             // A returning node's stale view rows can spread by repair, but its base replica removes them from one
             // partner only.
             // Members are not watched while there are no views, so the change may be older than a new entry.
@@ -101,7 +101,7 @@ final class ViewChecker: @unchecked Sendable {
         var writer: ByteWriter = ByteWriter()
         switch request.kind {
         case .buildStatus: entry.build.write(to: &writer)
-        case .wantCheck: lead(entry.id)
+        case .wantCheck: startCheck(entry.id)
         case .beginCheck:
             guard entry.build.position == nil else { throw ViewFailure("the view is still being built") }
             collectRequests()
@@ -114,7 +114,7 @@ final class ViewChecker: @unchecked Sendable {
         return writer.array()
     }
 
-    private func lead(_ view: UUID) {
+    private func startCheck(_ view: UUID) {
         let start: Duration = registry.now
         cooldownEnds = cooldownEnds.filter { $0.value > start }
         guard cooldownEnds[view] == nil, running.count < ViewChecker.runLimit, running.insert(view).inserted else {
@@ -124,19 +124,19 @@ final class ViewChecker: @unchecked Sendable {
             await check(view)
             // Long enough for every other view to get a turn.
             let shortest: Duration = ViewChecker.minimumCooldown * max(1, registry.entries.count / ViewChecker.runLimit)
-            let rest: Duration = min(max(registry.now - start, shortest), ViewChecker.maximumCooldown)
-            cooldownEnds[view] = registry.now + rest
+            let cooldown: Duration = min(max(registry.now - start, shortest), ViewChecker.maximumCooldown)
+            cooldownEnds[view] = registry.now + cooldown
             running.remove(view)
         }
     }
 
     private func check(_ view: UUID) async {
         guard let entry = registry.entries.first(where: { $0.id == view }) else { return }
-        let known: String? = entry.checks.failure
+        let previous: String? = entry.checks.failure
         do {
             _ = try await CheckRun(view, registry).run()
         } catch {
-            if registry.isStopped || known == "\(error)" { return }
+            if registry.isStopped || previous == "\(error)" { return }
             registry.log.notice(
                 "Cannot check a view yet; retrying", metadata: entry.logMetadata(["reason": "\(error)"]))
         }

@@ -26,7 +26,7 @@ struct VisibleContent: Sendable {
     var hasKeyColumn: Bool { projection.definition.keyColumnID != nil }
 
     /// False for a cell of a column that this node's schema lacks, which the projection therefore does not cover.
-    func knows(_ cell: DecodedCell) -> Bool {
+    func isInSchema(_ cell: DecodedCell) -> Bool {
         switch cell.column {
         case HiddenColumn.viewLiveness: cell.path == nil || baseColumns.contains(cell.owner)
         case HiddenColumn.writtenValues: cell.path?.count == 2 || viewColumns.contains(cell.owner)
@@ -37,7 +37,7 @@ struct VisibleContent: Sendable {
     func isVisible(_ row: DecodedRow) -> Bool {
         if hasKeyColumn { return row.cell(of: HiddenColumn.viewLiveness)?.isLive(at: now) == true }
         return expiry(of: row.marker) != nil
-            || row.cells.contains { $0.isLive(at: now) && $0.column != HiddenColumn.writtenValues && knows($0) }
+            || row.cells.contains { $0.isLive(at: now) && $0.column != HiddenColumn.writtenValues && isInSchema($0) }
     }
 
     /// Nil unless the marker is live.
@@ -55,7 +55,7 @@ struct VisibleContent: Sendable {
         writer.writeSized(key.clustering)
         let leaf: UInt16 = UInt16(truncatingIfNeeded: Murmur3.hash(writer.span).low)
         writer.write(expiry(of: row.marker) ?? 0)
-        for cell in row.cells where cell.isLive(at: now) && knows(cell) {
+        for cell in row.cells where cell.isLive(at: now) && isInSchema(cell) {
             writer.write(cell.column)
             writer.writeSized(cell.path ?? [])
             writer.writeSized(cell.value)

@@ -18,7 +18,7 @@ final class ViewProjection: Sendable {
     /// Whether the cluster's format allows exact keys. Older nodes' checks would remove such rows. On any loop.
     private let keepsExactKeys: @Sendable () -> Bool
     /// Columns that were dropped and added again under the same ID. Clients do not see their older cells.
-    private let readded: [DroppedColumn]
+    private let readdedColumns: [DroppedColumn]
     private let selected: Set<UInt16>
     private let unselected: Set<UInt16>
 
@@ -36,7 +36,7 @@ final class ViewProjection: Sendable {
             viewLayout.columns.firstIndex { $0.name == column.name }
         }
         self.keepsExactKeys = keepsExactKeys
-        readded = base.droppedColumns.filter(\.keepsLaterCells)
+        readdedColumns = base.droppedColumns.filter(\.keepsLaterCells)
         selected = Set(view.regulars.map(\.id))
         unselected = Set(base.regulars.map(\.id)).subtracting(selected)
     }
@@ -57,17 +57,17 @@ final class ViewProjection: Sendable {
     /// Whether a dropped column has returned since `former`, with cells for which the view got no updates.
     func revealsCells(hiddenIn former: ViewProjection) -> Bool {
         let added: Set<UInt16> = Set(base.regulars.map(\.id)).subtracting(former.base.regulars.map(\.id))
-        return readded.contains { added.contains($0.id) }
+        return readdedColumns.contains { added.contains($0.id) }
     }
 
     /// Returns the view row that a base row implies, including tombstones and expired cells; nil if it has no view key.
     func project(_ row: DecodedRow, at key: RowKey) throws(DecodingError) -> ViewRow? {
         var row: DecodedRow = row
-        for old in readded { row.cells.removeAll { $0.column == old.id && $0.timestamp <= old.droppedAt } }
+        for old in readdedColumns { row.cells.removeAll { $0.column == old.id && $0.timestamp <= old.droppedAt } }
         let keyCell: DecodedCell? = definition.keyColumnID.flatMap(row.cell)
         guard !row.isEmpty, definition.keyColumnID == nil || keyCell?.kind == .value,
             let baseValues = try baseLayout.values(of: key, row),
-            definition.restrictions.allSatisfy({ holds($0, baseValues) })
+            definition.restrictions.allSatisfy({ satisfies($0, baseValues) })
         else { return nil }
         let values: [[UInt8]] = sources.map { $0.map { baseValues[$0] } ?? Array(keyCell?.value ?? []) }
         guard let viewKey = viewLayout.key(of: values) else { return nil }
@@ -107,7 +107,7 @@ final class ViewProjection: Sendable {
                 let update: ViewRow = removal(of: before, by: new, now: now)
                 if !update.row.isEmpty { updates.append(update) }
             } else if definition.keyColumnID == nil, let row = after?.row {
-                after?.row.insert(ViewProjection.lostLiveness(before.row, row, base: new, now: now))
+                after?.row.insert(ViewProjection.livenessTombstones(before.row, row, base: new, now: now))
             }
         }
         if let after, !after.row.isEmpty { updates.append(after) }
@@ -167,7 +167,7 @@ final class ViewProjection: Sendable {
         }
         var row: DecodedRow = DecodedRow()
         row.deletion = new.deletion
-        row.cells = ViewProjection.lostLiveness(late.row, current.row, base: new, now: now)
+        row.cells = ViewProjection.livenessTombstones(late.row, current.row, base: new, now: now)
         return row.isEmpty ? nil : ViewRow(table: view.id, key: late.key, row: row)
     }
 
@@ -197,7 +197,7 @@ final class ViewProjection: Sendable {
     /// Returns tombstones for the elements removed by the deletion of a whole unselected collection.
     ///
     /// They have the timestamp of that deletion, because a check may have raised those of the elements in the view.
-    private static func lostLiveness(_ before: DecodedRow, _ after: DecodedRow, base: DecodedRow, now: Int64)
+    private static func livenessTombstones(_ before: DecodedRow, _ after: DecodedRow, base: DecodedRow, now: Int64)
         -> [DecodedCell]
     {
         let elements: [DecodedCell] = before.cells.filter { cell in
@@ -238,12 +238,12 @@ final class ViewProjection: Sendable {
         }
     }
 
-    private func holds(_ restriction: ViewDefinition.Restriction, _ values: [[UInt8]]) -> Bool {
+    private func satisfies(_ restriction: ViewDefinition.Restriction, _ values: [[UInt8]]) -> Bool {
         let positions: [Int] = restriction.columns
-        guard let own = baseLayout.sortKey(of: positions.map { values[$0] }, at: positions) else { return false }
+        guard let rowSortKey = baseLayout.sortKey(of: positions.map { values[$0] }, at: positions) else { return false }
         var orders: [Int] {
             restriction.operands.compactMap { operand in
-                baseLayout.sortKey(of: operand, at: positions).map { Int(ByteOrder.compare(own, $0)) }
+                baseLayout.sortKey(of: operand, at: positions).map { Int(ByteOrder.compare(rowSortKey, $0)) }
             }
         }
         return switch restriction.comparison {

@@ -15,7 +15,7 @@ final class OversizedKeyWarning: Sendable {
     }
 
     /// Logs the warning if a base row has no view row because its key is too long. `now` is in seconds since 1970.
-    func noteAbsent(
+    func warnIfOversized(
         _ row: DecodedRow, at key: RowKey, from projection: ViewProjection, now: Int64
     ) throws(DecodingError) {
         guard try isOversized(row, at: key, projection, now: now) else { return }

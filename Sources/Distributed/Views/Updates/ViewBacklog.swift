@@ -27,7 +27,7 @@ struct ViewBacklog {
     private(set) var nextSequence: Int64 = 0
 
     /// Everything before this sequence number is delivered or hinted.
-    var firstOpenSequence: Int64 { entries.keys.min() ?? nextSequence }
+    var firstUndeliveredSequence: Int64 { entries.keys.min() ?? nextSequence }
 
     func isFull(for kind: Kind) -> Bool { byteCounts[kind, default: 0] >= ViewBacklog.byteLimit }
 

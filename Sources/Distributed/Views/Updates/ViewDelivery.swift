@@ -14,7 +14,7 @@ final class ViewDelivery: @unchecked Sendable {
     private let replica: ReplicaShard
     private let requestCheck: ViewWriter.CheckRequest
     private(set) var backlog: ViewBacklog = ViewBacklog()
-    private var waiting: [ViewBacklog.Kind: [Awaited<Bool>]] = [:]
+    private var waiters: [ViewBacklog.Kind: [Awaited<Bool>]] = [:]
     private var trimTimer: (any LoopTimer)?
     private(set) var isStopped: Bool = false
 
@@ -37,14 +37,14 @@ final class ViewDelivery: @unchecked Sendable {
             let now: UInt64 = replica.host.time.monotonicNanoseconds
             guard now < deadline else { throw .storage(.overloaded) }
             let waiter: Awaited<Bool> = Awaited()
-            waiting[kind, default: []].append(waiter)
+            waiters[kind, default: []].append(waiter)
             await wait(for: waiter, within: .nanoseconds(deadline - now))
         }
     }
 
-    func wait(for end: Awaited<Bool>, within limit: Duration) async {
-        let timer: any LoopTimer = replica.store.loop.schedule(after: limit) { end.finish(false) }
-        _ = await end.wait()
+    func wait(for completion: Awaited<Bool>, within limit: Duration) async {
+        let timer: any LoopTimer = replica.store.loop.schedule(after: limit) { completion.finish(false) }
+        _ = await completion.wait()
         timer.cancel()
     }
 
@@ -62,7 +62,7 @@ final class ViewDelivery: @unchecked Sendable {
             ViewBacklog.Entry(
                 kind: kind, base: batch.base, byteCount: byteCount,
                 startNanoseconds: replica.host.time.monotonicNanoseconds))
-        let end: Awaited<Bool> = Awaited()
+        let completion: Awaited<Bool> = Awaited()
         replica.host.background.run("deliver view updates", on: replica.store.loop) { [self, node = sender.node] in
             do {
                 try await replica.waitUntilDurable(position)
@@ -71,15 +71,15 @@ final class ViewDelivery: @unchecked Sendable {
                 if try await rest?() == false || !isSent { requestCheck(batch.base, "an update was not acknowledged") }
             } catch { requestCheck(batch.base, "an update failed: \(error)") }
             finish(sequence, kind)
-            end.finish(true)
+            completion.finish(true)
         }
-        return end
+        return completion
     }
 
     private func finish(_ sequence: Int64, _ kind: ViewBacklog.Kind) {
         backlog.remove(sequence)
         if !backlog.isFull(for: kind) {
-            for waiter in waiting.removeValue(forKey: kind) ?? [] { waiter.finish(true) }
+            for waiter in waiters.removeValue(forKey: kind) ?? [] { waiter.finish(true) }
         }
         scheduleTrim()
     }
@@ -90,7 +90,7 @@ final class ViewDelivery: @unchecked Sendable {
             trimTimer = nil
             replica.host.background.run("trim view updates", on: replica.store.loop) { [self] in
                 // Storage itself reports why it rejects writes.
-                do { try await outbox.remove(before: backlog.firstOpenSequence) } catch { scheduleTrim() }
+                do { try await outbox.remove(before: backlog.firstUndeliveredSequence) } catch { scheduleTrim() }
             }
         }
     }

@@ -71,16 +71,16 @@ struct ViewSender: Sendable {
 
 /// Finishes with whether all writes succeeded. Confined to its loop; `Sendable` is unchecked for that reason.
 private final class Acknowledgements: Awaited<Bool>, WriteObserver, @unchecked Sendable {
-    private var openCount: Int
+    private var pendingCount: Int
     private var isComplete: Bool = true
 
     init(count: Int) {
-        self.openCount = count
+        self.pendingCount = count
     }
 
     func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?) {
         if failure != nil { isComplete = false }
-        openCount -= 1
-        if openCount == 0 { finish(isComplete) }
+        pendingCount -= 1
+        if pendingCount == 0 { finish(isComplete) }
     }
 }

@@ -91,13 +91,13 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         do { change = try BaseChange(mutation) } catch { throw .storage(.decoding(error)) }
         if let view = keyedViews[table.id] {
             // Repairs send differences, which do not show what a row lacks. The view check handles those rows.
-            let isWhole: Bool = ticket.origin == .client || ticket.origin == .hint
+            let hasWholeRows: Bool = ticket.origin == .client || ticket.origin == .hint
             let tombstones: [Write] = await staleValues(revealedBy: change, view, table)
-            return try await replica.applyToStorage(mutation, to: table, ticket, with: { isWhole ? tombstones : [] })
+            return try await replica.applyToStorage(mutation, to: table, ticket, with: { hasWholeRows ? tombstones : [] })
         }
-        let (position, end): (LogPosition, Awaited<Bool>?) = try await write(mutation, change, to: table, ticket)
-        if let end, [.client, .paxos, .readRepair].contains(ticket.origin) {
-            await delivery.wait(for: end, within: ViewWriter.deliveryWait)
+        let (position, completion): (LogPosition, Awaited<Bool>?) = try await write(mutation, change, to: table, ticket)
+        if let completion, [.client, .paxos, .readRepair].contains(ticket.origin) {
+            await delivery.wait(for: completion, within: ViewWriter.deliveryWait)
         }
         return position
     }
@@ -178,7 +178,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         batch.mutations = []
         batch.ticket.schemaEpoch = schemaEpoch
         for update in updates {
-            let table: TableStore? = ownTable(for: update, from: batch.baseToken)
+            let table: TableStore? = localStore(for: update, from: batch.baseToken)
             for mutation in update.mutations(byteLimit: limit) {
                 if let table, mutation.count + 8 <= freeByteCount {
                     writes.append((mutation, table))
@@ -195,7 +195,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
     }
 
     /// The view's store, if this shard is the only destination of an update and can apply it without reading from disk.
-    private func ownTable(for update: ViewRow, from baseToken: Token) -> TableStore? {
+    private func localStore(for update: ViewRow, from baseToken: Token) -> TableStore? {
         let (sender, token): (ViewSender, Token) = (delivery.sender, update.key.token)
         guard sender.node.replica.slices.shard(of: token) == index, let table = replica.store.table(update.table),
             !table.isDropped

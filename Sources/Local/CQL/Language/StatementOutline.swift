@@ -49,7 +49,7 @@ public struct StatementOutline: ~Copyable {
 
 private struct OutlineScan {
     /// The kind of the previous lexeme.
-    private enum Before {
+    private enum LexemeClass {
         /// A symbol that a value may follow.
         case opening
         case word, closing, other
@@ -57,7 +57,7 @@ private struct OutlineScan {
 
     let bytes: UnsafeRawBufferPointer
     private(set) var offset = 0
-    private var before: Before = .other
+    private var previous: LexemeClass = .other
 
     init(bytes: UnsafeRawBufferPointer) {
         self.bytes = bytes
@@ -70,22 +70,22 @@ private struct OutlineScan {
             let start: Int = offset
             switch Unicode.Scalar(bytes[start]) {
             case " ", "\t", "\n", "\r": offset &+= 1
-            case "(" where before == .closing: return nil
-            case "(", ",", "=", "<", ">": (before, offset) = (.opening, start &+ 1)
-            case ")": (before, offset) = (.closing, start &+ 1)
-            case ".", "*", ";": (before, offset) = (.other, start &+ 1)
+            case "(" where previous == .closing: return nil
+            case "(", ",", "=", "<", ">": (previous, offset) = (.opening, start &+ 1)
+            case ")": (previous, offset) = (.closing, start &+ 1)
+            case ".", "*", ";": (previous, offset) = (.other, start &+ 1)
             case "\"":
                 guard skipQuoted() else { return nil }
-                before = .other
+                previous = .other
             default:
                 let gap: StatementOutline.Gap? = scanValue()
                 if gap == nil, Lexer.isLetter(bytes[start]) {
-                    before = .word
+                    previous = .word
                     continue
                 }
-                let isSeparated: Bool = before == .opening || before == .word && Lexer.isWhitespace(byte(start &- 1))
+                let isSeparated: Bool = previous == .opening || previous == .word && Lexer.isWhitespace(byte(start &- 1))
                 guard gap != nil, isSeparated, isAtEndOfValue else { return nil }
-                before = .closing
+                previous = .closing
                 return (gap, start)
             }
         }
@@ -124,7 +124,7 @@ private struct OutlineScan {
         }
         if Lexer.isLetter(first) {
             skip { Lexer.isWordByte($0) }
-            guard before == .opening else { return nil }
+            guard previous == .opening else { return nil }
             if spells("null", from: start) { return .null }
             return spells("true", from: start) || spells("false", from: start)
                 ? .constant(.boolean, start..<offset) : nil
@@ -145,7 +145,7 @@ private struct OutlineScan {
     private mutating func scanNumber() -> LiteralKind? {
         if byte(offset) == UInt8(ascii: "-") { offset &+= 1 }
         guard skip(while: { Lexer.isDigit($0) }) else { return nil }
-        let whole: Int = offset
+        let integerEnd: Int = offset
         if byte(offset) == UInt8(ascii: ".") {
             offset &+= 1
             skip { Lexer.isDigit($0) }
@@ -154,7 +154,7 @@ private struct OutlineScan {
             offset &+= byte(offset &+ 1) == UInt8(ascii: "-") || byte(offset &+ 1) == UInt8(ascii: "+") ? 2 : 1
             guard skip(while: { Lexer.isDigit($0) }) else { return nil }
         }
-        return offset == whole ? .integer : .float
+        return offset == integerEnd ? .integer : .float
     }
 
     /// Skips quoted text. Returns false if it is unterminated.

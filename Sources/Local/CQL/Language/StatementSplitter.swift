@@ -26,7 +26,7 @@ package struct StatementSplitter {
         case comment
     }
 
-    private enum Place {
+    private enum ScanState {
         case code, word, string, quotedName, dollarString, lineComment, blockComment
     }
 
@@ -37,7 +37,7 @@ package struct StatementSplitter {
     private var consumedCount = 0
     /// The index in `bytes` of the next byte to scan.
     private var offset = 0
-    private var scanState: Place = .code
+    private var scanState: ScanState = .code
     private var wordStart = 0
     /// The start of the current statement. Nil while there have been only whitespace and comments.
     private var start: Int?

@@ -52,8 +52,8 @@ package struct UpgradeStatus: Sendable {
     /// node can be rolled back to the previous release until then.
     package func dueSeconds(after delay: Duration) -> Int64? {
         guard next != nil, let last = nodes.map(\.startedSeconds).max() else { return nil }
-        let (sum, isTooLate) = last.addingReportingOverflow(delay.components.seconds)
-        return isTooLate ? .max : sum
+        let (sum, didOverflow) = last.addingReportingOverflow(delay.components.seconds)
+        return didOverflow ? .max : sum
     }
 
     /// The only node that proposes the switch, so that proposals do not contend.

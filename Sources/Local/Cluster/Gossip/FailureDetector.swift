@@ -43,7 +43,7 @@ package struct FailureDetector: Sendable {
     private static let openPingLimit = 3
     /// The number of pings sent to a peer that may have come back, and the number of unanswered pings after which a
     /// peer with a broken connection is marked down.
-    private static let returnPingCount = 6
+    private static let recoveryPingCount = 6
     private static let unansweredLimitAfterBreak = 3
     /// A tick this late means that the local process was paused, so the silence of peers proves nothing.
     private static let pauseNanoseconds: UInt64 = 2_500_000_000
@@ -54,7 +54,7 @@ package struct FailureDetector: Sendable {
     package var phiThreshold: Double
     /// Sorted by ID.
     private var peers: [Peer] = []
-    private var lastTick: UInt64?
+    private var lastTickNanoseconds: UInt64?
     private var graceEndNanoseconds: UInt64 = 0
     private var lastPingRoundNanoseconds: UInt64?
 
@@ -95,13 +95,13 @@ package struct FailureDetector: Sendable {
                 next.append(first)
             } else {
                 var peer = Peer(id: id)
-                peer.pingsLeft = FailureDetector.returnPingCount
+                peer.pingsLeft = FailureDetector.recoveryPingCount
                 FailureDetector.requestPing(&peer, &actions)
                 next.append(peer)
             }
         }
-        let gone: Set<NodeID> = Set(peers.map(\.id)).subtracting(sortedIDs)
-        for peer in peers where gone.contains(peer.id) && peer.isUp { actions.append(.markDown(peer.id)) }
+        let removedIDs: Set<NodeID> = Set(peers.map(\.id)).subtracting(sortedIDs)
+        for peer in peers where removedIDs.contains(peer.id) && peer.isUp { actions.append(.markDown(peer.id)) }
         peers = next
         return actions
     }
@@ -110,10 +110,10 @@ package struct FailureDetector: Sendable {
     package mutating func heartbeatReceived(_ id: NodeID, _ heartbeat: Heartbeat, at now: UInt64) -> [Action] {
         guard let index = index(of: id), isNewer(heartbeat, of: peers[index]) else { return [] }
         var actions: [Action] = []
-        let former: Heartbeat? = peers[index].newest
+        let previous: Heartbeat? = peers[index].newest
         peers[index].newest = heartbeat
         if peers[index].isUp {
-            if former?.generation == heartbeat.generation {
+            if previous?.generation == heartbeat.generation {
                 peers[index].detector?.arrived(beat: heartbeat.milliseconds, at: now)
                 return []
             }
@@ -121,7 +121,7 @@ package struct FailureDetector: Sendable {
             peers[index].isUp = false
             actions.append(.markDown(id))
         }
-        peers[index].pingsLeft = FailureDetector.returnPingCount
+        peers[index].pingsLeft = FailureDetector.recoveryPingCount
         FailureDetector.requestPing(&peers[index], &actions)
         return actions
     }
@@ -186,10 +186,10 @@ package struct FailureDetector: Sendable {
 
     /// Checks all peers for silence. Must be called every half second.
     package mutating func tick(at now: UInt64) -> [Action] {
-        if let lastTick, now > lastTick, now - lastTick >= FailureDetector.pauseNanoseconds {
+        if let lastTickNanoseconds, now > lastTickNanoseconds, now - lastTickNanoseconds >= FailureDetector.pauseNanoseconds {
             graceEndNanoseconds = now + FailureDetector.pauseGraceNanoseconds
         }
-        lastTick = now
+        lastTickNanoseconds = now
         var actions: [Action] = []
         for index in peers.indices {
             guard peers[index].isUp, let detector = peers[index].detector else {

@@ -33,7 +33,7 @@ package final class GossipLoop: @unchecked Sendable {
     private static let gossipStoppedCode: UInt16 = 2
     private static let halfRound: Duration = .milliseconds(500)
     /// The number of attempts to announce a shutdown, and the timeout of each. Their product bounds the time to stop.
-    private static let goodbyeCount = 3
+    private static let goodbyeAttemptCount = 3
     private static let goodbyeTimeout: Duration = .milliseconds(250)
 
     package let local: NodeID
@@ -52,7 +52,7 @@ package final class GossipLoop: @unchecked Sendable {
     private var peers: [NodeID] = []
     private var seeds: [NodeID] = []
     private var isRunning = false
-    private var work: (any BackgroundWork)?
+    private var gossipTask: (any BackgroundWork)?
     private var listeners: [@Sendable (NodeID, ApplicationState, String) -> Void] = []
     private var counters = Counters()
 
@@ -84,9 +84,9 @@ package final class GossipLoop: @unchecked Sendable {
     /// - Parameter seeds: the addresses of members that are gossiped with more often than others.
     package func setMembers(_ members: [Member], seeds seedAddresses: [SocketAddress] = []) {
         onLoop { [self] in
-            let present: [Member] = members.filter { $0.state != .left && $0.id != local }
-            peers = Set(present.map(\.id)).sorted()
-            seeds = Set(present.filter { seedAddresses.contains($0.internode) }.map(\.id)).sorted()
+            let currentPeers: [Member] = members.filter { $0.state != .left && $0.id != local }
+            peers = Set(currentPeers.map(\.id)).sorted()
+            seeds = Set(currentPeers.filter { seedAddresses.contains($0.internode) }.map(\.id)).sorted()
             state.setMembers(peers)
             let actions: [FailureDetector.Action] = detector.setPeers(peers)
             perform(actions)
@@ -118,7 +118,7 @@ package final class GossipLoop: @unchecked Sendable {
             if state.own[.statusWithPort] == nil || state.own.hasStopped { state.set(.statusWithPort, "NORMAL") }
             beat()
             for id in peers { sendHello(to: id) }
-            work = background.run("gossip", on: loop) { [weak self] in await self?.run() }
+            gossipTask = background.run("gossip", on: loop) { [weak self] in await self?.run() }
         }
     }
 
@@ -127,8 +127,8 @@ package final class GossipLoop: @unchecked Sendable {
         let goodbyeTasks: [any BackgroundWork] = await loop.value { [self] in
             guard isRunning else { return [] }
             isRunning = false
-            work?.cancel()
-            work = nil
+            gossipTask?.cancel()
+            gossipTask = nil
             beat()
             state.set(.statusWithPort, EndpointState.stoppedStatus)
             let bytes: [UInt8] = message(states: [state.own]).bytes
@@ -164,10 +164,10 @@ package final class GossipLoop: @unchecked Sendable {
     // MARK: Rounds
 
     private func run() async {
-        var isRound = true
+        var isRoundDue = true
         while isRunning {
-            if isRound { round() }
-            isRound.toggle()
+            if isRoundDue { round() }
+            isRoundDue.toggle()
             perform(detector.tick(at: time.monotonicNanoseconds))
             do throws(CancellationError) {
                 try await time.sleep(for: GossipLoop.halfRound)
@@ -188,8 +188,8 @@ package final class GossipLoop: @unchecked Sendable {
             chosen.append(down[generator.below(down.count)])
         }
         if !seeds.isEmpty, !chosen.contains(where: seeds.contains) {
-            let share = Double(seeds.count) / Double(max(1, peers.count))
-            if up.count < seeds.count || generator.chance(share) {
+            let seedFraction = Double(seeds.count) / Double(max(1, peers.count))
+            if up.count < seeds.count || generator.chance(seedFraction) {
                 chosen.append(seeds[generator.below(seeds.count)])
             }
         }
@@ -202,14 +202,14 @@ package final class GossipLoop: @unchecked Sendable {
         background.run("gossip exchange", on: loop) { [weak self, messenger, settings] in
             do {
                 let bytes = try await messenger.request(.gossipSyn, syn, to: id, timeout: settings.responseTimeout)
-                self?.synAnswered(bytes, by: id)
+                self?.handleSynResponse(bytes, by: id)
             } catch {
                 self?.counters.failedExchanges += 1
             }
         }
     }
 
-    private func synAnswered(_ bytes: [UInt8], by id: NodeID) {
+    private func handleSynResponse(_ bytes: [UInt8], by id: NodeID) {
         guard let answer = decoded(bytes), isRunning else { return }
         merge(answer.states, from: id)
         perform(detector.answered(id, answer.heartbeat, at: time.monotonicNanoseconds))
@@ -247,7 +247,7 @@ package final class GossipLoop: @unchecked Sendable {
     }
 
     private static func sendGoodbye(_ bytes: [UInt8], to id: NodeID, through messenger: any Messenger) async {
-        for _ in 0..<goodbyeCount {
+        for _ in 0..<goodbyeAttemptCount {
             do {
                 _ = try await messenger.request(.goodbye, bytes, to: id, timeout: goodbyeTimeout)
                 return

@@ -111,8 +111,8 @@ package struct GossipMessage: Hashable, Sendable {
             let key = ApplicationState(rawValue: try reader.readUInt8())
             let version: UInt32 = try reader.readUInt32()
             let byteCount: Int = try readCount(&reader, limit: EndpointState.maximumValueByteCount)
-            let run: [UInt8] = try reader.readArray(byteCount)
-            guard let value = String(validating: run, as: UTF8.self) else {
+            let utf8: [UInt8] = try reader.readArray(byteCount)
+            guard let value = String(validating: utf8, as: UTF8.self) else {
                 throw .invalid(offset: offset, what: "a value that is not UTF-8")
             }
             guard version <= state.version else {

@@ -72,7 +72,7 @@ package struct GossipState: Sendable {
     }
 
     package mutating func beat(milliseconds: UInt64) {
-        changeOwn { own in
+        updateLocalState { own in
             own.heartbeat.milliseconds = max(
                 own.heartbeat.milliseconds, min(milliseconds, Heartbeat.maximumMilliseconds))
         }
@@ -82,10 +82,10 @@ package struct GossipState: Sendable {
     package mutating func set(_ key: ApplicationState, _ value: String) {
         require(value.utf8.count <= EndpointState.maximumValueByteCount, "what is told about a node is short")
         guard own[key] != value else { return }
-        changeOwn { own in own.put(EndpointState.Entry(key: key, value: value, version: own.version)) }
+        updateLocalState { own in own.put(EndpointState.Entry(key: key, value: value, version: own.version)) }
     }
 
-    private mutating func changeOwn(_ body: (inout EndpointState) -> Void) {
+    private mutating func updateLocalState(_ body: (inout EndpointState) -> Void) {
         guard let index = index(of: local) else { return }
         endpoints[index].version &+= 1
         body(&endpoints[index])
@@ -142,7 +142,7 @@ package struct GossipState: Sendable {
             }
         }
         for state in endpoints where !GossipState.contains(seen, state.id) { deltas.append((.max, state)) }
-        answer.states = GossipState.fitting(deltas)
+        answer.states = GossipState.statesWithinSizeLimit(deltas)
         return answer
     }
 
@@ -158,7 +158,7 @@ package struct GossipState: Sendable {
                 states.append((.max, known))
             }
         }
-        return GossipState.fitting(states)
+        return GossipState.statesWithinSizeLimit(states)
     }
 
     /// Applies the states that are newer than the known ones, and returns the changes sorted by node.
@@ -184,13 +184,13 @@ package struct GossipState: Sendable {
     private mutating func merge(_ remote: EndpointState, _ events: inout [Event]) {
         let index: Int = GossipState.insertionIndex(of: remote.id, in: endpoints)
         let isKnown: Bool = index < endpoints.count && endpoints[index].id == remote.id
-        let former: EndpointState? = isKnown ? endpoints[index] : nil
-        let isSameGeneration: Bool = former?.heartbeat.generation == remote.heartbeat.generation
-        if let former {
-            if remote.heartbeat.generation < former.heartbeat.generation { return }
-            if isSameGeneration && remote.version <= former.version { return }
+        let previous: EndpointState? = isKnown ? endpoints[index] : nil
+        let isSameGeneration: Bool = previous?.heartbeat.generation == remote.heartbeat.generation
+        if let previous {
+            if remote.heartbeat.generation < previous.heartbeat.generation { return }
+            if isSameGeneration && remote.version <= previous.version { return }
         }
-        var merged: EndpointState = isSameGeneration ? (former ?? remote) : EndpointState(remote)
+        var merged: EndpointState = isSameGeneration ? (previous ?? remote) : EndpointState(remote)
         merged.version = remote.version
         merged.heartbeat = max(merged.heartbeat, remote.heartbeat)
         for entry in remote.entries { merged.put(entry) }
@@ -200,7 +200,7 @@ package struct GossipState: Sendable {
         } else {
             events.append(.heartbeat(remote.id, merged.heartbeat))
         }
-        for entry in merged.entries where former?[entry.key] != entry.value {
+        for entry in merged.entries where previous?[entry.key] != entry.value {
             events.append(.changed(remote.id, entry.key))
         }
     }
@@ -211,7 +211,7 @@ package struct GossipState: Sendable {
 
     /// Returns as many states as fit in one message, preferring those that lag most. A state is never split, because
     /// the receiver assumes that its version covers all its entries.
-    private static func fitting(_ states: [(lag: UInt64, state: EndpointState)]) -> [EndpointState] {
+    private static func statesWithinSizeLimit(_ states: [(lag: UInt64, state: EndpointState)]) -> [EndpointState] {
         var remainingByteCount: Int = messageByteLimit
         var chosen: [EndpointState] = []
         let ordered = states.sorted { ($1.lag, $0.state.id) < ($0.lag, $1.state.id) }

@@ -35,7 +35,7 @@ package struct NodeHealth: Hashable, Sendable, CustomStringConvertible {
     }
 
     private static let namedTableLimit = 3
-    private static let filling: String = "is fetching new ranges of"
+    private static let fetchingRangesPrefix: String = "is fetching new ranges of"
 
     /// Returns the reason for `.data`, or nil if `tables` is empty.
     ///
@@ -45,21 +45,21 @@ package struct NodeHealth: Hashable, Sendable, CustomStringConvertible {
     package static func reason(incomplete tables: [String], isFilling: Bool = false) -> String? {
         if tables.isEmpty { return nil }
         let names: String = tables.count > namedTableLimit ? "\(tables.count) tables" : tables.joined(separator: ", ")
-        return "\(isFilling ? filling : "has incomplete data of") \(names) (see nodetool verify --status there)"
+        return "\(isFilling ? fetchingRangesPrefix : "has incomplete data of") \(names) (see nodetool verify --status there)"
     }
 
     /// Whether the node has lost data of a keyspace. If it does not name its tables, every keyspace counts.
     package func isIncomplete(keyspace: String) -> Bool {
         guard let reason = reasons[.data] else { return false }
-        let named: [Substring] = reason.split(separator: " ").filter { $0.contains(".") }
-        return named.isEmpty || named.contains { $0.hasPrefix(keyspace + ".") }
+        let tableNames: [Substring] = reason.split(separator: " ").filter { $0.contains(".") }
+        return tableNames.isEmpty || tableNames.contains { $0.hasPrefix(keyspace + ".") }
     }
 
     /// Whether the node lacks only ranges that it gained without streaming.
-    package var isFilling: Bool { reasons[.data]?.hasPrefix(NodeHealth.filling) ?? false }
+    package var isFilling: Bool { reasons[.data]?.hasPrefix(NodeHealth.fetchingRangesPrefix) ?? false }
 
     private static let healthyText = "OK"
-    private static let reasonByteCount = 1_000
+    private static let maximumReasonByteCount = 1_000
 
     /// `OK`, or one line per impairment in the form `name: reason`.
     package var text: String {
@@ -67,8 +67,8 @@ package struct NodeHealth: Hashable, Sendable, CustomStringConvertible {
         return Impairment.allCases.compactMap { impairment in
             guard let reason = reasons[impairment] else { return nil }
             let line: String = reason.replacing("\n", with: " ")
-            let short: String = String(decoding: line.utf8.prefix(NodeHealth.reasonByteCount), as: UTF8.self)
-            return "\(impairment.rawValue): \(short)"
+            let truncated: String = String(decoding: line.utf8.prefix(NodeHealth.maximumReasonByteCount), as: UTF8.self)
+            return "\(impairment.rawValue): \(truncated)"
         }.joined(separator: "\n")
     }
 

@@ -28,15 +28,15 @@ package struct PhiAccrualDetector: Sendable {
     /// The newest heartbeat, in milliseconds of the sender's clock.
     package private(set) var newestHeartbeatMilliseconds: UInt64
     /// The smallest offset between the local clock and the sender's, in the current and in the previous period.
-    private var difference: Int64
-    private var previousDifference: Int64
+    private var clockOffset: Int64
+    private var previousClockOffset: Int64
     private var periodStart: UInt64
 
     package init(beat: UInt64, at now: UInt64) {
         self.lastArrivalNanoseconds = now
         self.newestHeartbeatMilliseconds = beat
-        self.difference = PhiAccrualDetector.difference(beat, now)
-        self.previousDifference = difference
+        self.clockOffset = PhiAccrualDetector.clockOffset(beat, now)
+        self.previousClockOffset = clockOffset
         self.periodStart = now
     }
 
@@ -44,15 +44,15 @@ package struct PhiAccrualDetector: Sendable {
     package mutating func arrived(beat: UInt64, at now: UInt64) {
         guard beat > newestHeartbeatMilliseconds, now >= lastArrivalNanoseconds else { return }
         let interval: UInt64 = now - lastArrivalNanoseconds
-        if interval <= PhiAccrualDetector.initialIntervalNanoseconds { remember(interval) }
+        if interval <= PhiAccrualDetector.initialIntervalNanoseconds { addSample(interval) }
         lastArrivalNanoseconds = now
         newestHeartbeatMilliseconds = beat
         if now - periodStart >= PhiAccrualDetector.periodNanoseconds {
             periodStart = now
-            previousDifference = difference
-            difference = PhiAccrualDetector.difference(beat, now)
+            previousClockOffset = clockOffset
+            clockOffset = PhiAccrualDetector.clockOffset(beat, now)
         } else {
-            difference = min(difference, PhiAccrualDetector.difference(beat, now))
+            clockOffset = min(clockOffset, PhiAccrualDetector.clockOffset(beat, now))
         }
     }
 
@@ -69,11 +69,11 @@ package struct PhiAccrualDetector: Sendable {
 
     /// Returns the time since the newest known heartbeat was created.
     package func ageNanoseconds(at now: UInt64) -> UInt64 {
-        let age: Int64 = PhiAccrualDetector.difference(newestHeartbeatMilliseconds, now) &- min(difference, previousDifference)
+        let age: Int64 = PhiAccrualDetector.clockOffset(newestHeartbeatMilliseconds, now) &- min(clockOffset, previousClockOffset)
         return age > 0 ? UInt64(age) : 0
     }
 
-    private mutating func remember(_ interval: UInt64) {
+    private mutating func addSample(_ interval: UInt64) {
         if intervals.count < PhiAccrualDetector.windowCount {
             intervals.append(interval)
             sum += interval
@@ -84,7 +84,7 @@ package struct PhiAccrualDetector: Sendable {
         nextIndex = (nextIndex + 1) % PhiAccrualDetector.windowCount
     }
 
-    private static func difference(_ beat: UInt64, _ now: UInt64) -> Int64 {
+    private static func clockOffset(_ beat: UInt64, _ now: UInt64) -> Int64 {
         Int64(truncatingIfNeeded: now) &- Int64(truncatingIfNeeded: beat) &* 1_000_000
     }
 }

@@ -141,8 +141,8 @@ package struct LocalNodeFile: Sendable {
         var texts: [String] = []
         for _ in 0..<3 {
             let byteCount = try reader.readLength()
-            let run = try reader.readArray(byteCount)
-            guard let text = String(validating: run, as: UTF8.self) else {
+            let utf8 = try reader.readArray(byteCount)
+            guard let text = String(validating: utf8, as: UTF8.self) else {
                 throw .invalid(offset: reader.offset, what: "a name is not UTF-8")
             }
             texts.append(text)

@@ -49,7 +49,7 @@ extension PeerLink {
     /// Switches the link to TLS and returns true if the peer's rejection only demands TLS and this node supports it.
     /// That happens when the peer does not know this node yet or has a stricter setting. Queued messages wait for the
     /// TLS connection, and all later connections of the link also use TLS.
-    func encrypts(after refusal: HandshakeRefusal) -> Bool {
+    func switchToTLS(after refusal: HandshakeRefusal) -> Bool {
         guard refusal.code == HandshakeRefusal.notEncrypted, !isAskedToEncrypt,
             shard.context.settings.outboundSecurity != nil
         else { return false }

@@ -47,7 +47,7 @@ struct MovedPeers {
         addresses = addresses.filter { node, entry in
             members.contains { $0.id == node && $0.internode == entry.known }
         }
-        return present
+        return membersWithObservedAddresses
     }
 
     /// Records a member's observed address. Returns the updated members, or nil if nothing changed.
@@ -60,10 +60,10 @@ struct MovedPeers {
         } else {
             addresses[node] = (known: member.internode, seen: address)
         }
-        return present
+        return membersWithObservedAddresses
     }
 
-    private var present: [Member] {
+    private var membersWithObservedAddresses: [Member] {
         members.map { member in
             var member: Member = member
             if let entry = addresses[member.id] { member.internode = entry.seen }

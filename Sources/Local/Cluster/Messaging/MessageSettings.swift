@@ -61,7 +61,7 @@ package struct MessageSettings: Sendable {
     /// A larger message is sent over the bulk lane, regardless of its verb's lane.
     package static let largeByteCount = 64 << 10
     /// The capacity that a buffer keeps between uses.
-    static let keptByteCount = 256 << 10
+    static let retainedBufferByteCount = 256 << 10
     /// The maximum length of a cluster name, in UTF-8 bytes.
     package static let clusterNameByteCount = 1_024
 

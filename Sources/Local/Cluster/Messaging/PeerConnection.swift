@@ -95,7 +95,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
 
     func drained() {
         if let link, link.isCongested { link.release() }
-        controlFlow()
+        applyBackpressure()
     }
 
     func closed(_ error: NetworkError?) {
@@ -145,7 +145,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
     /// Pauses reading from a peer that does not read its responses, or sends requests faster than they are handled.
     /// Outbound connections are always read: responses need no buffering, and two nodes that paused each other would
     /// deadlock.
-    func controlFlow() {
+    func applyBackpressure() {
         guard !isOutbound, let link, let connection else { return }
         let limit: Int = shard.context.settings.handledByteCountPerConnection
         let isFull: Bool = link.isCongested || link.handledByteCount > limit
@@ -241,7 +241,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
         handledOffset = 0
         var latestClock: Int64 = .min
         var ahead: Int = isOutbound ? payload.count : offset
-        for _ in 1..<ShardMessages.expectedCount where ahead < payload.count {
+        for _ in 1..<ShardMessages.prefetchDistance where ahead < payload.count {
             ahead = shard.expect(at: ahead, of: payload)
         }
         while offset < payload.count {

@@ -26,8 +26,8 @@ extension PeerLink {
         }
     }
 
-    private func connectFailed(_ former: UInt32, _ error: NetworkError) {
-        guard former == attempt, state == .connecting else { return }
+    private func connectFailed(_ previous: UInt32, _ error: NetworkError) {
+        guard previous == attempt, state == .connecting else { return }
         backOff()
         shard.context.callbacks.event(.unreachable(peer, lane, error))
         dropConnection(.unreachable(peer))
@@ -49,7 +49,7 @@ extension PeerLink {
 
     /// Called when the peer has rejected the handshake or is not the expected node.
     func refused(_ refusal: HandshakeRefusal) {
-        if encrypts(after: refusal) { return connect() }
+        if switchToTLS(after: refusal) { return connect() }
         traffic.counts.refusals &+= 1
         backOff()
         if let address { shard.context.callbacks.event(.refused(address, refusal)) }
@@ -94,12 +94,12 @@ extension PeerLink {
     /// Closes the connection from this side.
     func close(_ failure: MessageFailure) {
         guard state != .closed else { return }
-        let former: PeerConnection? = wire
+        let previous: PeerConnection? = wire
         // A connection attempt in progress is closed when it completes.
         attempt &+= 1
         dropConnection(failure)
         if shard.isStopped || role != .outgoing { state = .closed }
-        former?.close()
+        previous?.close()
     }
 
     /// Resets the backoff, so that the next message connects immediately.
@@ -132,8 +132,8 @@ extension PeerLink {
         let doubled: UInt64 = min(longest, shortest << UInt64(min(failureCount, 16)))
         failureCount += 1
         let half: UInt64 = doubled / 2
-        let random: UInt64 = shard.context.host.entropy.next() % (half + 1)
-        retryAtNanoseconds = shard.now &+ half &+ random
+        let jitter: UInt64 = shard.context.host.entropy.next() % (half + 1)
+        retryAtNanoseconds = shard.now &+ half &+ jitter
         if role == .outgoing, lane == .data { shard.noteSilence(of: peer) }
     }
 }

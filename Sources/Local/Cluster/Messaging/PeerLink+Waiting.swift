@@ -21,10 +21,10 @@ extension PeerLink {
         var kept = 0
         var offset = 0
         earliestDeadline = .max
-        swap(&output, &shard.held)
-        output.reserve(shard.held.count &+ MessageFrame.headerByteCount)
+        swap(&output, &shard.rewriteBuffer)
+        output.reserve(shard.rewriteBuffer.count &+ MessageFrame.headerByteCount)
         for deadline in waiting {
-            let byteCount: Int = shard.held.withUnsafeBytes {
+            let byteCount: Int = shard.rewriteBuffer.withUnsafeBytes {
                 Int(UInt32(bigEndian: $0.loadUnaligned(fromByteOffset: offset, as: UInt32.self))) &+ 4
             }
             defer { offset &+= byteCount }
@@ -34,7 +34,7 @@ extension PeerLink {
             }
             if framing { beginFrame() }
             let start: Int = output.count
-            shard.held.withUnsafeBytes {
+            shard.rewriteBuffer.withUnsafeBytes {
                 output.write(UnsafeRawBufferPointer(rebasing: $0[offset..<(offset + byteCount)]))
             }
             let milliseconds: UInt64 = (deadline - now + 999_999) / 1_000_000
@@ -48,6 +48,6 @@ extension PeerLink {
             kept += 1
         }
         if framing { waiting.removeAll(keepingCapacity: true) } else { waiting.removeLast(waiting.count - kept) }
-        shard.held.removeAll(keepingAtMost: MessageSettings.keptByteCount)
+        shard.rewriteBuffer.removeAll(keepingAtMost: MessageSettings.retainedBufferByteCount)
     }
 }

@@ -101,7 +101,7 @@ public final class PeerLink: @unchecked Sendable {
             traffic.counts.overloadedOutgoing &+= 1
             return .overloaded
         }
-        shard.awaitDeadline(deadline)
+        shard.scheduleExpiry(deadline)
         if unansweredSinceNanoseconds == 0 { unansweredSinceNanoseconds = now }
         start(verb.rawValue, 0, id, timeoutMilliseconds, deadline, placement: placement)
         return .ready
@@ -114,7 +114,7 @@ public final class PeerLink: @unchecked Sendable {
         let now: UInt64 = shard.now
         let deadline: UInt64 = now &+ UInt64(timeoutMilliseconds) &* 1_000_000
         let id: UInt64 = shard.requests.add(receiver, tag: tag, link: index, now: now, deadline: deadline)
-        if id == 0 { traffic.counts.overloadedOutgoing &+= 1 } else { shard.awaitDeadline(deadline) }
+        if id == 0 { traffic.counts.overloadedOutgoing &+= 1 } else { shard.scheduleExpiry(deadline) }
         return id
     }
 
@@ -176,7 +176,7 @@ public final class PeerLink: @unchecked Sendable {
     public func abandon() {
         require(messageStart >= 0, "a message is begun before it is abandoned")
         let id: UInt64 = messageID
-        if !isAnswer { _ = shard.requests.remove(id) }
+        if !isResponse { _ = shard.requests.remove(id) }
         dropMessage()
     }
 
@@ -227,7 +227,7 @@ public final class PeerLink: @unchecked Sendable {
         }
     }
 
-    private var isAnswer: Bool {
+    private var isResponse: Bool {
         output.withUnsafeBytes { $0[messageStart + 5] } & MessageHeader.response != 0
     }
 
@@ -246,19 +246,19 @@ public final class PeerLink: @unchecked Sendable {
     /// that too. Returns false if the message can stay on this link.
     private func rerouteLargeMessage(_ byteCount: Int) -> Bool {
         if role == .local { return false }
-        let isAnswer: Bool = self.isAnswer
+        let isResponse: Bool = self.isResponse
         // A response uses the connection of its request as long as it fits.
         let isWithinLimit: Bool = byteCount <= limits.messageByteCount
-        if isWithinLimit, isAnswer || lane == .bulk { return false }
+        if isWithinLimit, isResponse || lane == .bulk { return false }
         let id: UInt64 = messageID
         let message: [UInt8] = output.withUnsafeBytes { [UInt8]($0[messageStart...]) }
         dropMessage()
         let bulkLimit: Int = shard.context.settings.bulk.messageByteCount
         if byteCount <= bulkLimit, lane != .bulk, role != .addressed {
-            shard.sendBulk(message, id, isAnswer: isAnswer, from: self)
+            shard.sendBulk(message, id, isResponse: isResponse, from: self)
         } else {
             shard.failLater(
-                id, isAnswer: isAnswer, self,
+                id, isResponse: isResponse, self,
                 .refused(
                     peer, code: TransportFailure.tooLarge,
                     reason: "A message of \(byteCount) bytes is larger than the limit of \(bulkLimit)"))
@@ -293,7 +293,7 @@ public final class PeerLink: @unchecked Sendable {
         if isCongested {
             guard connection.unsentByteCount <= limits.unsentByteCount else { return }
             release()
-            wire?.controlFlow()
+            wire?.applyBackpressure()
             return
         }
         send()
@@ -321,7 +321,7 @@ public final class PeerLink: @unchecked Sendable {
         let unsent: Int = sendFrames() ?? wire?.connection?.unsentByteCount ?? 0
         guard state == .open else { return }
         isCongested = unsent > limits.unsentByteCount
-        wire?.controlFlow()
+        wire?.applyBackpressure()
     }
 
     /// Hands the written frames to the connection. Returns its total unsent bytes, or nil if there was nothing to send.
@@ -331,7 +331,7 @@ public final class PeerLink: @unchecked Sendable {
         // The connection, and with it this link, may close during the call.
         swap(&output, &shard.sending)
         connection.send(&shard.sending)
-        shard.sending.removeAll(keepingAtMost: MessageSettings.keptByteCount)
+        shard.sending.removeAll(keepingAtMost: MessageSettings.retainedBufferByteCount)
         return self.wire === wire ? connection.unsentByteCount : nil
     }
 
@@ -347,7 +347,7 @@ public final class PeerLink: @unchecked Sendable {
     var isFrameFull: Bool { frameStart >= 0 && output.count &- frameStart >= MessageFrame.fullByteCount }
 
     func clearOutput() {
-        output.removeAll(keepingAtMost: MessageSettings.keptByteCount)
+        output.removeAll(keepingAtMost: MessageSettings.retainedBufferByteCount)
         waiting.removeAll(keepingCapacity: true)
         earliestDeadline = .max
         messageStart = -1

@@ -16,14 +16,14 @@ extension ShardMessages {
         let replyAddress = ReplyAddress(
             loopIndex: Int32(truncatingIfNeeded: loopIndex), link: link.index, serial: link.serial,
             verbNumber: header.verbNumber, trace: 0, id: header.id, deadlineNanoseconds: deadline)
-        if header.epoch > appliedEpoch, postpones(header, body, link, replyAddress) { return }
+        if header.epoch > appliedEpoch, postponeIfBehind(header, body, link, replyAddress) { return }
         admit(header, body, link, replyAddress)
     }
 
     @inline(__always)
     func admit(_ header: MessageHeader, _ body: UnsafeRawBufferPointer, _ link: PeerLink, _ replyAddress: ReplyAddress)
     {
-        if header.epoch < requiredEpoch, refusesAsStale(header, replyAddress) { return }
+        if header.epoch < requiredEpoch, rejectIfStale(header, replyAddress) { return }
         if header.isTraced { return dispatchTraced(body, link, replyAddress) }
         invokeHandler(body, link, replyAddress)
     }
@@ -38,7 +38,7 @@ extension ShardMessages {
     }
 
     /// How many requests ahead a handler may prefetch.
-    static var expectedCount: Int { 8 }
+    static var prefetchDistance: Int { 8 }
 
     /// Announces the request at `offset` of a frame to its handler. Returns the offset of the next message.
     func expect(at offset: Int, of payload: UnsafeRawBufferPointer) -> Int {
@@ -53,7 +53,7 @@ extension ShardMessages {
 
     /// Cold: rejects a request that was routed by a stale placement. The sender learns from the epoch in the response
     /// header that it is behind.
-    private func refusesAsStale(_ header: MessageHeader, _ replyAddress: ReplyAddress) -> Bool {
+    private func rejectIfStale(_ header: MessageHeader, _ replyAddress: ReplyAddress) -> Bool {
         guard let verb = Verb(rawValue: header.verbNumber), verb.followsPlacement else { return false }
         fail(
             replyAddress, code: TransportFailure.stalePlacement,
@@ -86,18 +86,18 @@ extension ShardMessages {
         _ header: MessageHeader, _ body: UnsafeRawBufferPointer, from node: NodeID, over index: Int32,
         _ counter: TrafficCounter
     ) {
-        let sent: Int32 = requests.link(of: header.id)
+        let requestLink: Int32 = requests.link(of: header.id)
         // Only the node that the request was sent to may respond.
-        guard sent >= 0, sent == index || links[sent]?.peer == node, let removed = requests.remove(header.id) else {
+        guard requestLink >= 0, requestLink == index || links[requestLink]?.peer == node, let removed = requests.remove(header.id) else {
             counter.counts.lateResponses &+= 1
             return
         }
-        guard let own = header.isTraced ? extractTraceEvents(of: body, for: removed.receiver) : body else {
+        guard let payload = header.isTraced ? extractTraceEvents(of: body, for: removed.receiver) : body else {
             counter.counts.failedRequests &+= 1
             let failure = MessageFailure.malformed(node, "The trace events are corrupt")
             return removed.receiver.failed(removed.tag, from: node, failure)
         }
-        let span = unsafe RawSpan(_unsafeBytes: own)
+        let span = unsafe RawSpan(_unsafeBytes: payload)
         if header.isFailure {
             counter.counts.failedRequests &+= 1
             let failure: (code: UInt16, reason: String) = FailureBody.read(span)
@@ -121,7 +121,7 @@ extension ShardMessages {
                 offset = end
             }
         }
-        local.removeAll(keepingAtMost: MessageSettings.keptByteCount)
+        local.removeAll(keepingAtMost: MessageSettings.retainedBufferByteCount)
     }
 
     /// Begins the response to a request. The caller writes the body into the `output` of the returned link and calls
@@ -162,25 +162,25 @@ extension ShardMessages {
     }
 
     /// Sends a complete message over the bulk lane. Fails the request if it cannot be sent.
-    func sendBulk(_ message: [UInt8], _ id: UInt64, isAnswer: Bool, from link: PeerLink) {
+    func sendBulk(_ message: [UInt8], _ id: UInt64, isResponse: Bool, from link: PeerLink) {
         let bulk: PeerLink = self.link(to: link.peer, lane: .bulk)
         let milliseconds: UInt32 = message.withUnsafeBytes {
             UInt32(bigEndian: $0.loadUnaligned(fromByteOffset: MessageHeader.timeoutOffset, as: UInt32.self))
         }
-        let waiting: UInt64 = isAnswer ? 10_000 : UInt64(milliseconds)
-        let outcome: SendOutcome = bulk.adopt(message, deadline: now &+ waiting &* 1_000_000)
+        let timeoutMilliseconds: UInt64 = isResponse ? 10_000 : UInt64(milliseconds)
+        let outcome: SendOutcome = bulk.adopt(message, deadline: now &+ timeoutMilliseconds &* 1_000_000)
         if outcome == .ready {
-            if !isAnswer { requests.move(id, to: bulk.index) }
+            if !isResponse { requests.move(id, to: bulk.index) }
         } else if let failure = outcome.failure(of: link.peer) {
-            failLater(id, isAnswer: isAnswer, link, failure)
+            failLater(id, isResponse: isResponse, link, failure)
         }
     }
 
     /// Fails a request that cannot be sent, after the sending call has returned. For a response that cannot be sent, it
     /// sends a failure to the requester instead.
-    func failLater(_ id: UInt64, isAnswer: Bool, _ link: PeerLink, _ failure: MessageFailure) {
+    func failLater(_ id: UInt64, isResponse: Bool, _ link: PeerLink, _ failure: MessageFailure) {
         link.traffic.counts.undelivered &+= 1
-        if isAnswer {
+        if isResponse {
             let replyAddress = ReplyAddress(
                 loopIndex: Int32(truncatingIfNeeded: loopIndex), link: link.index, serial: link.serial,
                 verbNumber: 0, trace: 0, id: id, deadlineNanoseconds: .max)

@@ -9,7 +9,7 @@ extension ShardMessages {
 
     /// Cold: returns true if the request now waits for the epoch in its header, or has been rejected.
     @inline(never)
-    func postpones(
+    func postponeIfBehind(
         _ header: MessageHeader, _ body: UnsafeRawBufferPointer, _ link: PeerLink, _ replyAddress: ReplyAddress
     )
         -> Bool

@@ -74,8 +74,8 @@ extension ShardMessages {
         guard !isStopped else { return }
         let (bytes, count): (UnsafeRawBufferPointer, Int) = (batch.bodies.unsafeBytes, batch.entries.count)
         let bodies = unsafe RawSpan(_unsafeBytes: bytes)
-        for index in -ShardMessages.expectedCount..<count {
-            let ahead: Int = index &+ ShardMessages.expectedCount
+        for index in -ShardMessages.prefetchDistance..<count {
+            let ahead: Int = index &+ ShardMessages.prefetchDistance
             if ahead < count, let verb = batch.entries[ahead].verb {
                 handler(of: verb.rawValue)?.expect(verb, body: bodies.extracting(batch.entries[ahead].body))
             }

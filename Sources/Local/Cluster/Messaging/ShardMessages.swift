@@ -20,7 +20,7 @@ public final class ShardMessages: @unchecked Sendable {
 
     /// Scratch buffers that the links share, for compression and for rewriting messages.
     var scratch = ByteWriter(capacity: 16)
-    var held = ByteWriter(capacity: 16)
+    var rewriteBuffer = ByteWriter(capacity: 16)
     var local = ByteWriter(capacity: 16)
     var sending = ByteWriter(capacity: 16)
     var openTraces = OpenTraces()
@@ -236,7 +236,7 @@ public final class ShardMessages: @unchecked Sendable {
     // MARK: Deadlines
 
     /// Makes sure that the timer fires in time for a deadline.
-    func awaitDeadline(_ deadline: UInt64) {
+    func scheduleExpiry(_ deadline: UInt64) {
         loop.mustBeCurrent()
         let due: UInt64 = RequestTable.tick(of: deadline) << RequestTable.tickShift
         if due < deadlineTimer.dueNanoseconds { setTimer(due) }
@@ -306,14 +306,14 @@ public final class ShardMessages: @unchecked Sendable {
     func beginHandling(_ byteCount: Int, _ link: PeerLink) -> Bool {
         guard handlers.reserve(byteCount: byteCount, limit: context.settings.handledByteCount) else { return false }
         link.handledByteCount += byteCount
-        link.wire?.controlFlow()
+        link.wire?.applyBackpressure()
         return true
     }
 
     func endHandling(_ byteCount: Int, _ link: PeerLink) {
         handlers.release(byteCount: byteCount)
         link.handledByteCount -= byteCount
-        link.wire?.controlFlow()
+        link.wire?.applyBackpressure()
     }
 
     /// Runs `body` on the loop, synchronously if the caller is already on it.

@@ -6,7 +6,7 @@ import Synchronization
 /// A node applies an epoch shortly after it learns it, or much later if storage cannot carry out the change. Safe to
 /// use from any loop.
 package final class AppliedEpoch: Sendable {
-    private struct Waiting {
+    private struct Waiter {
         let epoch: UInt64
         let continuation: UnsafeContinuation<Bool, Never>
     }
@@ -15,7 +15,7 @@ package final class AppliedEpoch: Sendable {
         var epoch: UInt64 = 0
         /// A human-readable reason why the node has not applied a later epoch.
         var failure: String?
-        var waiting: [UInt64: Waiting] = [:]
+        var waiters: [UInt64: Waiter] = [:]
         var waitCount: UInt64 = 0
     }
 
@@ -37,14 +37,14 @@ package final class AppliedEpoch: Sendable {
     }
 
     package func reached(_ epoch: UInt64) {
-        let ready: [Waiting] = state.withLock { state in
+        let ready: [Waiter] = state.withLock { state in
             guard epoch > state.epoch else { return [] }
             state.epoch = epoch
             state.failure = nil
-            let numbers: [UInt64] = state.waiting.filter { $0.value.epoch <= epoch }.keys.sorted()
-            return numbers.compactMap { state.waiting.removeValue(forKey: $0) }
+            let numbers: [UInt64] = state.waiters.filter { $0.value.epoch <= epoch }.keys.sorted()
+            return numbers.compactMap { state.waiters.removeValue(forKey: $0) }
         }
-        for one in ready { one.continuation.resume(returning: true) }
+        for waiter in ready { waiter.continuation.resume(returning: true) }
     }
 
     package func failed(_ failure: String) {
@@ -63,7 +63,7 @@ package final class AppliedEpoch: Sendable {
         let isReached: Bool = await withUnsafeContinuation { continuation in
             let isReached: Bool = state.withLock { state in
                 guard state.epoch < epoch else { return true }
-                state.waiting[number] = Waiting(epoch: epoch, continuation: continuation)
+                state.waiters[number] = Waiter(epoch: epoch, continuation: continuation)
                 return false
             }
             if isReached { return continuation.resume(returning: true) }
@@ -75,7 +75,7 @@ package final class AppliedEpoch: Sendable {
     }
 
     private func end(_ number: UInt64, _ isReached: Bool) {
-        let ended: Waiting? = state.withLock { $0.waiting.removeValue(forKey: number) }
+        let ended: Waiter? = state.withLock { $0.waiters.removeValue(forKey: number) }
         ended?.continuation.resume(returning: isReached)
     }
 }

@@ -106,20 +106,20 @@ extension ClusterMetadata {
         let datacenters: [String] = Set(members.filter { $0.state != .left }.map(\.datacenter)).sorted {
             $0.utf8.lexicographicallyPrecedes($1.utf8)
         }
-        var found: [(strategy: ReplicationStrategy, keyspaces: [String])] = []
+        var groups: [(strategy: ReplicationStrategy, keyspaces: [String])] = []
         for keyspace in schema.sortedKeyspaces {
             // A keyspace with an invalid replication map has no replicas.
             let replication: [String: String] = formerReplications[keyspace.name] ?? keyspace.replication
             guard let strategy = try? ReplicationStrategy(replication, datacenters: datacenters),
                 strategy != .local
             else { continue }
-            if let index = found.firstIndex(where: { $0.strategy == strategy }) {
-                found[index].keyspaces.append(keyspace.name)
+            if let index = groups.firstIndex(where: { $0.strategy == strategy }) {
+                groups[index].keyspaces.append(keyspace.name)
             } else {
-                found.append((strategy, [keyspace.name]))
+                groups.append((strategy, [keyspace.name]))
             }
         }
-        return found
+        return groups
     }
 
     package var hasUserKeyspaces: Bool {
@@ -148,8 +148,8 @@ extension ClusterMetadata {
     ) throws(RingChangeRefused) -> ClusterMetadata {
         for other in changes {
             guard other.kind != .replication else { throw .busy(with: other) }
-            let touched: [NodeID] = [other.node, other.replaced ?? other.node]
-            guard !touched.contains(change.node), !touched.contains(change.replaced ?? change.node) else {
+            let involvedNodes: [NodeID] = [other.node, other.replaced ?? other.node]
+            guard !involvedNodes.contains(change.node), !involvedNodes.contains(change.replaced ?? change.node) else {
                 throw .busy(other.kind, other.node)
             }
         }
@@ -157,9 +157,9 @@ extension ClusterMetadata {
             throw .busy(other.kind, other.node)
         }
         var after: ClusterMetadata = self
-        var placed: Member = member
-        placed.state = change.memberState
-        after.set(placed)
+        var updatedMember: Member = member
+        updatedMember.state = change.memberState
+        after.set(updatedMember)
         var started: RingChange = change
         started.beganEpoch = epoch &+ 1
         started.stepEpoch = epoch &+ 1
@@ -217,7 +217,7 @@ extension ClusterMetadata {
         guard remaining.isEmpty else { throw .unfinished(rangeCount: remaining.runs.count) }
         var after: ClusterMetadata = self
         after.removeChange(id)
-        if let gone = change.replaced { after.setState(of: gone, .left, tokens: []) }
+        if let replacedNode = change.replaced { after.setState(of: replacedNode, .left, tokens: []) }
         switch change.kind {
         case .join, .replace, .move: after.setState(of: change.node, .normal, tokens: change.tokens)
         case .leave, .remove: after.setState(of: change.node, .left, tokens: [])

@@ -47,11 +47,11 @@ package struct EpochProposal: Sendable {
     /// Nil when there is nothing to propose.
     private var edit: MetadataEdit?
     /// The ballot of the accepted edit that must be completed instead of this node's.
-    private var inherited: MetadataBallot = .none
+    private var highestAcceptedBallot: MetadataBallot = .none
     private var agreed: Set<NodeID> = []
     private var failed: Set<NodeID> = []
     private var reached: Set<NodeID> = []
-    private var largestSeen: MetadataBallot = .none
+    private var highestCompetingBallot: MetadataBallot = .none
 
     package init(_ edit: MetadataEdit, ballot: MetadataBallot, voters: [NodeID]) {
         self.init(edit, epoch: edit.epoch, ballot: ballot, voters: voters)
@@ -80,8 +80,8 @@ package struct EpochProposal: Sendable {
         switch (reply, phase) {
         case (.answer(.promised(let accepted)), .preparing):
             agreed.insert(voter)
-            if let accepted, accepted.ballot > inherited, accepted.edit.epoch == epoch {
-                inherited = accepted.ballot
+            if let accepted, accepted.ballot > highestAcceptedBallot, accepted.edit.epoch == epoch {
+                highestAcceptedBallot = accepted.ballot
                 edit = accepted.edit
             }
             return agreed.count >= majority ? askToAccept() : []
@@ -90,10 +90,10 @@ package struct EpochProposal: Sendable {
             guard agreed.count >= majority, let edit else { return [] }
             return end(.chosen(edit))
         case (.answer(.refused(let larger)), _):
-            largestSeen = max(largestSeen, larger)
-            return lost(voter)
+            highestCompetingBallot = max(highestCompetingBallot, larger)
+            return recordFailure(voter)
         default:
-            return lost(voter)
+            return recordFailure(voter)
         }
     }
 
@@ -106,10 +106,10 @@ package struct EpochProposal: Sendable {
         return [.accept(AcceptedEdit(ballot: ballot, edit: edit), by: voters)]
     }
 
-    private mutating func lost(_ voter: NodeID) -> [Action] {
+    private mutating func recordFailure(_ voter: NodeID) -> [Action] {
         failed.insert(voter)
         guard voters.count - failed.count < majority else { return [] }
-        if largestSeen != .none { return end(.preempted(by: largestSeen)) }
+        if highestCompetingBallot != .none { return end(.preempted(by: highestCompetingBallot)) }
         return end(.noMajority(reachable: reached.count, needed: majority))
     }
 

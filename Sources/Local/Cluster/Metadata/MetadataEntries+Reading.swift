@@ -23,7 +23,7 @@ extension MetadataEntries {
         var names: [Substring: String] = [:]
         var changes: [RingChange] = []
         var placementEpoch: UInt64 = 0
-        var parts = SchemaParts()
+        var schemaEntries = SchemaEntries()
         var access = AccessRules()
         var ownership = OwnershipEntries()
         var backupRecords: [String: [UInt8]] = [:]
@@ -45,7 +45,7 @@ extension MetadataEntries {
                 guard path[1] == change.id.description else { throw MetadataEntries.mismatch }
                 changes.append(change)
             default:
-                if try parts.addEntry(path, value) { continue }
+                if try schemaEntries.addEntry(path, value) { continue }
                 if try ownership.addEntry(path, value) { continue }
                 if MetadataEntries.applyBackupRecord(key, value, into: &backupRecords) { continue }
                 throw .invalid(offset: 0, what: "an unknown key of metadata")
@@ -54,7 +54,7 @@ extension MetadataEntries {
         guard let cluster, let voters, var schema else {
             throw .invalid(offset: 0, what: "metadata without one of its parts")
         }
-        schema.keyspaces = try parts.assembled()
+        schema.keyspaces = try schemaEntries.assembled()
         guard members.count <= ClusterMetadata.maximumMemberCount else {
             throw .invalid(offset: 0, what: "too many members")
         }
@@ -76,14 +76,14 @@ extension MetadataEntries {
 
     /// Decodes entries that hold only keyspaces and access rules.
     func definitions() throws(DecodingError) -> ([String: KeyspaceDefinition], AccessRules) {
-        var parts: SchemaParts = SchemaParts()
+        var schemaEntries: SchemaEntries = SchemaEntries()
         var access: AccessRules = AccessRules()
         for (key, value) in entries where !(try AccessEntries.applyEntry(key, value, into: &access)) {
-            guard try parts.addEntry(MetadataEntries.path(of: key), value) else {
+            guard try schemaEntries.addEntry(MetadataEntries.path(of: key), value) else {
                 throw .invalid(offset: 0, what: "an unknown key of metadata")
             }
         }
-        return (try parts.assembled(), access)
+        return (try schemaEntries.assembled(), access)
     }
 
     private static func checkReferences(_ metadata: ClusterMetadata) throws(DecodingError) {
@@ -176,7 +176,7 @@ extension MetadataEntries {
 }
 
 /// Collects the entries of a schema during decoding.
-private struct SchemaParts {
+private struct SchemaEntries {
     var keyspaces: [String: KeyspaceDefinition] = [:]
     var types: [(keyspace: String, name: String, value: [UInt8])] = []
     var functions: [(keyspace: String, id: String, value: [UInt8])] = []
@@ -212,28 +212,28 @@ private struct SchemaParts {
             ordered.append((try reader.readUInt16(), index))
         }
         for (_, index) in ordered.sorted(by: { $0 < $1 }) {
-            let part = types[index]
-            guard let keyspace = assembled[part.keyspace] else { throw MetadataEntries.mismatch }
-            let encoded: [UInt8] = Array(part.value.dropFirst(2))
+            let entry = types[index]
+            guard let keyspace = assembled[entry.keyspace] else { throw MetadataEntries.mismatch }
+            let encoded: [UInt8] = Array(entry.value.dropFirst(2))
             let span: RawSpan = encoded.span.bytes
             let type: UserDefinedType = try SchemaCodec.decodeType(
-                span, keyspace: part.keyspace, types: keyspace.types)
-            guard type.name == part.name else { throw MetadataEntries.mismatch }
-            assembled[part.keyspace]?.types[type.name] = type
+                span, keyspace: entry.keyspace, types: keyspace.types)
+            guard type.name == entry.name else { throw MetadataEntries.mismatch }
+            assembled[entry.keyspace]?.types[type.name] = type
         }
-        for part in functions {
-            guard let types = assembled[part.keyspace]?.types else { throw MetadataEntries.mismatch }
-            let encoded: [UInt8] = part.value
+        for entry in functions {
+            guard let types = assembled[entry.keyspace]?.types else { throw MetadataEntries.mismatch }
+            let encoded: [UInt8] = entry.value
             let span: RawSpan = encoded.span.bytes
             let function: FunctionDefinition = try SchemaCodec.decodeFunction(span, types: types)
-            guard MetadataEntries.id(of: function) == part.id else { throw MetadataEntries.mismatch }
-            assembled[part.keyspace]?[function: function.signature] = function
+            guard MetadataEntries.id(of: function) == entry.id else { throw MetadataEntries.mismatch }
+            assembled[entry.keyspace]?[function: function.signature] = function
         }
-        for part in tables {
-            guard let keyspace = assembled[part.keyspace] else { throw MetadataEntries.mismatch }
+        for entry in tables {
+            guard let keyspace = assembled[entry.keyspace] else { throw MetadataEntries.mismatch }
             let table: TableDefinition = try MetadataEntries.table(
-                part.value, part.name, in: part.keyspace, types: keyspace.types)
-            assembled[part.keyspace]?.tables[table.name] = table
+                entry.value, entry.name, in: entry.keyspace, types: keyspace.types)
+            assembled[entry.keyspace]?.tables[table.name] = table
         }
         return assembled
     }

@@ -25,61 +25,61 @@ extension MetadataLog {
     ) async throws -> ClusterMetadata {
         await lock(.propose)
         defer { unlock(.propose) }
-        let end: UInt64 = host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(timeout)
-        var proposed: Set<UUID> = []
+        let deadline: UInt64 = host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(timeout)
+        var proposedEditIDs: Set<UUID> = []
         var round: UInt64 = 1
-        var pauseCount = 0
+        var backoffCount = 0
         // The epochs for which a voter may have accepted an edit of this change.
         var openEpochs: Set<UInt64> = []
         while true {
             guard !isStopped else { throw MetadataFailure.stopped }
             guard let before = metadata else { throw MetadataFailure.notStarted }
             // Another proposer may have completed a failed attempt in the meantime.
-            if recent.contains(where: { proposed.contains($0.id) }) {
-                await delivered(before.epoch)
+            if recentEdits.contains(where: { proposedEditIDs.contains($0.id) }) {
+                await waitForDelivery(before.epoch)
                 return before
             }
             var edit: MetadataEdit?
-            var refusal: (any Error)?
+            var bodyError: (any Error)?
             do { edit = try await self.edit(before, body) } catch {
                 // The error may be caused by this very change, because a snapshot does not show which edits it
                 // contains.
-                guard openEpochs.allSatisfy(isKnown) else { throw MetadataFailure.contended(isUncertain: true) }
+                guard openEpochs.allSatisfy(knowsDecision) else { throw MetadataFailure.contended(isUncertain: true) }
                 guard provesRefusal, provesNoChange, before.voters != [identity.id] else { throw error }
-                refusal = error
+                bodyError = error
             }
             if edit == nil {
                 if metadata?.epoch != before.epoch { continue }
                 if !provesNoChange || before.voters == [identity.id] {
-                    await delivered(before.epoch)
+                    await waitForDelivery(before.epoch)
                     return before
                 }
             }
-            if let edit { proposed.insert(edit.id) }
+            if let edit { proposedEditIDs.insert(edit.id) }
             let (outcome, mayBeCompleted) = try await decide(edit, from: before, round)
             if mayBeCompleted, edit != nil { openEpochs.insert(before.epoch + 1) }
             // Voters keep the promises of failed attempts, even this node's own, so the next ballot must be higher.
             round &+= 1
             if try await processOutcome(outcome, from: before) {
-                if let refusal { throw refusal }
-                await delivered(before.epoch)
+                if let bodyError { throw bodyError }
+                await waitForDelivery(before.epoch)
                 return before
             }
             if case .preempted(let ballot) = outcome { round = max(round, ballot.round &+ 1) }
             if metadata?.epoch != before.epoch { round = 1 }
-            if recent.contains(where: { proposed.contains($0.id) }) { continue }
-            guard host.time.monotonicNanoseconds < end else {
-                throw failure(outcome, !openEpochs.allSatisfy(isKnown), before)
+            if recentEdits.contains(where: { proposedEditIDs.contains($0.id) }) { continue }
+            guard host.time.monotonicNanoseconds < deadline else {
+                throw failure(outcome, !openEpochs.allSatisfy(knowsDecision), before)
             }
             // If another node's change was chosen, retry without backoff.
             if case .chosen = outcome { continue }
-            try await backOff(pauseCount)
-            pauseCount += 1
+            try await backOff(backoffCount)
+            backoffCount += 1
         }
     }
 
     /// Whether this node has seen the edit that was decided for an epoch.
-    private func isKnown(_ epoch: UInt64) -> Bool { recent.contains { $0.epoch == epoch } }
+    private func knowsDecision(_ epoch: UInt64) -> Bool { recentEdits.contains { $0.epoch == epoch } }
 
     /// Acts on the outcome of an attempt. Returns true if it has proved that there is nothing to do.
     private func processOutcome(_ outcome: EpochProposal.Outcome, from before: ClusterMetadata) async throws -> Bool {
@@ -92,7 +92,7 @@ extension MetadataLog {
                 await announce(chosen)
                 throw MetadataFailure.notPersisted(reason: "\(error)", isDecided: true)
             }
-            await delivered(chosen.epoch)
+            await waitForDelivery(chosen.epoch)
             await announce(chosen)
         case .behind(let node): _ = await catchUp(from: node)
         case .undecided: return metadata?.epoch == before.epoch
@@ -214,7 +214,7 @@ extension MetadataLog {
                 let timeout: Duration = settings.voteTimeout + .milliseconds(250 * (byteCount >> 16))
                 answer = try await messenger.request(verb, body, to: voter, timeout: timeout)
             }
-            return .answer(try MetadataMessages.decodeAnswer(answer))
+            return .answer(try MetadataMessages.decodeVoteResponse(answer))
         } catch {
             // Any failure counts as a missing vote.
             return .noResponse
@@ -247,14 +247,14 @@ extension MetadataLog {
     package func unconfirmed(
         _ epoch: UInt64, within timeout: Duration, isAlive: @Sendable (NodeID) -> Bool
     ) async throws -> [NodeID] {
-        let end: UInt64 = host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(timeout)
+        let deadline: UInt64 = host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(timeout)
         #if PLANTS
         if InjectedBug.isEnabled(.forgetSilentNodes) { return [] }
         #endif
         while true {
             let missing: [NodeID] = otherMembers.filter { confirmedEpochs[$0] ?? 0 < epoch }
             let awaited: [NodeID] = missing.filter(isAlive)
-            guard !awaited.isEmpty, !isStopped, host.time.monotonicNanoseconds < end, let last = recent.last else {
+            guard !awaited.isEmpty, !isStopped, host.time.monotonicNanoseconds < deadline, let last = recentEdits.last else {
                 return missing
             }
             await announce(last, to: awaited)

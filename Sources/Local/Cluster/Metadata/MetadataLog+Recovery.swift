@@ -41,7 +41,7 @@ extension MetadataLog {
         await lock(.propose)
         defer { unlock(.propose) }
         var before: ClusterMetadata = try await newestAmongSurvivors(lost)
-        try MetadataLog.checkLoss(of: lost, in: before)
+        try MetadataLog.requireLostMajority(of: lost, in: before)
         guard formats >= .replicationChanges else { throw VoterRecoveryRefused.olderRelease }
         // The lost voters may have chosen this edit and told a client.
         if let edit = try await acceptedBySurvivors(lost, before) { before = try before.applying(edit) }
@@ -53,18 +53,18 @@ extension MetadataLog {
         after.lostNodes.formUnion(lost.filter { before.member($0).map { $0.state != .left } ?? false })
         // A lost node may have run its own recovery, from fewer losses, that no survivor knows of. The smallest loss
         // skips one gap, which is what release 1.10 skips for every loss.
-        let tolerated: Int = before.voters.count - before.majority
+        let toleratedLossCount: Int = before.voters.count - before.majority
         // Each loss counts once, or a series of such recoveries would outrank this one.
-        let counted: Int = before.formats >= .orderedRecoveries ? before.lostNodes.count : 0
-        let gapCount: Int = max(1, after.lostNodes.count - counted - tolerated)
+        let previouslyLostCount: Int = before.formats >= .orderedRecoveries ? before.lostNodes.count : 0
+        let gapCount: Int = max(1, after.lostNodes.count - previouslyLostCount - toleratedLossCount)
         after.skip(epochs: MetadataLog.recoveryEpochGap * UInt64(gapCount))
         after.voters = after.chosenVoters
         if !lost.isDisjoint(with: after.voters) { after.voters = [after.survivors(lost).first ?? identity.id] }
         try await adopt(after)
-        await delivered(after.epoch)
+        await waitForDelivery(after.epoch)
     }
 
-    private static func checkLoss(of lost: Set<NodeID>, in metadata: ClusterMetadata) throws(VoterRecoveryRefused) {
+    private static func requireLostMajority(of lost: Set<NodeID>, in metadata: ClusterMetadata) throws(VoterRecoveryRefused) {
         guard metadata.hasLostMajority(without: lost) else { throw .hasMajority }
     }
 
@@ -88,7 +88,7 @@ extension MetadataLog {
             return MetadataMessages.encode(
                 MetadataMessages.Prepare(clusterID: before.clusterID, epoch: before.epoch + 1, ballot: ballot))
         }
-        var last: AcceptedEdit?
+        var highestAccepted: AcceptedEdit?
         for voter in before.voters where !lost.contains(voter) {
             var reply: EpochProposal.Reply = await self.reply(
                 of: voter, .metadataPrepare, prepare(MetadataLog.recoveryRound))
@@ -98,9 +98,9 @@ extension MetadataLog {
                     of: voter, .metadataPrepare, prepare(promised.round &+ MetadataLog.recoveryRoundGap))
             }
             guard case .answer(.promised(let accepted)) = reply else { throw VoterRecoveryRefused.unaccounted([voter]) }
-            if let accepted, accepted.ballot > last?.ballot ?? .none { last = accepted }
+            if let accepted, accepted.ballot > highestAccepted?.ballot ?? .none { highestAccepted = accepted }
         }
-        return last?.edit
+        return highestAccepted?.edit
     }
 }
 

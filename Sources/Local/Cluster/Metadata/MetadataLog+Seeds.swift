@@ -77,13 +77,13 @@ extension MetadataLog {
         else { return }
         addressSeen?(node, address)
         movedMembers[node] = address
-        guard !isMovingMembers else { return }
-        isMovingMembers = true
+        guard !isUpdatingMovedMembers else { return }
+        isUpdatingMovedMembers = true
         inBackground("metadata-moved-members") { log in await log.updateMovedMembers() }
     }
 
     private func updateMovedMembers() async {
-        defer { isMovingMembers = false }
+        defer { isUpdatingMovedMembers = false }
         while !isStopped, let metadata {
             movedMembers = movedMembers.filter { node, address in
                 metadata.member(node).map { $0.state != .left && $0.internode != address } ?? false

@@ -22,38 +22,38 @@ extension MetadataLog {
         seeds: @escaping @Sendable () async -> SeedAddresses, timeout: Duration, hasData: Bool = false,
         joins: @escaping @Sendable (ClusterMetadata) -> Bool = { _ in true }
     ) async throws -> ClusterMetadata {
-        let end: UInt64 = host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(timeout)
+        let deadline: UInt64 = host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(timeout)
         if let saved = try await store.load() {
             guard saved.metadata.clusterName == identity.clusterName else {
                 throw MetadataError.clusterNameChanged(
                     saved: saved.metadata.clusterName, configured: identity.clusterName)
             }
             try checkFormats(of: saved.metadata)
-            if try await !abandonsUnusedCluster(saved.metadata, seeds) { resume(saved) }
+            if try await !abandonClusterIfUnused(saved.metadata, seeds) { resume(saved) }
         } else if let schema = try await SchemaFile(disk: store.disk, directory: store.directory).load() {
-            try await found(with: schema, formats: .first)
+            try await foundCluster(with: schema, formats: .first)
         } else if hasData {
             throw MetadataFailure.lostCluster(path: store.clusterPath)
         }
         registerHandlers()
         let isRestart: Bool = metadata != nil
-        if !isRestart { try await find(seeds, until: end) }
+        if !isRestart { try await findOrFoundCluster(seeds, until: deadline) }
         // The messaging layer learns the members' addresses from the listener.
-        await delivered(metadata?.epoch ?? 0)
+        await waitForDelivery(metadata?.epoch ?? 0)
         if isRestart {
             try await checkSeeds(await seeds())
             await catchUpAfterRestart()
         }
         guard let known = metadata else { throw MetadataFailure.notStarted }
-        await delivered(known.epoch)
+        await waitForDelivery(known.epoch)
         switch known.member(identity.id)?.state {
-        case nil: try await join(until: end, joins)
+        case nil: try await join(until: deadline, joins)
         case .left: throw MetadataFailure.left
         default: inBackground("metadata-entry") { log in await log.updateOwnEntry() }
         }
-        guard let now = metadata else { throw MetadataFailure.notStarted }
-        await delivered(now.epoch)
-        return now
+        guard let latest = metadata else { throw MetadataFailure.notStarted }
+        await waitForDelivery(latest.epoch)
+        return latest
     }
 
     /// Starts with a fixed list of seeds.
@@ -63,7 +63,7 @@ extension MetadataLog {
         try await start(seeds: { SeedAddresses(seeds) }, timeout: timeout, joins: joins)
     }
 
-    private func found(with schema: Schema, formats: FormatVersion) async throws {
+    private func foundCluster(with schema: Schema, formats: FormatVersion) async throws {
         let id = UUID.version4(high: host.entropy.next(), low: host.entropy.next())
         let founder: Member = ownEntry(tokens: identity.node.tokens, in: formats)
         try await adopt(
@@ -78,10 +78,10 @@ extension MetadataLog {
             releaseVersion: identity.releaseVersion, name: formats >= .nodeNames ? identity.name : "")
     }
 
-    private func find(
-        _ seeds: @Sendable () async -> SeedAddresses, until end: UInt64
+    private func findOrFoundCluster(
+        _ seeds: @Sendable () async -> SeedAddresses, until deadline: UInt64
     ) async throws {
-        let began: UInt64 = host.time.monotonicNanoseconds
+        let startNanoseconds: UInt64 = host.time.monotonicNanoseconds
         while true {
             let known: SeedAddresses = await seeds()
             let others: [SocketAddress] = known.addresses.filter { $0 != identity.internode }
@@ -106,17 +106,17 @@ extension MetadataLog {
             let now: UInt64 = host.time.monotonicNanoseconds
             let mayCreateCluster: Bool =
                 switch settings.founding {
-                case .afterWaitingForSeeds: isFounder && now &- began >= MetadataLog.nanoseconds(seedWait)
+                case .afterWaitingForSeeds: isFounder && now &- startNanoseconds >= MetadataLog.nanoseconds(seedWait)
                 case .immediately: isFounder
                 case .never: false
                 }
             if mayCreateCluster {
-                try await found(with: settings.foundingSchema, formats: identity.formats)
+                try await foundCluster(with: settings.foundingSchema, formats: identity.formats)
                 hasFounded = true
                 return
             }
             guard !isStopped else { throw MetadataFailure.stopped }
-            guard now < end else {
+            guard now < deadline else {
                 throw MetadataFailure.noCluster(seeds: known.addresses.map(\.description) + known.unresolvedNames)
             }
             try await host.time.sleep(for: settings.seedInterval)
@@ -125,7 +125,7 @@ extension MetadataLog {
 
     /// Returns true if this node founded a cluster alone, has no data, and should join its seeds' cluster instead. It
     /// then discards its edits and acceptor state, and keeps only the snapshot, which the other cluster's replaces.
-    private func abandonsUnusedCluster(_ own: ClusterMetadata, _ seeds: @Sendable () async -> SeedAddresses)
+    private func abandonClusterIfUnused(_ own: ClusterMetadata, _ seeds: @Sendable () async -> SeedAddresses)
         async throws -> Bool
     {
         guard own.isUnused, own.member(identity.id) != nil else { return false }
@@ -139,15 +139,15 @@ extension MetadataLog {
 
     /// Throws if the seeds that respond all belong to another cluster.
     private func checkSeeds(_ seeds: SeedAddresses) async throws {
-        let found: SeedSurvey = await survey(seeds)
-        guard found.members.isEmpty, let own = metadata else { return }
-        if let reason = found.outdated { throw MetadataFailure.refusedBySeeds(reason: reason) }
-        if let refusal = found.refusals.first {
+        let seedSurvey: SeedSurvey = await survey(seeds)
+        guard seedSurvey.members.isEmpty, let own = metadata else { return }
+        if let reason = seedSurvey.outdated { throw MetadataFailure.refusedBySeeds(reason: reason) }
+        if let refusal = seedSurvey.refusals.first {
             throw MetadataFailure.seedsOfAnotherCluster(
                 own: own.clusterName, ownID: own.clusterID, seed: refusal.seed, reason: refusal.reason)
         }
         // If one of the two clusters was founded by mistake, its node joins the other.
-        let foreign = found.others.first { !$0.cluster.yields(to: own) && !own.yields(to: $0.cluster) }
+        let foreign = seedSurvey.others.first { !$0.cluster.yields(to: own) && !own.yields(to: $0.cluster) }
         guard let (seed, other) = foreign else { return }
         throw MetadataFailure.seedsOfAnotherCluster(
             own: own.clusterName, ownID: own.clusterID, seed: seed,
@@ -155,14 +155,14 @@ extension MetadataLog {
     }
 
     private func join(
-        until end: UInt64, _ joins: @escaping @Sendable (ClusterMetadata) -> Bool
+        until deadline: UInt64, _ joins: @escaping @Sendable (ClusterMetadata) -> Bool
     ) async throws {
         let now: UInt64 = host.time.monotonicNanoseconds
-        let left: UInt64 = end > now ? end - now : 1
+        let remainingNanoseconds: UInt64 = deadline > now ? deadline - now : 1
         let seed: UInt64 = host.entropy.next()
         let own: Member = ownEntry(tokens: [], in: metadata?.formats ?? .first)
         let tokenCount: Int = identity.node.tokens.count
-        _ = try await change(timeout: .nanoseconds(Int64(clamping: left))) { before in
+        _ = try await change(timeout: .nanoseconds(Int64(clamping: remainingNanoseconds))) { before in
             if let known = before.member(own.id) {
                 if known.state == .left { throw MetadataFailure.left }
                 return nil
@@ -194,13 +194,13 @@ extension MetadataLog {
             if updated == entry, !metadata.lostNodes.contains(desired.id) { return }
             do {
                 _ = try await change(timeout: settings.fetchTimeout) { before in
-                    guard var present = before.member(desired.id) else { return nil }
-                    present.internode = desired.internode
-                    present.native = desired.native
-                    present.releaseVersion = desired.releaseVersion
-                    if before.nameConflict(of: desired.id, called: desired.name) == nil { present.name = desired.name }
+                    guard var member = before.member(desired.id) else { return nil }
+                    member.internode = desired.internode
+                    member.native = desired.native
+                    member.releaseVersion = desired.releaseVersion
+                    if before.nameConflict(of: desired.id, called: desired.name) == nil { member.name = desired.name }
                     var after: ClusterMetadata = before
-                    after.set(present)
+                    after.set(member)
                     after.lostNodes.remove(desired.id)
                     return after
                 }
@@ -219,8 +219,8 @@ extension MetadataLog {
             await log.catchUpFromAnyPeer()
             await signal.finish()
         }
-        let end: UInt64 = host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(settings.catchUpTimeout)
-        while !isStopped, await !signal.isFinished, host.time.monotonicNanoseconds < end {
+        let deadline: UInt64 = host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(settings.catchUpTimeout)
+        while !isStopped, await !signal.isFinished, host.time.monotonicNanoseconds < deadline {
             do { try await host.time.sleep(for: .milliseconds(5)) } catch { return }
         }
     }
@@ -245,16 +245,16 @@ extension MetadataLog {
 
     /// Updates the voters if they differ from `chosenVoters`. Members wait by rank, so normally only the first
     /// proposes.
-    func watchVoters() {
-        guard !isWatchingVoters, let metadata, metadata.chosenVoters != metadata.voters,
+    func updateVotersIfNeeded() {
+        guard !isUpdatingVoters, let metadata, metadata.chosenVoters != metadata.voters,
             metadata.member(identity.id)?.state == .normal
         else { return }
-        isWatchingVoters = true
+        isUpdatingVoters = true
         inBackground("metadata-voters") { log in await log.changeVoters() }
     }
 
     private func changeVoters() async {
-        defer { isWatchingVoters = false }
+        defer { isUpdatingVoters = false }
         while !isStopped, let metadata, metadata.chosenVoters != metadata.voters {
             let ranked: [NodeID] = metadata.voters + metadata.members.map(\.id).filter { !metadata.voters.contains($0) }
             let rank: Int = ranked.firstIndex(of: identity.id) ?? ranked.count

@@ -12,7 +12,7 @@ extension MetadataLog {
 
     /// Returns this voter's response to `metadataPrepare` or `metadataAccept`.
     func vote(_ message: IncomingMessage) async throws -> [UInt8] {
-        let request: VoteRequest = try MetadataLog.read { () throws(DecodingError) in try VoteRequest(message) }
+        let request: VoteRequest = try MetadataLog.decodeOrReject { () throws(DecodingError) in try VoteRequest(message) }
         try checkCluster(request.clusterID)
         if let known = metadata?.epoch, request.epoch > known + 1 {
             // If catching up from the proposer fails, this node responds below that it is behind.
@@ -44,7 +44,7 @@ extension MetadataLog {
     }
 
     private func commit(_ message: IncomingMessage) async throws -> [UInt8] {
-        let commit: MetadataMessages.Commit = try MetadataLog.read { () throws(DecodingError) in
+        let commit: MetadataMessages.Commit = try MetadataLog.decodeOrReject { () throws(DecodingError) in
             try MetadataMessages.decodeCommit(message.body)
         }
         try checkCluster(commit.clusterID)
@@ -57,12 +57,12 @@ extension MetadataLog {
             throw Refusal(
                 code: MetadataMessages.behind, reason: "This node has not learned the earlier metadata changes yet")
         }
-        await delivered(commit.edit.epoch)
+        await waitForDelivery(commit.edit.epoch)
         return []
     }
 
     private func fetch(_ message: IncomingMessage) async throws -> [UInt8] {
-        let fetch: MetadataMessages.Fetch = try MetadataLog.read { () throws(DecodingError) in
+        let fetch: MetadataMessages.Fetch = try MetadataLog.decodeOrReject { () throws(DecodingError) in
             try MetadataMessages.decodeFetch(message.body)
         }
         guard let metadata else { return MetadataMessages.encode(MetadataMessages.Fetched.nothing) }
@@ -72,13 +72,13 @@ extension MetadataLog {
 
     private func answer(after known: UInt64, _ metadata: ClusterMetadata) -> MetadataMessages.Fetched {
         if known >= metadata.epoch { return .edits([], epoch: metadata.epoch) }
-        guard known > 0, let first = recent.first, first.epoch <= known + 1 else { return .snapshot(metadata) }
+        guard known > 0, let first = recentEdits.first, first.epoch <= known + 1 else { return .snapshot(metadata) }
         var edits: [MetadataEdit] = []
         var byteCount = 0
-        for edit in recent where edit.epoch > known {
+        for edit in recentEdits where edit.epoch > known {
             edits.append(edit)
             byteCount += edit.byteCount
-            if edits.count == MetadataMessages.maximumEditCount || byteCount > MetadataMessages.editsByteCount { break }
+            if edits.count == MetadataMessages.maximumEditCount || byteCount > MetadataMessages.maximumFetchByteCount { break }
         }
         return .edits(edits, epoch: metadata.epoch)
     }
@@ -88,7 +88,7 @@ extension MetadataLog {
         throw Refusal(code: MetadataMessages.anotherCluster, reason: "This node belongs to another cluster")
     }
 
-    static func read<Value>(_ body: () throws(DecodingError) -> Value) throws -> Value {
+    static func decodeOrReject<Value>(_ body: () throws(DecodingError) -> Value) throws -> Value {
         do throws(DecodingError) { return try body() } catch {
             throw Refusal(code: MetadataMessages.malformed, reason: "\(error)")
         }
@@ -97,14 +97,14 @@ extension MetadataLog {
 
 /// A decoded prepare or accept request.
 private struct VoteRequest {
-    enum Question {
+    enum Phase {
         case prepare(MetadataBallot)
         case accept(AcceptedEdit)
     }
 
     let clusterID: UUID
     let epoch: UInt64
-    let phase: Question
+    let phase: Phase
 
     init(_ message: IncomingMessage) throws(DecodingError) {
         if message.verb == .metadataPrepare {

@@ -104,7 +104,7 @@ package actor MetadataLog {
 
     var metadata: ClusterMetadata?
     /// The most recent edits, in order and without gaps, up to the one that produced `metadata`.
-    var recent: [MetadataEdit] = []
+    var recentEdits: [MetadataEdit] = []
     var acceptor = EpochAcceptor(epoch: 1)
     private var recentByteCount = 0
     private var savedEditCount = 0
@@ -117,10 +117,10 @@ package actor MetadataLog {
     var attemptCount: UInt64 = 0
     /// The latest epoch that each member has confirmed as applied.
     var confirmedEpochs: [NodeID: UInt64] = [:]
-    var isWatchingVoters = false
+    var isUpdatingVoters = false
     /// Members that were seen at an address other than the one in the metadata.
     var movedMembers: [NodeID: SocketAddress] = [:]
-    var isMovingMembers = false
+    var isUpdatingMovedMembers = false
     /// Called with a member's new address before the metadata has it.
     private(set) var addressSeen: (@Sendable (NodeID, SocketAddress) -> Void)?
     private var listener: (@Sendable (ClusterMetadata) async -> Void)?
@@ -222,7 +222,7 @@ package actor MetadataLog {
         try await store.save(edit)
         savedEditCount += 1
         sizeLimit.note(decided: edit)
-        recent.append(edit)
+        recentEdits.append(edit)
         recentByteCount += edit.byteCount
         trimRecent()
         publish(after)
@@ -238,10 +238,10 @@ package actor MetadataLog {
 
     /// Always keeps the last few edits, because `change` looks for its own edit among them.
     private func trimRecent() {
-        while recent.count > 8,
-            recent.count > settings.retainedEditCount || recentByteCount > settings.retainedByteCount
+        while recentEdits.count > 8,
+            recentEdits.count > settings.retainedEditCount || recentByteCount > settings.retainedByteCount
         {
-            recentByteCount -= recent.removeFirst().byteCount
+            recentByteCount -= recentEdits.removeFirst().byteCount
         }
     }
 
@@ -258,7 +258,7 @@ package actor MetadataLog {
         try checkFormats(of: snapshot)
         try await store.save(snapshot)
         savedEditCount = 0
-        recent = []
+        recentEdits = []
         recentByteCount = 0
         publish(snapshot)
     }
@@ -272,8 +272,8 @@ package actor MetadataLog {
     }
 
     func resume(_ saved: MetadataStore.Saved) {
-        recent = saved.edits
-        recentByteCount = recent.reduce(0) { $0 + $1.byteCount }
+        recentEdits = saved.edits
+        recentByteCount = recentEdits.reduce(0) { $0 + $1.byteCount }
         trimRecent()
         savedEditCount = saved.edits.count
         acceptor = saved.acceptor
@@ -295,7 +295,7 @@ package actor MetadataLog {
             isDelivering = true
             inBackground("metadata-listener") { log in await log.deliver() }
         }
-        watchVoters()
+        updateVotersIfNeeded()
     }
 
     private func deliver() async {
@@ -311,7 +311,7 @@ package actor MetadataLog {
     }
 
     /// Waits until the listener has processed an epoch that has been published.
-    func delivered(_ epoch: UInt64) async {
+    func waitForDelivery(_ epoch: UInt64) async {
         guard deliveredEpoch < epoch, metadata?.epoch ?? 0 >= epoch else { return }
         await withUnsafeContinuation { awaitingDelivery.append((epoch, $0)) }
     }

@@ -14,7 +14,7 @@ enum MetadataMessages {
 
     /// The maximum number of edits in a fetch response, and the approximate limit of their size.
     static let maximumEditCount = 1_024
-    static let editsByteCount = 4 << 20
+    static let maximumFetchByteCount = 4 << 20
 
     struct Prepare: Hashable, Sendable {
         var clusterID: UUID
@@ -172,7 +172,7 @@ enum MetadataMessages {
         return writer.array()
     }
 
-    static func decodeAnswer(_ bytes: [UInt8]) throws(DecodingError) -> EpochAcceptor.VoteResponse {
+    static func decodeVoteResponse(_ bytes: [UInt8]) throws(DecodingError) -> EpochAcceptor.VoteResponse {
         let span: RawSpan = bytes.span.bytes
         var reader = ByteReader(span)
         let answer: EpochAcceptor.VoteResponse

@@ -20,27 +20,27 @@ package enum VoterChoice {
     ///
     /// - Parameter keepsMajority: whether an odd seat goes to the datacenter that has more of the present voters.
     package static func voters(for members: [Member], present: [NodeID], keepsMajority: Bool = false) -> [NodeID] {
-        var held: [String: Int] = [:]
+        var votersByDatacenter: [String: Int] = [:]
         for member in members where keepsMajority && present.contains(member.id) {
-            held[member.datacenter, default: 0] += 1
+            votersByDatacenter[member.datacenter, default: 0] += 1
         }
-        var open: [Member] = members.filter { $0.state == .normal }
-        let voterCount: Int = count(forMembers: open.count)
+        var candidates: [Member] = members.filter { $0.state == .normal }
+        let voterCount: Int = count(forMembers: candidates.count)
         var chosen: [Member] = []
         while chosen.count < voterCount {
             var best: Int = 0
             var bestRank: (Int, Int, Int, Int, NodeID)?
-            for (index, member) in open.enumerated() {
+            for (index, member) in candidates.enumerated() {
                 let inDatacenter: [Member] = chosen.filter { $0.datacenter == member.datacenter }
                 let inRack: Int = inDatacenter.count { $0.rack == member.rack }
                 let rank = (
-                    inDatacenter.count, -held[member.datacenter, default: 0], inRack,
+                    inDatacenter.count, -votersByDatacenter[member.datacenter, default: 0], inRack,
                     present.contains(member.id) ? 0 : 1, member.id
                 )
                 if let known = bestRank, known <= rank { continue }
                 (best, bestRank) = (index, rank)
             }
-            chosen.append(open.remove(at: best))
+            chosen.append(candidates.remove(at: best))
         }
         return chosen.map(\.id).sorted()
     }

@@ -23,7 +23,7 @@ package enum ReplicationStrategy: Hashable, Sendable {
     /// factor that no cluster can reach loses nothing.
     package static let maximumFactor = 65_535
 
-    private static let package = "org.apache.cassandra.locator."
+    private static let javaPackage = "org.apache.cassandra.locator."
     private static let factorKey = "replication_factor"
 
     /// Parses the replication map of a keyspace.
@@ -35,8 +35,8 @@ package enum ReplicationStrategy: Hashable, Sendable {
     package init(_ replication: [String: String], datacenters: [String] = []) throws(ReplicationError) {
         guard let className = replication["class"] else { throw .missingClass }
         let name: Substring =
-            className.hasPrefix(ReplicationStrategy.package)
-            ? className.dropFirst(ReplicationStrategy.package.count) : Substring(className)
+            className.hasPrefix(ReplicationStrategy.javaPackage)
+            ? className.dropFirst(ReplicationStrategy.javaPackage.count) : Substring(className)
         switch name {
         case "SimpleStrategy":
             guard let text = replication[ReplicationStrategy.factorKey] else { throw .missingFactor }
@@ -62,7 +62,7 @@ package enum ReplicationStrategy: Hashable, Sendable {
 
     /// The replication map, as the schema stores it.
     package var options: [String: String] {
-        let prefix: String = ReplicationStrategy.package
+        let prefix: String = ReplicationStrategy.javaPackage
         switch self {
         case .simple(let factor):
             return ["class": prefix + "SimpleStrategy", ReplicationStrategy.factorKey: "\(factor)"]

@@ -80,7 +80,7 @@ private struct AllocationRing {
     private let rackCount: Int
     private let replicationFactor: Int
     /// The fraction of the ring that each node replicates.
-    private var held: [Double]
+    private var loads: [Double]
     /// The share that earlier splits could not transfer because no range was large enough.
     private var shortfall: Double = 0
 
@@ -99,9 +99,9 @@ private struct AllocationRing {
         }
         self.rackCount = names.count
         self.replicationFactor = replicationFactor
-        self.held = [Double](repeating: 0, count: datacenterMembers.count + 1)
+        self.loads = [Double](repeating: 0, count: datacenterMembers.count + 1)
         for start in self.entries.indices {
-            count(ReplicaWalk(self, from: start), AllocationRing.share(self.entries, start))
+            addLoad(ReplicaWalk(self, from: start), AllocationRing.share(self.entries, start))
         }
     }
 
@@ -167,7 +167,7 @@ private struct AllocationRing {
         for index in candidates {
             var trial: AllocationRing = self
             trial.split(index, targetShare)
-            let unevenness: Double = trial.held.reduce(0) { $0 + $1 * $1 }
+            let unevenness: Double = trial.loads.reduce(0) { $0 + $1 * $1 }
             if unevenness < lowestUnevenness { (best, lowestUnevenness) = (trial, unevenness) }
         }
         if let best { self = best }
@@ -185,29 +185,29 @@ private struct AllocationRing {
         entries.insert(Entry(ordinal: ordinal, owner: newNodeIndex), at: insertionIndex)
         let count: Int = entries.count
         let next: Int = insertionIndex + 1 == count ? 0 : insertionIndex + 1
-        recount(next, insertionIndex, old)
-        recount(insertionIndex, nil, old)
+        updateLoad(next, insertionIndex, old)
+        updateLoad(insertionIndex, nil, old)
         var start: Int = insertionIndex == 0 ? count - 1 : insertionIndex - 1
         while start != next {
             let walk = ReplicaWalk(self, from: start)
             guard walk.visits(insertionIndex, of: count) else { break }
-            recount(start, insertionIndex, old)
+            updateLoad(start, insertionIndex, old)
             start = start == 0 ? count - 1 : start - 1
         }
     }
 
-    /// Updates `held` for one range after a token was inserted at `insertionIndex`: subtracts the old load and adds the
+    /// Updates `loads` for one range after a token was inserted at `insertionIndex`: subtracts the old load and adds the
     /// new one. `insertionIndex` is nil for the new range.
-    private mutating func recount(_ start: Int, _ insertionIndex: Int?, _ old: AllocationRing) {
+    private mutating func updateLoad(_ start: Int, _ insertionIndex: Int?, _ old: AllocationRing) {
         if let insertionIndex {
             let former: Int = start > insertionIndex ? start - 1 : start
-            count(ReplicaWalk(old, from: former), -old.share(former))
+            addLoad(ReplicaWalk(old, from: former), -old.share(former))
         }
-        count(ReplicaWalk(self, from: start), share(start))
+        addLoad(ReplicaWalk(self, from: start), share(start))
     }
 
-    private mutating func count(_ walk: ReplicaWalk, _ share: Double) {
-        for replica in walk.replicas { held[replica] += share }
+    private mutating func addLoad(_ walk: ReplicaWalk, _ share: Double) {
+        for replica in walk.replicas { loads[replica] += share }
     }
 
     /// The ring walk that finds the replicas of the range that ends at an entry.

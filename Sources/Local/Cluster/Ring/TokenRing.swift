@@ -63,51 +63,51 @@ struct TokenRing: Sendable {
         switch rule {
         case .all: return members
         case .only(let node): return node.map { [$0] } ?? []
-        case .next(let factor): return nextNodes(from: index(of: token), factor)
-        case .perDatacenter(let factors): return spreadNodes(from: index(of: token), factors)
+        case .next(let factor): return simpleReplicas(from: index(of: token), factor)
+        case .perDatacenter(let factors): return networkTopologyReplicas(from: index(of: token), factors)
         }
     }
 
-    private func nextNodes(from start: Int, _ factor: Int) -> [Int] {
+    private func simpleReplicas(from start: Int, _ factor: Int) -> [Int] {
         let replicaCount: Int = min(factor, members.count)
-        var found: [Int] = []
+        var replicas: [Int] = []
         var index: Int = start
-        while found.count < replicaCount {
-            if !found.contains(owners[index]) { found.append(owners[index]) }
+        while replicas.count < replicaCount {
+            if !replicas.contains(owners[index]) { replicas.append(owners[index]) }
             index = index + 1 == owners.count ? 0 : index + 1
         }
-        return found
+        return replicas
     }
 
     /// Walks the ring like `NetworkTopologyStrategy`. In each datacenter it picks the first node of each rack, and
     /// repeats racks only as often as the replication factor exceeds the number of racks.
-    private func spreadNodes(from start: Int, _ factors: [Int]) -> [Int] {
-        var left: [Int] = []
+    private func networkTopologyReplicas(from start: Int, _ factors: [Int]) -> [Int] {
+        var remainingCounts: [Int] = []
         var repeatsLeft: [Int] = []
         for (datacenter, factor) in factors.enumerated() {
-            left.append(min(factor, nodeCounts[datacenter]))
+            remainingCounts.append(min(factor, nodeCounts[datacenter]))
             repeatsLeft.append(factor - rackCounts[datacenter])
         }
-        var missing: Int = left.reduce(0, +)
-        var found: [Int] = []
+        var missing: Int = remainingCounts.reduce(0, +)
+        var replicas: [Int] = []
         var racks: [Int] = []
         var index: Int = start
         while missing > 0 {
             let owner: Int = owners[index]
             let node: RingNode = nodes[owner]
             index = index + 1 == owners.count ? 0 : index + 1
-            guard left[node.datacenter] > 0, !found.contains(owner) else { continue }
+            guard remainingCounts[node.datacenter] > 0, !replicas.contains(owner) else { continue }
             if racks.contains(node.rack) {
                 guard repeatsLeft[node.datacenter] > 0 else { continue }
                 repeatsLeft[node.datacenter] -= 1
             } else {
                 racks.append(node.rack)
             }
-            found.append(owner)
-            left[node.datacenter] -= 1
+            replicas.append(owner)
+            remainingCounts[node.datacenter] -= 1
             missing -= 1
         }
-        return found
+        return replicas
     }
 }
 

@@ -48,8 +48,8 @@ package final class Topology: Sendable {
         let sorted: [Member] = members.sorted { $0.id < $1.id }
         var indexes: [NodeID: Int] = [:]
         for (index, member) in sorted.enumerated() { indexes[member.id] = index }
-        let present: [Member] = sorted.filter { $0.state != .left }
-        let datacenters: [String] = Set(present.map(\.datacenter)).sorted {
+        let currentMembers: [Member] = sorted.filter { $0.state != .left }
+        let datacenters: [String] = Set(currentMembers.map(\.datacenter)).sorted {
             $0.utf8.lexicographicallyPrecedes($1.utf8)
         }
         self.members = sorted
@@ -60,11 +60,11 @@ package final class Topology: Sendable {
         self.localDatacenter = indexes[local].map { sorted[$0].datacenter } ?? ""
         self.datacenters = datacenters
         let effects: [RingEffect] = RingEffect.effects(of: changes, on: sorted, indexes)
-        var future = PendingRings(
+        var projectedRings = PendingRings(
             effects, members: sorted, nodes: Topology.nodes(sorted, datacenters), datacenterCount: datacenters.count)
-        self.ring = future.ring(0)
+        self.ring = projectedRings.ring(0)
         self.dead = effects.compactMap(\.dead)
-        self.pendingRings = Mutex(future)
+        self.pendingRings = Mutex(projectedRings)
     }
 
     private static func nodes(_ members: [Member], _ datacenters: [String]) -> [RingNode] {
@@ -164,13 +164,13 @@ package final class Topology: Sendable {
         let strategy: ReplicationStrategy = key.strategy
         let rule: PlacementRule = rule(for: strategy)
         var known: [PlacedNodes: ReplicaSet] = [:]
-        return pendingRings.withLock { future in
-            let writeRings: [TokenRing] = future.writeMasks.map { future.ring($0) }
-            let ends: [Token] = Topology.ends(writeRings, future.effects.map(\.handedOver))
+        return pendingRings.withLock { projectedRings in
+            let writeRings: [TokenRing] = projectedRings.writeMasks.map { projectedRings.ring($0) }
+            let ends: [Token] = Topology.ends(writeRings, projectedRings.effects.map(\.handedOver))
             let sets: [ReplicaSet] = ends.map { end in
                 let token: Token = Topology.last(through: end)
-                let mask: UInt64 = future.handedOver(token)
-                let owners: [Int] = future.ring(mask).replicas(of: token, rule)
+                let mask: UInt64 = projectedRings.handedOver(token)
+                let owners: [Int] = projectedRings.ring(mask).replicas(of: token, rule)
                 let natural: [Int] = dead.isEmpty ? owners : owners.filter { !dead.contains($0) }
                 var pending: [Int] = []
                 for ring in writeRings {
@@ -181,7 +181,7 @@ package final class Topology: Sendable {
                 }
                 let nodes = PlacedNodes(
                     natural: natural, pending: pending, isHandedOver: mask != 0 && !pending.isEmpty,
-                    omitsDead: !dead.isEmpty && future.ring(0).replicas(of: token, rule).contains(where: dead.contains))
+                    omitsDead: !dead.isEmpty && projectedRings.ring(0).replicas(of: token, rule).contains(where: dead.contains))
                 let set: ReplicaSet = known[nodes] ?? makeSet(nodes, strategy, key.keyspace)
                 known[nodes] = set
                 return set
@@ -246,9 +246,9 @@ package final class Topology: Sendable {
             return moves(from: strategy, to: target)
         }
         let rule: PlacementRule = rule(for: strategy)
-        return pendingRings.withLock { future in
-            guard let index = future.effects.firstIndex(where: { $0.change == change }) else { return [] }
-            return moves(from: (future.ring(0), rule), to: (future.ring(1 << UInt64(index)), rule))
+        return pendingRings.withLock { projectedRings in
+            guard let index = projectedRings.effects.firstIndex(where: { $0.change == change }) else { return [] }
+            return moves(from: (projectedRings.ring(0), rule), to: (projectedRings.ring(1 << UInt64(index)), rule))
         }
     }
 
@@ -287,21 +287,21 @@ package final class Topology: Sendable {
     ///
     /// Checks the ring for every subset of the changes. The replicas of a token must not depend on two changes.
     package func conflict(of change: UUID, _ strategies: [ReplicationStrategy]) -> UUID? {
-        pendingRings.withLock { future in
-            guard let own = future.effects.firstIndex(where: { $0.change == change }) else { return nil }
-            let others: [Int] = future.effects.indices.filter { $0 != own }
+        pendingRings.withLock { projectedRings in
+            guard let own = projectedRings.effects.firstIndex(where: { $0.change == change }) else { return nil }
+            let others: [Int] = projectedRings.effects.indices.filter { $0 != own }
             guard let first = others.first else { return nil }
-            guard future.effects.count <= ClusterMetadata.maximumChangeCount else {
-                return future.effects[first].change ?? change
+            guard projectedRings.effects.count <= ClusterMetadata.maximumChangeCount else {
+                return projectedRings.effects[first].change ?? change
             }
-            let rings: [TokenRing] = (0...future.all).map { future.ring($0) }
+            let rings: [TokenRing] = (0...projectedRings.all).map { projectedRings.ring($0) }
             let ends: [Token] = Topology.ends(rings, [])
             for strategy in strategies {
                 let rule: PlacementRule = rule(for: strategy)
                 for end in ends {
                     let sets: [[Int]] = rings.map { $0.replicas(of: Topology.last(through: end), rule).sorted() }
                     if let other = Topology.conflict(own, others, sets) {
-                        return future.effects[other].change ?? change
+                        return projectedRings.effects[other].change ?? change
                     }
                 }
             }

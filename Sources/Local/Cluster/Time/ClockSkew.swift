@@ -68,14 +68,14 @@ package struct ClockDifferences: Sendable {
     }
 
     package mutating func record(_ node: NodeID, clock: Int64, asked: Int64, answered: Int64) {
-        var found = Bounds(low: clock &- answered, high: clock &- asked, at: answered)
+        var measured = Bounds(low: clock &- answered, high: clock &- asked, at: answered)
         if let known = bounds[node] {
             let drift: Int64 = (answered &- known.at) / ClockDifferences.driftDivisor &+ 1
-            let low: Int64 = max(found.low, known.low &- drift)
-            let high: Int64 = min(found.high, known.high &+ drift)
-            if low <= high { found = Bounds(low: low, high: high, at: answered) }
+            let low: Int64 = max(measured.low, known.low &- drift)
+            let high: Int64 = min(measured.high, known.high &+ drift)
+            if low <= high { measured = Bounds(low: low, high: high, at: answered) }
         }
-        bounds[node] = found
+        bounds[node] = measured
     }
 
     /// - Parameters:

@@ -35,8 +35,8 @@ package final class ClockSkewMonitor: @unchecked Sendable {
     private static let peersPerRound = 16
     /// How far ahead the bound is persisted, and the margin at which it is renewed. This costs one disk write every few
     /// seconds instead of one per mutation.
-    private static let recordedMicroseconds: Int64 = 10_000_000
-    private static let renewedMicroseconds: Int64 = 3_000_000
+    private static let boundLeadMicroseconds: Int64 = 10_000_000
+    private static let renewalMarginMicroseconds: Int64 = 3_000_000
 
     package init(
         clock: DataClock, local: NodeID, host: Host, messenger: any Messenger, directory: String,
@@ -67,7 +67,7 @@ package final class ClockSkewMonitor: @unchecked Sendable {
         }
         if let payload = try await record.load() {
             do throws(DecodingError) {
-                clock.resume(after: try ClockSkewMonitor.given(payload))
+                clock.resume(after: try ClockSkewMonitor.decodeBound(payload))
             } catch { throw MetadataError.corrupt(path: record.path, reason: "\(error)") }
         }
         await work.wait()
@@ -90,7 +90,7 @@ package final class ClockSkewMonitor: @unchecked Sendable {
         if latestAssigned > 0 || persistedBoundMicroseconds > 0 { await store(latestAssigned) }
     }
 
-    private static func given(_ payload: [UInt8]) throws(DecodingError) -> Int64 {
+    private static func decodeBound(_ payload: [UInt8]) throws(DecodingError) -> Int64 {
         var reader = ByteReader(payload.span.bytes)
         guard try reader.readUInt8() == format else { throw .invalid(offset: 0, what: "an unknown format") }
         return try reader.readInt64()
@@ -100,8 +100,8 @@ package final class ClockSkewMonitor: @unchecked Sendable {
         guard clock.latestAssigned > 0 else { return }
         // Stay ahead of the clock too, so that the bound already covers the first write after a clock jump.
         let latest: Int64 = max(clock.latestAssigned, clock.current)
-        guard latest &+ ClockSkewMonitor.renewedMicroseconds > persistedBoundMicroseconds else { return }
-        await store(latest &+ ClockSkewMonitor.recordedMicroseconds)
+        guard latest &+ ClockSkewMonitor.renewalMarginMicroseconds > persistedBoundMicroseconds else { return }
+        await store(latest &+ ClockSkewMonitor.boundLeadMicroseconds)
     }
 
     private func store(_ microseconds: Int64) async {

@@ -16,13 +16,13 @@ public final class HybridClock: Sendable {
     /// The last result of `nextCutoff`.
     private let cutoff: Atomic<Int64> = Atomic(0)
     /// How far ahead a peer's clock may be before it is ignored.
-    private let maximumDrift: Int64
+    private let maximumDriftMicroseconds: Int64
 
     package init(time: any TimeSource, maximumDriftMicroseconds: Int64 = 60_000_000) {
         self.time = time
         self.data = DataClock(time: time)
         self.last = Atomic(0)
-        self.maximumDrift = maximumDriftMicroseconds
+        self.maximumDriftMicroseconds = maximumDriftMicroseconds
     }
 
     /// Returns a timestamp later than all that were assigned or seen, in microseconds since 1970.
@@ -59,7 +59,7 @@ public final class HybridClock: Sendable {
 
     private func corrected(_ timestamp: Int64) -> Int64 {
         let agreed: Int64 = data.agreed
-        guard timestamp &- agreed > maximumDrift else { return timestamp }
+        guard timestamp &- agreed > maximumDriftMicroseconds else { return timestamp }
         return max(agreed, cutoff.load(ordering: .relaxed) &+ 1)
     }
 
@@ -67,7 +67,7 @@ public final class HybridClock: Sendable {
     package var futureSkewReason: String? {
         let ahead: Int64 = data.skew.aheadMicroseconds
         let lead: Int64 = current &- time.wallMicroseconds &+ ahead
-        guard lead > maximumDrift else { return nil }
+        guard lead > maximumDriftMicroseconds else { return nil }
         return ahead > 0
             ? "its clock is \(ClockSkew.describeOffset(lead)); correct the clock and restart the node"
             : "its clock was set back, and its last timestamp is \(ClockSkew.describeOffset(lead)); restart the node"
@@ -75,7 +75,7 @@ public final class HybridClock: Sendable {
 
     /// Whether a node's clock is known to be too far ahead for this one to follow it.
     package func cannotFollow(_ node: NodeID) -> Bool {
-        data.skew.skewedPeers.contains { $0.node == node && $0.aheadMicroseconds > maximumDrift }
+        data.skew.skewedPeers.contains { $0.node == node && $0.aheadMicroseconds > maximumDriftMicroseconds }
     }
 
     /// Advances to a peer's clock. A clock that is too far ahead is ignored, so that one broken clock does not move all
@@ -88,7 +88,7 @@ public final class HybridClock: Sendable {
     public func observe(_ timestamp: Int64) -> Bool {
         var known: Int64 = last.load(ordering: .relaxed)
         if timestamp <= known { return true }
-        guard timestamp &- time.wallMicroseconds <= maximumDrift else { return false }
+        guard timestamp &- time.wallMicroseconds <= maximumDriftMicroseconds else { return false }
         while timestamp > known {
             let (exchanged, original): (Bool, Int64) = last.weakCompareExchange(
                 expected: known, desired: timestamp, ordering: .relaxed)

@@ -47,14 +47,14 @@ extension Lexer {
 
     /// Returns the end of the ISO 8601 duration whose `P` is at `start`, or nil if there is none or it is part of a
     /// word.
-    func periodEnd(at start: Int) -> Int? {
-        let ends = [alternativePeriodEnd(at: start), designatedPeriodEnd(at: start)]
+    func isoDurationEnd(at start: Int) -> Int? {
+        let ends = [alternativeFormatEnd(at: start), designatorFormatEnd(at: start)]
         guard let end = ends.compactMap({ $0 }).max(), !Lexer.isWordByte(byte(at: end)) else { return nil }
         return end
     }
 
     /// `P2026-01-31T23:59:59`.
-    private func alternativePeriodEnd(at start: Int) -> Int? {
+    private func alternativeFormatEnd(at start: Int) -> Int? {
         let digit = UInt8(ascii: "0")
         var end = start
         for expected in "P0000-00-00T00:00:00".utf8 {
@@ -66,7 +66,7 @@ extension Lexer {
     }
 
     /// `P3W`, or any of years, months and days in this order, and after a `T` hours, minutes and seconds.
-    private func designatedPeriodEnd(at start: Int) -> Int? {
+    private func designatorFormatEnd(at start: Int) -> Int? {
         if let end = quantityEnd(at: start + 1, UInt8(ascii: "W")) { return end }
         var end = start + 1
         for designator in "YMD".utf8 { end = quantityEnd(at: end, designator) ?? end }

@@ -85,7 +85,7 @@ struct Lexer {
 
     private mutating func scanWord() {
         if let end = uuidEnd(at: position) { return append(.uuid, to: end) }
-        if bytes[position] == UInt8(ascii: "P"), let end = periodEnd(at: position) { return append(.duration, to: end) }
+        if bytes[position] == UInt8(ascii: "P"), let end = isoDurationEnd(at: position) { return append(.duration, to: end) }
         var end = position
         var spelling = KeywordTable.Spelling()
         var hasCapital = false
@@ -110,7 +110,7 @@ struct Lexer {
         let next = byte(at: position + 1)
         if Lexer.isDigit(next) { return scanNumber() }
         if next == UInt8(ascii: "=") { return append(.minusEqual, to: position + 2) }
-        if next == UInt8(ascii: "P"), let end = periodEnd(at: position + 1) { return append(.duration, to: end) }
+        if next == UInt8(ascii: "P"), let end = isoDurationEnd(at: position + 1) { return append(.duration, to: end) }
         if spells("nan", at: position + 1) { return append(.negativeNaN, to: position + 4) }
         if spells("infinity", at: position + 1) { return append(.negativeInfinity, to: position + 9) }
         append(.minus, to: position + 1)

@@ -24,24 +24,24 @@ extension StatementParser {
 
     /// The error at the current lexeme: position, problem, lexeme, `suffix` and a snippet of the surrounding text.
     func failure(_ problem: String, _ suffix: String = "") -> CQLSyntaxError {
-        let secrets: Int? = StatementSecrets.offset(in: lexemes, of: bytes, upTo: position)
+        let secretsOffset: Int? = StatementSecrets.offset(in: lexemes, of: bytes, upTo: position)
         if isAt(.invalid), let lexicalFailure {
             let location = lineAndColumn(of: lexicalFailure.offset)
             // The invalid character may be part of a password.
-            let isHidden: Bool = secrets != nil && !lexicalFailure.message.contains("<EOF>")
-            let words: String =
+            let isHidden: Bool = secretsOffset != nil && !lexicalFailure.message.contains("<EOF>")
+            let reason: String =
                 isHidden ? "no viable alternative at character '\(StatementSecrets.mask)'" : lexicalFailure.message
-            let message = "line \(location.line):\(location.column) \(words)"
+            let message = "line \(location.line):\(location.column) \(reason)"
             return CQLSyntaxError(message: message, line: location.line, column: location.column)
         }
         if isAt(.end) {
             return CQLSyntaxError(message: "line 0:-1 \(problem) '<EOF>'\(suffix)", line: 0, column: -1)
         }
         let location = lineAndColumn(of: Int(current.start))
-        let isHidden: Bool = secrets != nil && !StatementSecrets.mayShow(current, behind: lexemes[position - 1])
+        let isHidden: Bool = secretsOffset != nil && !StatementSecrets.mayShow(current, behind: lexemes[position - 1])
         let displayed = isHidden ? StatementSecrets.mask : escaped(displayText(current))
-        let around: String = secrets.map { snippet(hidingFrom: $0) } ?? snippet()
-        let message = "line \(location.line):\(location.column) \(problem) '\(displayed)'\(suffix) (\(around))"
+        let context: String = secretsOffset.map { snippet(hidingFrom: $0) } ?? snippet()
+        let message = "line \(location.line):\(location.column) \(problem) '\(displayed)'\(suffix) (\(context))"
         return CQLSyntaxError(message: message, line: location.line, column: location.column)
     }
 
@@ -80,9 +80,9 @@ extension StatementParser {
     }
 
     /// Returns the text before the secrets of a role definition, for an error at or after those secrets.
-    private func snippet(hidingFrom secrets: Int) -> String {
-        let start = min(max(snippetStart(), secrets - StatementParser.maximumShownByteCount), secrets)
-        let text = decoded(start..<secrets).filter { $0 != "\n" && $0 != "\r\n" }
+    private func snippet(hidingFrom secretsOffset: Int) -> String {
+        let start = min(max(snippetStart(), secretsOffset - StatementParser.maximumShownByteCount), secretsOffset)
+        let text = decoded(start..<secretsOffset).filter { $0 != "\n" && $0 != "\r\n" }
         return (start == 0 ? "" : "...") + text + (text.hasSuffix(" ") ? "" : " ") + StatementSecrets.mask
     }
 
@@ -96,13 +96,13 @@ extension StatementParser {
         var start = Int(current.start)
         while remaining > 0 {
             let gapStart = index > 0 ? Int(lexemes[index - 1].end) : 0
-            var hidden: [Int] = []
+            var triviaStarts: [Int] = []
             var offset = gapStart
             while offset < Int(lexemes[index].start), let end = Lexer.triviaEnd(in: bytes, at: offset), end > offset {
-                hidden.append(offset)
+                triviaStarts.append(offset)
                 offset = end
             }
-            for begin in hidden.reversed() where remaining > 0 {
+            for begin in triviaStarts.reversed() where remaining > 0 {
                 start = begin
                 remaining -= 1
             }

@@ -48,14 +48,14 @@ extension StatementParser {
     /// Reads up to and including FROM. JSON and DISTINCT may also be columns, as in `SELECT json, distinct FROM t`.
     /// They are tried as keywords first, and as columns if that fails.
     private mutating func selectHead() throws(CQLSyntaxError) -> SelectHead {
-        let readings: [(isJSON: Bool, isDistinct: Bool)] = [(true, true), (true, false), (false, true), (false, false)]
+        let alternatives: [(isJSON: Bool, isDistinct: Bool)] = [(true, true), (true, false), (false, true), (false, false)]
         let start = checkpoint
         var furthest: (position: Int, error: CQLSyntaxError)?
-        for reading in readings {
-            if reading.isJSON, !isAt(.json) { continue }
-            if reading.isDistinct, (reading.isJSON ? peek(1) : current).keyword != .distinct { continue }
+        for alternative in alternatives {
+            if alternative.isJSON, !isAt(.json) { continue }
+            if alternative.isDistinct, (alternative.isJSON ? peek(1) : current).keyword != .distinct { continue }
             do throws(CQLSyntaxError) {
-                return try selectHead(isJSON: reading.isJSON, isDistinct: reading.isDistinct)
+                return try selectHead(isJSON: alternative.isJSON, isDistinct: alternative.isDistinct)
             } catch {
                 // Report the error of the alternative that got furthest, which is most likely the intended one.
                 if furthest.map({ $0.position < position }) ?? true { furthest = (position, error) }

@@ -15,16 +15,16 @@ extension StatementParser {
 
     private mutating func selectorMultiplication() throws(CQLSyntaxError) -> Selector {
         var left = try signedSelector()
-        while let factor = multiplicationOperator {
+        while let operation = multiplicationOperator {
             try extendChain()
             advance()
-            left = .operation(left, factor, try signedSelector())
+            left = .operation(left, operation, try signedSelector())
         }
         return left
     }
 
     private mutating func signedSelector() throws(CQLSyntaxError) -> Selector {
-        guard isAt(.minus) else { return try modified(try simpleSelector()) }
+        guard isAt(.minus) else { return try applyingAccessors(try simpleSelector()) }
         try descend()
         advance()
         let negated = try signedSelector()
@@ -33,7 +33,7 @@ extension StatementParser {
     }
 
     /// Reads any number of `.field`, `[element]` and `[from..to]` after `receiver`.
-    private mutating func modified(_ receiver: Selector) throws(CQLSyntaxError) -> Selector {
+    private mutating func applyingAccessors(_ receiver: Selector) throws(CQLSyntaxError) -> Selector {
         var result = receiver
         while true {
             if accept(.dot) {
@@ -80,7 +80,7 @@ extension StatementParser {
         if isCall, let keyword = current.keyword, let attribute = CellAttribute(rawValue: keyword.rawValue) {
             advance()
             advance()
-            let cell = try modified(.column(try name()))
+            let cell = try applyingAccessors(.column(try name()))
             if isAt(.leftParenthesis) { throw noViableAlternative() }
             try expect(.rightParenthesis)
             return .cellAttribute(attribute, cell)

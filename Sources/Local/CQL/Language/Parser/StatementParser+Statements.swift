@@ -90,12 +90,12 @@ extension StatementParser {
         case .keyspace, .schema:
             let ifExists = try ifExists()
             return .dropKeyspace(DropKeyspaceStatement(keyspace: try keyspaceName(), ifExists: ifExists))
-        case .table: return .dropTable(try dropped { parser throws(CQLSyntaxError) in try parser.tableName() })
-        case .type: return .dropType(try dropped { parser throws(CQLSyntaxError) in try parser.userTypeName() })
-        case .index: return .dropIndex(try dropped { parser throws(CQLSyntaxError) in try parser.indexName() })
+        case .table: return .dropTable(try dropTarget { parser throws(CQLSyntaxError) in try parser.tableName() })
+        case .type: return .dropType(try dropTarget { parser throws(CQLSyntaxError) in try parser.userTypeName() })
+        case .index: return .dropIndex(try dropTarget { parser throws(CQLSyntaxError) in try parser.indexName() })
         case .materialized:
             try expect(.view)
-            return .dropView(try dropped { parser throws(CQLSyntaxError) in try parser.tableName() })
+            return .dropView(try dropTarget { parser throws(CQLSyntaxError) in try parser.tableName() })
         case .function: return .dropFunction(try dropFunctionStatement())
         case .aggregate: return .dropAggregate(try dropFunctionStatement())
         case .trigger: return .dropTrigger(try dropTriggerStatement())
@@ -114,7 +114,7 @@ extension StatementParser {
         }
     }
 
-    private mutating func dropped(
+    private mutating func dropTarget(
         _ name: (inout StatementParser) throws(CQLSyntaxError) -> QualifiedName
     ) throws(CQLSyntaxError) -> DropStatement {
         let ifExists = try ifExists()

@@ -19,7 +19,7 @@ extension StatementParser {
         _ = accept(.semicolon)
         var variables: [TransactionStatement.Variable] = []
         while accept(words: "let") { variables.append(try variable()) }
-        let answer: TransactionStatement.ResultClause = try transactionResult()
+        let resultClause: TransactionStatement.ResultClause = try transactionResult()
         let branches: [TransactionStatement.Branch] = try branches()
         if isAt(.select) {
             throw invalidStatement("A transaction has one SELECT, after its LET statements and before its writes")
@@ -27,7 +27,7 @@ extension StatementParser {
         try expect(word: "commit")
         try expect(word: "transaction")
         return TransactionStatement(
-            id: id, timeout: timeout, variables: variables, resultClause: answer, branches: branches)
+            id: id, timeout: timeout, variables: variables, resultClause: resultClause, branches: branches)
     }
 
     /// Whether `row.column` starts `distance` lexemes ahead.
@@ -68,19 +68,19 @@ extension StatementParser {
         while ![.semicolon, .end].contains(peek(distance).kind), ![.from, .delete].contains(peek(distance).keyword) {
             distance += 1
         }
-        let answer: TransactionStatement.ResultClause
+        let resultClause: TransactionStatement.ResultClause
         if peek(distance).keyword == .from {
-            answer = .select(try selectStatement())
+            resultClause = .select(try selectStatement())
         } else {
             advance()
-            answer = .references(
+            resultClause = .references(
                 try commaSeparated { parser throws(CQLSyntaxError) -> TransactionStatement.Output in
                     let reference: RowReference = try parser.rowReference()
                     return .init(reference: reference, alias: parser.accept(.as) ? try parser.name() : nil)
                 })
         }
         _ = accept(.semicolon)
-        return answer
+        return resultClause
     }
 
     private mutating func branches() throws(CQLSyntaxError) -> [TransactionStatement.Branch] {

@@ -28,7 +28,7 @@ public struct FrameSplitter: ~Copyable {
     private var isSegmented = false
 
     /// The remaining bytes to skip of a rejected unsegmented envelope.
-    private var skipped = 0
+    private var bytesToSkip = 0
     /// The remaining payload of the uncompressed, self-contained segment at the front of the buffer, or −1 if none.
     private var segmentLeft = -1
     /// A decompressed body, or the envelopes of a decompressed segment from `scratchPosition` on.
@@ -39,7 +39,7 @@ public struct FrameSplitter: ~Copyable {
     /// Reassembles a multi-segment envelope: the bytes received so far, and the total size (0 while unknown).
     private var assembly = ByteWriter(capacity: 16)
     private var assemblyByteCount = 0
-    private var assemblySkipped = 0
+    private var assemblyBytesToSkip = 0
     private var isAssemblyBorrowed = false
 
     public init(side: Side, limits: FrameLimits = .server) {
@@ -75,12 +75,12 @@ public struct FrameSplitter: ~Copyable {
     ///
     /// - Parameter consumed: the offset to start at. It is advanced past the envelope.
     public mutating func nextUsual(_ buffer: UnsafeRawBufferPointer, _ consumed: inout Int) -> Envelope? {
-        guard compression == .none, skipped == 0, let base = buffer.baseAddress else { return nil }
+        guard compression == .none, bytesToSkip == 0, let base = buffer.baseAddress else { return nil }
         var start: Int = consumed
         var left: Int = buffer.count &- start
         if isSegmented {
             if segmentLeft < 0 {
-                guard assembly.isEmpty, assemblySkipped == 0,
+                guard assembly.isEmpty, assemblyBytesToSkip == 0,
                     let byteCount = FrameSplitter.fastPathSegment(base + start, left)
                 else { return nil }
                 start &+= Segment.plainHeaderByteCount
@@ -140,9 +140,9 @@ public struct FrameSplitter: ~Copyable {
     // MARK: Unsegmented envelopes
 
     private mutating func nextUnsegmented(_ buffer: UnsafeRawBufferPointer) -> FrameStep {
-        let start = min(skipped, buffer.count)
-        skipped -= start
-        guard skipped == 0, let base = buffer.baseAddress else { return .needMore(consumed: start) }
+        let start = min(bytesToSkip, buffer.count)
+        bytesToSkip -= start
+        guard bytesToSkip == 0, let base = buffer.baseAddress else { return .needMore(consumed: start) }
         let available = buffer.count - start
         if let header = fastPathHeader(base + start, available), !header.flags.contains(.compressed) {
             let end = FrameHeader.byteCount + header.bodyByteCount
@@ -156,9 +156,9 @@ public struct FrameSplitter: ~Copyable {
         case .unsupported(let client): return .unsupportedVersion(client)
         case .broken(let fault, let stream): return .broken(fault, stream: stream)
         case .rejected(let fault, let stream, let byteCount):
-            let here = min(byteCount, available)
-            skipped = byteCount - here
-            return .rejected(fault, stream: stream, consumed: start + here)
+            let bufferedCount = min(byteCount, available)
+            bytesToSkip = byteCount - bufferedCount
+            return .rejected(fault, stream: stream, consumed: start + bufferedCount)
         case .valid(let header):
             let end = FrameHeader.byteCount + header.bodyByteCount
             guard available >= end else { return .needMore(consumed: start) }
@@ -217,14 +217,14 @@ public struct FrameSplitter: ~Copyable {
             return nil
         }
         guard rest.count >= segmentLeft + Segment.trailerByteCount else { return .needMore(consumed: consumed) }
-        let taken = readContainedEnvelope(UnsafeRawBufferPointer(rebasing: rest[..<segmentLeft]))
-        consumed += taken.byteCount
-        segmentLeft -= taken.byteCount
+        let contained = readContainedEnvelope(UnsafeRawBufferPointer(rebasing: rest[..<segmentLeft]))
+        consumed += contained.byteCount
+        segmentLeft -= contained.byteCount
         if segmentLeft == 0 {
             consumed += Segment.trailerByteCount
             segmentLeft = -1
         }
-        return taken.step(consumed)
+        return contained.step(consumed)
     }
 
     /// Reads the next envelope of the decompressed segment. Returns nil at the segment's end.
@@ -235,9 +235,9 @@ public struct FrameSplitter: ~Copyable {
             return nil
         }
         let all = scratch.withUnsafeBytes { $0 }
-        let taken = readContainedEnvelope(UnsafeRawBufferPointer(rebasing: all[scratchPosition...]))
-        scratchPosition += taken.byteCount
-        return taken.step(consumed)
+        let contained = readContainedEnvelope(UnsafeRawBufferPointer(rebasing: all[scratchPosition...]))
+        scratchPosition += contained.byteCount
+        return contained.step(consumed)
     }
 
     /// An envelope read from a self-contained segment, or the reason it was rejected.
@@ -315,7 +315,7 @@ public struct FrameSplitter: ~Copyable {
     ) throws(FrameFailure) -> FrameStep? {
         let isPlain = header.uncompressedByteCount == 0
         if header.isSelfContained {
-            guard assembly.isEmpty, assemblySkipped == 0 else { throw FrameFailure(fault: .strayEnvelope) }
+            guard assembly.isEmpty, assemblyBytesToSkip == 0 else { throw FrameFailure(fault: .strayEnvelope) }
             if isPlain {
                 consumed += headerByteCount
                 segmentLeft = payload.count
@@ -339,9 +339,9 @@ public struct FrameSplitter: ~Copyable {
     private mutating func append(
         _ part: UnsafeRawBufferPointer, _ consumed: Int
     ) throws(FrameFailure) -> FrameStep? {
-        if assemblySkipped > 0 {
-            guard part.count <= assemblySkipped else { throw FrameFailure(fault: .strayEnvelope) }
-            assemblySkipped -= part.count
+        if assemblyBytesToSkip > 0 {
+            guard part.count <= assemblyBytesToSkip else { throw FrameFailure(fault: .strayEnvelope) }
+            assemblyBytesToSkip -= part.count
             return nil
         }
         // The length is checked as soon as the header is complete, so an oversized envelope is never accumulated.
@@ -375,7 +375,7 @@ public struct FrameSplitter: ~Copyable {
         case .broken(let fault, _): throw FrameFailure(fault: fault)
         case .rejected(let fault, let stream, let byteCount):
             guard partial.count <= byteCount else { throw FrameFailure(fault: .strayEnvelope) }
-            assemblySkipped = byteCount - partial.count
+            assemblyBytesToSkip = byteCount - partial.count
             assembly.removeAll(keepingAtMost: limits.keptScratchByteCount)
             return .rejected(fault, stream: stream, consumed: consumed)
         }
@@ -413,18 +413,18 @@ public struct FrameSplitter: ~Copyable {
         guard available > 0 else { return .incomplete }
         let first = base.load(as: UInt8.self)
         let number = first & 0x7F
-        guard let stated = ProtocolVersion(rawValue: number) else {
+        guard let statedVersion = ProtocolVersion(rawValue: number) else {
             return classifyUnsupportedVersion(number, base, available)
         }
         guard available >= FrameHeader.byteCount else { return .incomplete }
         let raw = RawFrameHeader(loadingFrom: base)
         // A beta version without the beta flag counts as unsupported.
-        if stated.isBeta, !FrameFlags(rawValue: raw.flags).contains(.useBeta) {
+        if statedVersion.isBeta, !FrameFlags(rawValue: raw.flags).contains(.useBeta) {
             return classifyUnsupportedVersion(number, base, available)
         }
         guard raw.length >= 0 else { return .broken(.negativeLength(raw.length), stream: raw.stream) }
         let byteCount = FrameHeader.byteCount + Int(raw.length)
-        if let version, version != stated {
+        if let version, version != statedVersion {
             let fault = FrameFault.versionChanged(got: number, connection: version)
             return .rejected(fault, stream: raw.stream, byteCount: byteCount)
         }
@@ -441,7 +441,7 @@ public struct FrameSplitter: ~Copyable {
         }
         return .valid(
             FrameHeader(
-                version: stated, flags: FrameFlags(rawValue: raw.flags), stream: raw.stream, opcode: opcode,
+                version: statedVersion, flags: FrameFlags(rawValue: raw.flags), stream: raw.stream, opcode: opcode,
                 bodyByteCount: Int(raw.length)))
     }
 

@@ -23,7 +23,7 @@ public struct FrameWriter: ~Copyable {
     private var scratch = ByteWriter(capacity: 16)
 
     /// Bodies smaller than this gain nothing from compression.
-    private static let smallestCompressedBody: Int = 128
+    private static let minimumCompressedByteCount: Int = 128
     private static let keptScratchByteCount: Int = 256 * 1024
 
     public init(version: ProtocolVersion) {
@@ -78,7 +78,7 @@ public struct FrameWriter: ~Copyable {
         output.overwrite(UInt32(truncatingIfNeeded: bodyByteCount), at: envelopeStart + 5)
         guard isSegmented, compression == .none else { return }
         let payload = output.count - segmentStart - Segment.plainHeaderByteCount
-        if payload > Segment.maximumPayload { overflow(in: &output) }
+        if payload > Segment.maximumPayload { moveToNewSegments(in: &output) }
     }
 
     /// Whether the tail of a body is large enough to be sent without copying (`finish(_:followedBy:)`).
@@ -90,33 +90,33 @@ public struct FrameWriter: ~Copyable {
     public mutating func finish(
         _ output: inout ByteWriter, followedBy tail: UnsafeRawBufferPointer
     ) -> [UnsafeRawBufferPointer] {
-        let (head, most): (Int, Int) = (isSegmented ? Segment.plainHeaderByteCount : 0, Segment.maximumPayload)
+        let (headerByteCount, maximumPayload): (Int, Int) = (isSegmented ? Segment.plainHeaderByteCount : 0, Segment.maximumPayload)
         let written: Int = output.count - envelopeStart
-        guard leavesApart(byteCount: tail.count), envelopeStart == head, written < most else {
+        guard leavesApart(byteCount: tail.count), envelopeStart == headerByteCount, written < maximumPayload else {
             output.write(tail)
             end(in: &output)
             finish(&output)
             return [output.unsafeBytes]
         }
-        output.overwrite(UInt32(truncatingIfNeeded: written - FrameHeader.byteCount + tail.count), at: head + 5)
+        output.overwrite(UInt32(truncatingIfNeeded: written - FrameHeader.byteCount + tail.count), at: headerByteCount + 5)
         guard isSegmented else { return [output.unsafeBytes, tail] }
         segmentStart = -1
         // The checksums and headers between the parts are appended to `output`, which must not reallocate meanwhile.
-        output.reserve((tail.count / most + 2) * (head + Segment.trailerByteCount))
+        output.reserve((tail.count / maximumPayload + 2) * (headerByteCount + Segment.trailerByteCount))
         var pieces: [UnsafeRawBufferPointer] = []
-        var (header, given): (Int, Int) = (0, 0)
-        for start in stride(from: -written, to: tail.count, by: most) {
-            if start > 0 { output.writeZeros(head) }
-            let front = UnsafeRawBufferPointer(rebasing: output.unsafeBytes[(header + head)...])
-            let part = UnsafeRawBufferPointer(rebasing: tail[max(0, start)..<min(tail.count, start + most)])
+        var (header, emittedOffset): (Int, Int) = (0, 0)
+        for start in stride(from: -written, to: tail.count, by: maximumPayload) {
+            if start > 0 { output.writeZeros(headerByteCount) }
+            let front = UnsafeRawBufferPointer(rebasing: output.unsafeBytes[(header + headerByteCount)...])
+            let part = UnsafeRawBufferPointer(rebasing: tail[max(0, start)..<min(tail.count, start + maximumPayload)])
             Segment.Header(payloadByteCount: front.count + part.count, uncompressedByteCount: 0, isSelfContained: false)
                 .overwrite(at: header, in: &output, isCompressed: false)
-            pieces += [UnsafeRawBufferPointer(rebasing: output.unsafeBytes[given...]), part]
-            given = output.count
+            pieces += [UnsafeRawBufferPointer(rebasing: output.unsafeBytes[emittedOffset...]), part]
+            emittedOffset = output.count
             output.write(Checksum.crc32(part.bytes, seed: Segment.crc32(front)).byteSwapped)
             header = output.count
         }
-        return pieces + [UnsafeRawBufferPointer(rebasing: output.unsafeBytes[given...])]
+        return pieces + [UnsafeRawBufferPointer(rebasing: output.unsafeBytes[emittedOffset...])]
     }
 
     /// Appends a complete ERROR message.
@@ -149,7 +149,7 @@ public struct FrameWriter: ~Copyable {
     private mutating func compressBody(in output: inout ByteWriter) {
         let bodyStart = envelopeStart + FrameHeader.byteCount
         let byteCount = output.count - bodyStart
-        guard byteCount >= FrameWriter.smallestCompressedBody else { return }
+        guard byteCount >= FrameWriter.minimumCompressedByteCount else { return }
         scratch.removeAll()
         output.withUnsafeBytes { bytes in
             BodyCompression.compressBody(
@@ -177,22 +177,22 @@ public struct FrameWriter: ~Copyable {
     /// Moves the last envelope, which overflows the open segment, into one or more separate segments. It works in
     /// place, from back to front.
     @inline(never)
-    private mutating func overflow(in output: inout ByteWriter) {
-        let (head, most): (Int, Int) = (Segment.plainHeaderByteCount, Segment.maximumPayload)
-        let framing: Int = head + Segment.trailerByteCount
+    private mutating func moveToNewSegments(in output: inout ByteWriter) {
+        let (headerByteCount, maximumPayload): (Int, Int) = (Segment.plainHeaderByteCount, Segment.maximumPayload)
+        let framing: Int = headerByteCount + Segment.trailerByteCount
         let (start, end): (Int, Int) = (envelopeStart, output.count)
-        let earlier: Range<Int> = (segmentStart + head)..<start
+        let earlier: Range<Int> = (segmentStart + headerByteCount)..<start
         let shift: Int = earlier.isEmpty ? 0 : framing
-        if end - start <= most {
+        if end - start <= maximumPayload {
             output.writeZeros(shift)
             output.copy(start..<end, to: start + shift)
             envelopeStart = start + shift
-            segmentStart = envelopeStart - head
+            segmentStart = envelopeStart - headerByteCount
         } else {
-            let partCount: Int = (end - start + most - 1) / most
-            output.writeZeros(shift + partCount * framing - head)
+            let partCount: Int = (end - start + maximumPayload - 1) / maximumPayload
+            output.writeZeros(shift + partCount * framing - headerByteCount)
             for index in (0..<partCount).reversed() {
-                let part: Range<Int> = (start + index * most)..<min(end, start + (index + 1) * most)
+                let part: Range<Int> = (start + index * maximumPayload)..<min(end, start + (index + 1) * maximumPayload)
                 let target: Int = part.lowerBound + shift + index * framing
                 output.copy(part, to: target)
                 FrameWriter.frame(target..<(target + part.count), isSelfContained: false, in: &output)

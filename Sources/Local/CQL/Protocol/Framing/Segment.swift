@@ -20,9 +20,9 @@ enum Segment {
     static func crc24(_ bytes: UInt64, byteCount: Int) -> UInt32 {
         var crc: UInt32 = 0x87_5060
         var rest = bytes
-        let steps: UnsafePointer<UInt32> = crc24Table
+        let table: UnsafePointer<UInt32> = crc24Table
         for _ in 0..<byteCount {
-            crc = unsafe (crc & 0xFFFF) << 8 ^ steps[Int((crc >> 16 ^ UInt32(truncatingIfNeeded: rest)) & 0xFF)]
+            crc = unsafe (crc & 0xFFFF) << 8 ^ table[Int((crc >> 16 ^ UInt32(truncatingIfNeeded: rest)) & 0xFF)]
             rest >>= 8
         }
         return crc
@@ -30,13 +30,13 @@ enum Segment {
 
     /// The CRC-24 lookup table, indexed by the byte that is shifted out. Never modified after initialization.
     private nonisolated(unsafe) static let crc24Table: UnsafePointer<UInt32> = {
-        let steps = UnsafeMutablePointer<UInt32>.allocate(capacity: 256)
+        let table = UnsafeMutablePointer<UInt32>.allocate(capacity: 256)
         for byte in 0..<256 {
             var crc = UInt32(byte) << 16
             for _ in 0..<8 { crc = crc << 1 ^ (crc & 0x80_0000 == 0 ? 0 : 0x197_4F0B) }
-            unsafe steps[byte] = crc
+            unsafe table[byte] = crc
         }
-        return UnsafePointer(steps)
+        return UnsafePointer(table)
     }()
 
     /// The header of a self-contained segment without compression, as a little-endian integer.

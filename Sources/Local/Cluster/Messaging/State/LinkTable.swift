@@ -13,7 +13,7 @@ struct LinkTable {
     private var nextSerial: UInt32 = 1
     private var counters: [TrafficKey: TrafficCounter] = [:]
 
-    private static let counterCount = 3_072
+    private static let maximumCounterCount = 3_072
 
     /// Hot: once per response sent.
     @inline(__always)
@@ -53,9 +53,9 @@ struct LinkTable {
         byIndex.removeAll()
     }
 
-    /// Returns the counters for a peer and lane. Non-members beyond `counterCount` share one set.
+    /// Returns the counters for a peer and lane. Non-members beyond `maximumCounterCount` share one set.
     mutating func counter(of node: NodeID, _ lane: Lane, isMember: Bool) -> TrafficCounter {
-        let key = TrafficKey(node: isMember || counters.count < LinkTable.counterCount ? node : .none, lane: lane)
+        let key = TrafficKey(node: isMember || counters.count < LinkTable.maximumCounterCount ? node : .none, lane: lane)
         if let counter = counters[key] { return counter }
         let counter = TrafficCounter(node: key.node, lane: lane)
         counters[key] = counter
@@ -63,18 +63,18 @@ struct LinkTable {
     }
 
     func traffic(with requests: RequestTable) -> [PeerTraffic] {
-        var found: [TrafficKey: PeerTraffic] = [:]
+        var totals: [TrafficKey: PeerTraffic] = [:]
         for (key, counter) in counters {
-            found[key] = PeerTraffic(node: key.node, lane: key.lane)
-            found[key]?.counts = counter.counts
+            totals[key] = PeerTraffic(node: key.node, lane: key.lane)
+            totals[key]?.counts = counter.counts
         }
         for link in byIndex {
             guard let link else { continue }
             let key = TrafficKey(node: link.traffic.node, lane: link.lane)
-            found[key]?.outstandingRequests += requests.count(of: link.index)
-            found[key]?.pendingBytes += link.output.count + (link.wire?.connection?.unsentByteCount ?? 0)
-            found[key]?.openConnections += link.wire == nil ? 0 : 1
+            totals[key]?.outstandingRequests += requests.count(of: link.index)
+            totals[key]?.pendingBytes += link.output.count + (link.wire?.connection?.unsentByteCount ?? 0)
+            totals[key]?.openConnections += link.wire == nil ? 0 : 1
         }
-        return Array(found.values)
+        return Array(totals.values)
     }
 }

@@ -15,11 +15,11 @@ public final class RequestTrace: Sendable {
         var events: [TraceEvent] = []
         /// The number of messages that have no response yet.
         var openCount = 0
-        var waiting: UnsafeContinuation<Void, Never>?
+        var waiter: UnsafeContinuation<Void, Never>?
 
         mutating func takeWaiting() -> UnsafeContinuation<Void, Never>? {
-            defer { waiting = nil }
-            return waiting
+            defer { waiter = nil }
+            return waiter
         }
     }
 
@@ -34,7 +34,7 @@ public final class RequestTrace: Sendable {
     private let state = Mutex(State())
 
     /// The maximum number of events in a trace. Further events are dropped.
-    private static let eventCount = 4_096
+    private static let maximumEventCount = 4_096
 
     package init(id: UUID, source: SocketAddress, host: Host) {
         self.id = id
@@ -76,7 +76,7 @@ public final class RequestTrace: Sendable {
     /// Adds events from other nodes.
     package func add(_ events: [TraceEvent]) {
         state.withLock { state in
-            let freeCount: Int = RequestTrace.eventCount - state.events.count
+            let freeCount: Int = RequestTrace.maximumEventCount - state.events.count
             state.events += events.prefix(max(0, freeCount))
         }
     }
@@ -93,11 +93,11 @@ public final class RequestTrace: Sendable {
     func messageBegan() { state.withLock { $0.openCount += 1 } }
 
     func messageEnded() {
-        let waiting: UnsafeContinuation<Void, Never>? = state.withLock { state in
+        let waiter: UnsafeContinuation<Void, Never>? = state.withLock { state in
             state.openCount -= 1
             return state.openCount == 0 ? state.takeWaiting() : nil
         }
-        waiting?.resume()
+        waiter?.resume()
     }
 
     package var hasOpenMessages: Bool { state.withLock { $0.openCount > 0 } }
@@ -110,7 +110,7 @@ public final class RequestTrace: Sendable {
         }
         await withUnsafeContinuation { continuation in
             let isSettled: Bool = state.withLock { state in
-                if state.openCount > 0 { state.waiting = continuation }
+                if state.openCount > 0 { state.waiter = continuation }
                 return state.openCount == 0
             }
             if isSettled { continuation.resume() }

@@ -27,7 +27,7 @@ package struct TraceEvent: Equatable, Sendable {
     }
 
     /// Longer texts are truncated to this many UTF-8 bytes.
-    private static let textByteCount = 4_096
+    private static let maximumTextByteCount = 4_096
 
     package static func write(_ events: [TraceEvent], to writer: inout ByteWriter) {
         writer.write(UInt16(clamping: events.count))
@@ -45,7 +45,7 @@ package struct TraceEvent: Equatable, Sendable {
     }
 
     private static func write(_ text: String, to writer: inout ByteWriter) {
-        let bytes = Array(text.utf8.prefix(textByteCount))
+        let bytes = Array(text.utf8.prefix(maximumTextByteCount))
         writer.write(UInt16(truncatingIfNeeded: bytes.count))
         writer.write(bytes)
     }

@@ -135,7 +135,7 @@ package enum HandshakeResponse: Equatable, Sendable {
 
     /// `MRTA`.
     static let magic: UInt32 = 0x4D52_5441
-    private static let reasonByteCount = 2_048
+    private static let maximumReasonByteCount = 2_048
 
     package func write(to writer: inout ByteWriter) {
         let start: Int = Envelope.begin(HandshakeResponse.magic, in: &writer)
@@ -149,7 +149,7 @@ package enum HandshakeResponse: Equatable, Sendable {
         case .refusal(let refusal):
             writer.write(UInt8(2))
             writer.write(refusal.code)
-            let reason = Array(refusal.reason.utf8.prefix(HandshakeResponse.reasonByteCount))
+            let reason = Array(refusal.reason.utf8.prefix(HandshakeResponse.maximumReasonByteCount))
             writer.write(UInt16(truncatingIfNeeded: reason.count))
             writer.write(reason)
         }
@@ -189,8 +189,8 @@ package enum HandshakeResponse: Equatable, Sendable {
 /// append fields, which this release ignores.
 private enum Envelope {
     static let maximumByteCount = 4_096
-    private static let headByteCount = 6
-    private static let sumByteCount = 4
+    private static let headerByteCount = 6
+    private static let checksumByteCount = 4
 
     static func begin(_ magic: UInt32, in writer: inout ByteWriter) -> Int {
         let start: Int = writer.count
@@ -200,12 +200,12 @@ private enum Envelope {
     }
 
     static func end(in writer: inout ByteWriter, from start: Int) {
-        let byteCount: Int = writer.count - start + sumByteCount
+        let byteCount: Int = writer.count - start + checksumByteCount
         require(byteCount <= maximumByteCount, "a greeting has a bounded size")
         writer.overwrite(UInt8(byteCount >> 8), at: start + 4)
         writer.overwrite(UInt8(byteCount & 0xFF), at: start + 5)
-        let sum: UInt32 = writer.withUnsafeBytes { Checksum.crc32c(UnsafeRawBufferPointer(rebasing: $0[start...])) }
-        writer.write(sum)
+        let checksum: UInt32 = writer.withUnsafeBytes { Checksum.crc32c(UnsafeRawBufferPointer(rebasing: $0[start...])) }
+        writer.write(checksum)
     }
 
     /// Returns the fields of the handshake message at the start of `bytes`.
@@ -214,13 +214,13 @@ private enum Envelope {
         where bytes[index] != UInt8(truncatingIfNeeded: magic >> UInt32(24 - index * 8)) {
             return .malformed
         }
-        guard bytes.count >= headByteCount else { return .needMore }
+        guard bytes.count >= headerByteCount else { return .needMore }
         let byteCount = Int(bytes[4]) << 8 | Int(bytes[5])
-        guard byteCount >= headByteCount + sumByteCount, byteCount <= maximumByteCount else { return .malformed }
+        guard byteCount >= headerByteCount + checksumByteCount, byteCount <= maximumByteCount else { return .malformed }
         guard bytes.count >= byteCount else { return .needMore }
-        let covered = UnsafeRawBufferPointer(rebasing: bytes[..<(byteCount - sumByteCount)])
-        let stored = bytes.loadUnaligned(fromByteOffset: byteCount - sumByteCount, as: UInt32.self)
+        let covered = UnsafeRawBufferPointer(rebasing: bytes[..<(byteCount - checksumByteCount)])
+        let stored = bytes.loadUnaligned(fromByteOffset: byteCount - checksumByteCount, as: UInt32.self)
         guard Checksum.crc32c(covered) == UInt32(bigEndian: stored) else { return .malformed }
-        return .complete(UnsafeRawBufferPointer(rebasing: covered[headByteCount...]), consumed: byteCount)
+        return .complete(UnsafeRawBufferPointer(rebasing: covered[headerByteCount...]), consumed: byteCount)
     }
 }

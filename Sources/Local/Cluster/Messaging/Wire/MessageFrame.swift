@@ -85,14 +85,14 @@ package struct FrameReader: ~Copyable {
     ///
     /// Hot: once per frame.
     package mutating func next(_ buffer: UnsafeRawBufferPointer) -> Step {
-        if scratch.capacityByteCount > MessageSettings.keptByteCount {
-            scratch.removeAll(keepingAtMost: MessageSettings.keptByteCount)
+        if scratch.capacityByteCount > MessageSettings.retainedBufferByteCount {
+            scratch.removeAll(keepingAtMost: MessageSettings.retainedBufferByteCount)
         }
         guard buffer.count >= MessageFrame.headerByteCount, let bytes = buffer.baseAddress else { return .needMore }
         let byteCount = Int(UInt32(bigEndian: bytes.loadUnaligned(as: UInt32.self)))
         let uncompressed = Int(UInt32(bigEndian: bytes.loadUnaligned(fromByteOffset: 4, as: UInt32.self)))
-        let headerSum = UInt32(bigEndian: bytes.loadUnaligned(fromByteOffset: 8, as: UInt32.self))
-        guard Checksum.crc32c(UnsafeRawBufferPointer(start: bytes, count: 8)) == headerSum else {
+        let headerChecksum = UInt32(bigEndian: bytes.loadUnaligned(fromByteOffset: 8, as: UInt32.self))
+        guard Checksum.crc32c(UnsafeRawBufferPointer(start: bytes, count: 8)) == headerChecksum else {
             return .malformed(.headerChecksum)
         }
         guard byteCount > 0 else { return .malformed(.empty) }
@@ -102,8 +102,8 @@ package struct FrameReader: ~Copyable {
         let end: Int = MessageFrame.headerByteCount &+ byteCount
         guard buffer.count >= end else { return .needMore }
         let payload = UnsafeRawBufferPointer(start: bytes + MessageFrame.headerByteCount, count: byteCount)
-        let payloadSum = UInt32(bigEndian: bytes.loadUnaligned(fromByteOffset: 12, as: UInt32.self))
-        guard Checksum.crc32c(payload) == payloadSum else { return .malformed(.payloadChecksum) }
+        let payloadChecksum = UInt32(bigEndian: bytes.loadUnaligned(fromByteOffset: 12, as: UInt32.self))
+        guard Checksum.crc32c(payload) == payloadChecksum else { return .malformed(.payloadChecksum) }
         if uncompressed == 0 { return .frame(payload, consumed: end) }
         guard FrameCompression.decompress(payload, byteCount: uncompressed, &scratch) else {
             return .malformed(.corruptCompression)
