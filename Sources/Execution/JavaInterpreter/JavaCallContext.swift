@@ -15,16 +15,16 @@ package struct JavaCallContext: Sendable {
 /// The resource limits of one call. A user-defined function cannot catch a limit violation.
 package struct JavaLimits: Sendable {
     /// The maximum length of a body and of a string constant, in UTF-16 code units.
-    static let sourceLength: Int = 65_535
+    static let maximumSourceLength: Int = 65_535
     /// The maximum nesting of statements, parentheses and types in a body.
-    static let syntaxDepth: Int = 64
+    static let maximumSyntaxDepth: Int = 64
     /// The maximum height of an expression tree. A chain such as `a + b + c` adds to the height.
-    static let expressionDepth: Int = 200
-    static let variableCount: Int = 512
+    static let maximumExpressionDepth: Int = 200
+    static let maximumVariableCount: Int = 512
     /// The step limit for compiling a new body.
     package static let compilationStepCount: Int = 20_000_000
     /// The maximum nesting of collections that are compared, hashed or printed.
-    static let valueDepth: Int = 48
+    static let maximumValueDepth: Int = 48
 
     /// A step is about one operator, or 10 ns of a library method.
     let stepCount: Int

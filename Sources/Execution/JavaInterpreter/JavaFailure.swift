@@ -7,7 +7,7 @@ package enum JavaFailure: Error, Hashable, Sendable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .exception(let className, let message): message.map { "\(className): \($0)" } ?? className
-        case .limitExceeded(let sentence): sentence
+        case .limitExceeded(let message): message
         }
     }
 }

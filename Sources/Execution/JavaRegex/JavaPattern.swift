@@ -285,9 +285,9 @@ package struct JavaPattern {
         return true
     }
 
-    mutating func consume(while isWanted: (Unicode.Scalar) -> Bool) -> String {
+    mutating func consume(while predicate: (Unicode.Scalar) -> Bool) -> String {
         var text: String = ""
-        while let scalar = rest.first, isWanted(scalar) { text.unicodeScalars.append(rest.removeFirst()) }
+        while let scalar = rest.first, predicate(scalar) { text.unicodeScalars.append(rest.removeFirst()) }
         return text
     }
 

@@ -152,8 +152,8 @@ struct FeedReplay {
         case .double: value = Double(text).map { .double($0.bitPattern) }
         case .boolean: value = Bool(text).map(ModelValue.boolean)
         case .blob:
-            let starts: StrideTo<Int> = stride(from: 2, to: text.count, by: 2)
-            value = .blob(starts.compactMap { UInt8(text.dropFirst($0).prefix(2), radix: 16) })
+            let digitOffsets: StrideTo<Int> = stride(from: 2, to: text.count, by: 2)
+            value = .blob(digitOffsets.compactMap { UInt8(text.dropFirst($0).prefix(2), radix: 16) })
         default: value = .text(Array(text.utf8))
         }
         guard let value else { throw Failure.malformedValue }

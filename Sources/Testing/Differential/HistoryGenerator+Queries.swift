@@ -21,8 +21,8 @@ extension HistoryGenerator {
             return query
         case 2..<6:
             query.relations = equalities(table.partitionKey, allowsIn: true)
-            let namesOne: Bool = query.relations.allSatisfy { if case .compare = $0 { true } else { false } }
-            if namesOne, pools.random.oneIn(3) { query.reversed = table.clustering.first }
+            let isSinglePartition: Bool = query.relations.allSatisfy { if case .compare = $0 { true } else { false } }
+            if isSinglePartition, pools.random.oneIn(3) { query.reversed = table.clustering.first }
         case 6: query.relations = tokenRange()
         default: break
         }
@@ -49,17 +49,17 @@ extension HistoryGenerator {
     }
 
     private mutating func restrictRows(_ query: inout ModelQuery) {
-        let namesPartitions: Bool = query.relations.contains { if case .token = $0 { false } else { true } }
+        let restrictsPartitionKey: Bool = query.relations.contains { if case .token = $0 { false } else { true } }
         let isScan: Bool = query.relations.isEmpty
         var candidates: [ModelColumn] = table.regulars + table.regulars + table.statics
-        if pools.random.oneIn(namesPartitions ? 2 : 5) {
+        if pools.random.oneIn(restrictsPartitionKey ? 2 : 5) {
             query.relations += slice(allowsIn: true)
-            query.allowsFiltering = !namesPartitions
+            query.allowsFiltering = !restrictsPartitionKey
         } else {
             candidates += table.clustering
         }
         if isScan, table.partitionKey.count > 1 { candidates.append(pools.pick(table.partitionKey)) }
-        guard namesPartitions ? pools.random.oneIn(4) : !pools.random.oneIn(3) else { return }
+        guard restrictsPartitionKey ? pools.random.oneIn(4) : !pools.random.oneIn(3) else { return }
         var filtered: [ModelColumn] = []
         for column in pools.some(of: candidates, atMost: pools.pick([1, 1, 3])) where !filtered.contains(column) {
             // After a range, Cassandra rejects a relation on a later clustering column.

@@ -3,14 +3,14 @@ import ReferenceModel
 
 /// Histories of a table that has a column with a full-text index.
 extension HistoryGenerator {
-    static let searchedName: String = "body"
+    static let searchColumnName: String = "body"
     private static let words: [String] = [
         "nest", "nesting", "Nest", "ne", "swift", "SWIFT", "wing", "theme", "egg", "air",
     ]
 
-    mutating func drawSearchedColumn() -> ModelColumn {
+    mutating func drawSearchColumn() -> ModelColumn {
         let isStatic: Bool = !table.clustering.isEmpty && pools.random.oneIn(5)
-        let column: ModelColumn = ModelColumn(HistoryGenerator.searchedName, .text, isStatic ? .static : .regular)
+        let column: ModelColumn = ModelColumn(HistoryGenerator.searchColumnName, .text, isStatic ? .static : .regular)
         let termCount: Int = pools.pick([2, 4, 7])
         let texts: [ModelValue] = (0..<pools.pick([4, 30])).map { _ in
             text(termCount: pools.random.oneIn(12) ? 0 : termCount)

@@ -4,22 +4,22 @@ import ReferenceModel
 extension HistoryGenerator {
     mutating func write() -> ModelStatement {
         // Use one TTL per batch: which of two expiring cells wins a tie depends on when they are compacted.
-        let lifetime: Int? = !hasCounters && pools.random.oneIn(ttlOneIn) ? pools.random.below(4) : nil
+        let ttlPeriods: Int? = !hasCounters && pools.random.oneIn(ttlOneIn) ? pools.random.below(4) : nil
         if pools.random.oneIn(8) {
-            let writes: [ModelWrite] = (0..<(1 + pools.random.below(5))).map { _ in plainWrite(lifetime, inBatch: true)
+            let writes: [ModelWrite] = (0..<(1 + pools.random.below(5))).map { _ in plainWrite(ttlPeriods, inBatch: true)
             }
             return .batch(writes, kind: hasCounters ? "COUNTER BATCH" : pools.pick(["BATCH", "UNLOGGED BATCH"]))
         }
-        if !usesExplicitTimestamps, !hasCounters, pools.random.oneIn(8) { return .write(conditionalWrite(lifetime)) }
-        return .write(plainWrite(lifetime, inBatch: false))
+        if !usesExplicitTimestamps, !hasCounters, pools.random.oneIn(8) { return .write(conditionalWrite(ttlPeriods)) }
+        return .write(plainWrite(ttlPeriods, inBatch: false))
     }
 
-    private mutating func plainWrite(_ lifetime: Int?, inBatch: Bool) -> ModelWrite {
+    private mutating func plainWrite(_ ttlPeriods: Int?, inBatch: Bool) -> ModelWrite {
         var verb: ModelWrite.Verb = pools.random.oneIn(deletionOneIn) ? .delete : pools.pick([.insert, .update])
         if hasCounters { verb = .update }
         var write: ModelWrite = ModelWrite(verb, key: equalities(table.partitionKey, allowsIn: verb != .insert))
-        if verb != .delete { write.lifetime = lifetime }
-        write.timestamp = timestamp(expires: verb != .delete && (lifetime ?? defaultLifetime) != 0)
+        if verb != .delete { write.ttlPeriods = ttlPeriods }
+        write.timestamp = timestamp(expires: verb != .delete && (ttlPeriods ?? defaultTTLPeriods) != 0)
         if verb == .delete, !pools.random.oneIn(3) {
             if !pools.random.oneIn(12) {
                 write.key +=
@@ -48,7 +48,7 @@ extension HistoryGenerator {
         return write
     }
 
-    private mutating func conditionalWrite(_ lifetime: Int?) -> ModelWrite {
+    private mutating func conditionalWrite(_ ttlPeriods: Int?) -> ModelWrite {
         let verb: ModelWrite.Verb = pools.pick([.insert, .update, .update, .delete])
         var write: ModelWrite = ModelWrite(
             verb, key: equalities(table.partitionKey + table.clustering, allowsIn: false))
@@ -60,7 +60,7 @@ extension HistoryGenerator {
                 scalars.isEmpty || pools.random.oneIn(3) ? .exists : .holds(filter(on: pools.pick(scalars)))
         }
         guard verb != .delete else { return write }
-        write.lifetime = lifetime
+        write.ttlPeriods = ttlPeriods
         write.changes = pools.some(of: table.regulars, atMost: 3).map { ($0, change(of: $0, by: verb, mayRead: true)) }
         return write
     }

@@ -14,7 +14,7 @@ struct History {
     let hasRisingTimestamps: Bool
     let hasViews: Bool
     /// The column with a full-text index.
-    let searched: ModelColumn?
+    let searchColumn: ModelColumn?
     let events: [Event]
 }
 
@@ -35,7 +35,7 @@ struct HistoryGenerator {
     let ttlOneIn: Int
     /// One in this many writes is a DELETE.
     let deletionOneIn: Int
-    private(set) var defaultLifetime: Int = 0
+    private(set) var defaultTTLPeriods: Int = 0
     var writeCount: Int = 0
     /// The keys of the most recent single-row writes.
     var recentRows: [[ModelRelation]] = []
@@ -44,7 +44,7 @@ struct HistoryGenerator {
     private let hasViews: Bool
     private var views: [ModelView] = []
     private let hasSearch: Bool
-    private var searched: ModelColumn?
+    private var searchColumn: ModelColumn?
 
     init(seed: UInt64, hasViews: Bool, hasSearch: Bool = false) {
         self.hasSearch = hasSearch
@@ -59,8 +59,8 @@ struct HistoryGenerator {
 
     mutating func history() -> History {
         drawTable()
-        if hasSearch { searched = drawSearchedColumn() }
-        if let searched { table.columns.append(searched) }
+        if hasSearch { searchColumn = drawSearchColumn() }
+        if let searchColumn { table.columns.append(searchColumn) }
         let first: ModelTable = table
         var events: [History.Event] = []
         while events.count < HistoryGenerator.length {
@@ -80,15 +80,15 @@ struct HistoryGenerator {
             if pools.random.oneIn(5), let change = schemaChange() { events.append(.statement(change)) }
             if usesExplicitTimestamps, pools.random.oneIn(30) { events += dropAndAdd().map(History.Event.statement) }
             for _ in 0..<(1 + pools.random.below(20)) {
-                if let searched, !pools.random.oneIn(8) {
-                    events.append(.statement(.select(search(in: searched))))
+                if let searchColumn, !pools.random.oneIn(8) {
+                    events.append(.statement(.select(search(in: searchColumn))))
                 } else {
                     events.append(.statement(.select(hasViews ? viewQuery() : query())))
                 }
             }
         }
         return History(
-            table: first, hasRisingTimestamps: !usesExplicitTimestamps, hasViews: hasViews, searched: searched, events: events)
+            table: first, hasRisingTimestamps: !usesExplicitTimestamps, hasViews: hasViews, searchColumn: searchColumn, events: events)
     }
 
     private mutating func viewQuery() -> ModelQuery {
@@ -140,13 +140,13 @@ struct HistoryGenerator {
             return .addColumn(add(table.clustering.isEmpty || !pools.random.oneIn(4) ? .regular : .static, count: 3))
         case 4..<7:
             guard table.regulars.count > 1, !hasViews else { return nil }
-            let column: ModelColumn = pools.pick((table.regulars + table.statics).filter { $0 != searched })
+            let column: ModelColumn = pools.pick((table.regulars + table.statics).filter { $0 != searchColumn })
             table.columns.removeAll { $0 == column }
             return .dropColumn(column, timestamp: nil)
         case 7..<9:
             guard !hasCounters else { return nil }
-            defaultLifetime = pools.random.below(3)
-            return .defaultLifetime(defaultLifetime)
+            defaultTTLPeriods = pools.random.below(3)
+            return .defaultTTLPeriods(defaultTTLPeriods)
         default: return .truncate
         }
     }
@@ -154,7 +154,7 @@ struct HistoryGenerator {
     /// Drops a column up to a recent timestamp, and adds it again.
     private mutating func dropAndAdd() -> [ModelStatement] {
         guard table.regulars.count > 1, !hasViews else { return [] }
-        let column: ModelColumn = pools.pick((table.regulars + table.statics).filter { $0 != searched })
+        let column: ModelColumn = pools.pick((table.regulars + table.statics).filter { $0 != searchColumn })
         return [.dropColumn(column, timestamp: Int64(writeCount / 6 * 10_000)), .addColumn(column)]
     }
 

@@ -58,7 +58,7 @@ struct ScriptGenerator {
             }
             if pools.random.oneIn(maintenanceOneIn) { maintain() }
             if pools.random.oneIn(60) { addIndex() }
-            if history.searched != nil, pools.random.oneIn(100) { createTextIndex() }
+            if history.searchColumn != nil, pools.random.oneIn(100) { createTextIndex() }
             if pools.random.oneIn(200), !indexes.isEmpty { dropIndexes(on: pools.pick(indexes).column) }
             if script.replicationFactor > 1, pools.random.oneIn(25) {
                 for case .kill(let node) in script.steps { staleNode = node }
@@ -101,7 +101,7 @@ struct ScriptGenerator {
 
     /// Recreates the index, so that searches encounter rows that are not indexed yet.
     private mutating func createTextIndex() {
-        guard let column = history.searched else { return }
+        guard let column = history.searchColumn else { return }
         script.steps.append(.neutral("DROP INDEX IF EXISTS words"))
         script.steps.append(
             .neutral("CREATE INDEX words ON t (\(column.name)) USING 'sai' WITH OPTIONS = \(ModelSearch.options)"))
@@ -112,7 +112,7 @@ struct ScriptGenerator {
         let column: ModelColumn = pools.pick(
             columns.filter { $0.kind != .partitionKey || history.table.partitionKey.count > 1 })
         let kind: String = pools.pick(indexKinds)
-        if column == history.searched || indexes.contains(where: { $0.column == column }) { return }
+        if column == history.searchColumn || indexes.contains(where: { $0.column == column }) { return }
         if kind == ScriptGenerator.sasi, !column.type.isScalar || column.kind == .partitionKey { return }
         var target: String = column.name
         switch column.type {

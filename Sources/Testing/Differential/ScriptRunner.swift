@@ -204,14 +204,14 @@ final class ScriptRunner: @unchecked Sendable {
     private func difference(
         _ rows: [[[UInt8]?]], _ selectors: [ModelSelector], from expected: [[ModelValue?]], of source: String
     ) -> [String]? {
-        let given: [[ModelValue?]] = rows.map { row in
+        let actual: [[ModelValue?]] = rows.map { row in
             zip(row, selectors).map { bytes, selector in bytes.map { ScriptRunner.value($0, of: selector) } }
         }
-        guard given != expected else { return nil }
+        guard actual != expected else { return nil }
         func lines(_ rows: [[ModelValue?]], _ prefix: String) -> [String] {
             rows.map { prefix + $0.map { $0?.literal ?? "null" }.joined(separator: ", ") }
         }
-        return ["-- \(source):"] + lines(expected, "row ") + ["-- the cluster:"] + lines(given, "-- row ")
+        return ["-- \(source):"] + lines(expected, "row ") + ["-- the cluster:"] + lines(actual, "-- row ")
     }
 
     /// Executes a statement and returns the rows of all pages.

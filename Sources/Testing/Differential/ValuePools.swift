@@ -22,7 +22,7 @@ struct ValuePools {
     mutating func fill(_ column: ModelColumn, count: Int) {
         var values: [ModelValue] = (0..<count).map { _ in draw(column.type) }
         // A partition key of one column cannot be empty.
-        if column.kind == .partitionKey { values = values.map { $0.bytes.isEmpty ? ValuePools.filled($0) : $0 } }
+        if column.kind == .partitionKey { values = values.map { $0.bytes.isEmpty ? ValuePools.nonemptySubstitute($0) : $0 } }
         pools[column.name] = values
     }
 
@@ -56,7 +56,7 @@ struct ValuePools {
         }
     }
 
-    private static func filled(_ value: ModelValue) -> ModelValue {
+    private static func nonemptySubstitute(_ value: ModelValue) -> ModelValue {
         if case .text = value { return .text([0x7A]) }
         return .blob([0x7A])
     }

@@ -119,7 +119,7 @@ package struct ModelWrite: Sendable {
     /// Nil lets the server choose.
     package var timestamp: Int64?
     /// The TTL in periods of `ReferenceModel.periodSeconds`; 0 for none, and nil for the table's default.
-    package var lifetime: Int?
+    package var ttlPeriods: Int?
     package var condition: Condition?
 
     package init(_ verb: Verb, key: [ModelRelation]) {
@@ -185,7 +185,7 @@ package enum ModelStatement: Sendable {
     /// With a timestamp, newer cells reappear if the column is added again.
     case dropColumn(ModelColumn, timestamp: Int64?)
     /// Sets `default_time_to_live`, in periods.
-    case defaultLifetime(Int)
+    case defaultTTLPeriods(Int)
     case createView(ModelView)
     case truncate
 }

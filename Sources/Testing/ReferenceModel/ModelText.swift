@@ -10,7 +10,7 @@ package struct ModelText {
 
     /// CREATE TABLE, with further options joined by AND.
     package static func definition(of table: ModelTable, options: [String]) -> String {
-        "CREATE TABLE t (\(listed(table.columns.map(definition))), \(primaryKey(of: table)))" + with(options, of: table)
+        "CREATE TABLE t (\(commaSeparated(table.columns.map(definition))), \(primaryKey(of: table)))" + with(options, of: table)
     }
 
     private static func definition(of view: ModelView) -> String {
@@ -24,12 +24,12 @@ package struct ModelText {
     }
 
     private static func primaryKey(of table: ModelTable) -> String {
-        "PRIMARY KEY (\(listed(["(\(names(table.partitionKey)))"] + table.clustering.map(\.name))))"
+        "PRIMARY KEY (\(commaSeparated(["(\(names(table.partitionKey)))"] + table.clustering.map(\.name))))"
     }
 
     private static func with(_ options: [String], of table: ModelTable) -> String {
         let order: [String] = table.clustering.map { "\($0.name) \($0.kind == .descending ? "DESC" : "ASC")" }
-        let all: [String] = (order.isEmpty ? [] : ["CLUSTERING ORDER BY (\(listed(order)))"]) + options
+        let all: [String] = (order.isEmpty ? [] : ["CLUSTERING ORDER BY (\(commaSeparated(order)))"]) + options
         return all.isEmpty ? "" : " WITH " + all.joined(separator: " AND ")
     }
 
@@ -41,7 +41,7 @@ package struct ModelText {
         case .addColumn(let column): "ALTER TABLE t ADD \(ModelText.definition(column))"
         case .dropColumn(let column, let timestamp):
             "ALTER TABLE t DROP \(column.name)" + (timestamp.map { " USING TIMESTAMP \($0)" } ?? "")
-        case .defaultLifetime(let periods):
+        case .defaultTTLPeriods(let periods):
             "ALTER TABLE t WITH default_time_to_live = \(periods * ReferenceModel.periodSeconds)"
         case .createView(let view): ModelText.definition(of: view)
         case .truncate: "TRUNCATE t"
@@ -58,11 +58,11 @@ package struct ModelText {
             for case .compare(_, _, let value) in write.key { terms.append(term(value)) }
             for case .assign(let value) in write.changes.map(\.change) { terms.append(term(value)) }
             text = "INSERT INTO t (\(ModelText.names(write.key.flatMap(\.columns) + columns)))"
-            text += " VALUES (\(ModelText.listed(terms)))" + condition(of: write)
+            text += " VALUES (\(ModelText.commaSeparated(terms)))" + condition(of: write)
             return text + using(write)
         case .update:
             text = "UPDATE t" + using(write)
-            text += " SET " + ModelText.listed(write.changes.map { assignment($0.column.name, $0.change) })
+            text += " SET " + ModelText.commaSeparated(write.changes.map { assignment($0.column.name, $0.change) })
         case .delete:
             text = "DELETE \(columns.isEmpty ? "" : ModelText.names(columns) + " ")FROM t" + using(write)
         }
@@ -73,7 +73,7 @@ package struct ModelText {
     private mutating func using(_ write: ModelWrite) -> String {
         var parts: [String] = []
         if let timestamp = write.timestamp { parts.append("TIMESTAMP " + term(.bigint(timestamp))) }
-        if let periods = write.lifetime {
+        if let periods = write.ttlPeriods {
             parts.append("TTL " + term(.int(Int32(periods * ReferenceModel.periodSeconds))))
         }
         return parts.isEmpty ? "" : " USING " + parts.joined(separator: " AND ")
@@ -100,7 +100,7 @@ package struct ModelText {
     }
 
     private mutating func text(of query: ModelQuery) -> String {
-        let selectors: String = query.selectors.isEmpty ? "*" : ModelText.listed(query.selectors.map(ModelText.text))
+        let selectors: String = query.selectors.isEmpty ? "*" : ModelText.commaSeparated(query.selectors.map(ModelText.text))
         var text: String = "SELECT \(query.isDistinct ? "DISTINCT " : "")\(selectors) FROM \(query.view?.name ?? "t")"
         text += clause(query.relations)
         if !query.groups.isEmpty { text += " GROUP BY " + ModelText.names(query.groups) }
@@ -121,9 +121,9 @@ package struct ModelText {
         let names: String = ModelText.names(relation.columns)
         return switch relation {
         case .compare(_, let comparison, let value): "\(names) \(comparison.rawValue) \(term(value))"
-        case .among(_, let values): "\(names) IN (\(ModelText.listed(values.map { term($0) })))"
+        case .among(_, let values): "\(names) IN (\(ModelText.commaSeparated(values.map { term($0) })))"
         case .tuple(_, let comparison, let values):
-            "(\(names)) \(comparison.rawValue) (\(ModelText.listed(values.map { term($0) })))"
+            "(\(names)) \(comparison.rawValue) (\(ModelText.commaSeparated(values.map { term($0) })))"
         case .token(_, let comparison, let token): "token(\(names)) \(comparison.rawValue) \(term(.bigint(token)))"
         case .contains(_, let value): "\(names) CONTAINS \(term(value))"
         case .containsKey(_, let key): "\(names) CONTAINS KEY \(term(key))"
@@ -154,6 +154,6 @@ package struct ModelText {
         "\(column.name) \(column.type.name)\(column.kind == .static ? " static" : "")"
     }
 
-    private static func names(_ columns: [ModelColumn]) -> String { listed(columns.map(\.name)) }
-    private static func listed(_ parts: [String]) -> String { parts.joined(separator: ", ") }
+    private static func names(_ columns: [ModelColumn]) -> String { commaSeparated(columns.map(\.name)) }
+    private static func commaSeparated(_ parts: [String]) -> String { parts.joined(separator: ", ") }
 }

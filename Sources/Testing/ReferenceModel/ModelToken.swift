@@ -13,8 +13,8 @@ package enum ModelToken {
         for start in stride(from: 0, to: tailStart, by: 8) {
             let half: Int = start / 8 % 2
             let word: UInt64 = bytes[start..<(start + 8)].reversed().reduce(0) { $0 << 8 | UInt64($1) }
-            let turned: UInt64 = rotated(halves[half] ^ mixed(word, half), by: half == 0 ? 27 : 31)
-            halves[half] = (turned &+ halves[1 - half]) &* 5 &+ (half == 0 ? 0x52DC_E729 : 0x3849_5AB5)
+            let rotatedHalf: UInt64 = rotated(halves[half] ^ mixed(word, half), by: half == 0 ? 27 : 31)
+            halves[half] = (rotatedHalf &+ halves[1 - half]) &* 5 &+ (half == 0 ? 0x52DC_E729 : 0x3849_5AB5)
         }
         var words: [UInt64] = [0, 0]
         for (index, byte) in bytes[tailStart...].enumerated() {
@@ -24,7 +24,7 @@ package enum ModelToken {
         for half in 0..<2 { halves[half] ^= mixed(words[half], half) ^ UInt64(bytes.count) }
         halves[0] &+= halves[1]
         halves[1] &+= halves[0]
-        return Int64(bitPattern: finished(halves[0]) &+ finished(halves[1]))
+        return Int64(bitPattern: finalMix(halves[0]) &+ finalMix(halves[1]))
     }
 
     private static func mixed(_ word: UInt64, _ half: Int) -> UInt64 {
@@ -33,7 +33,7 @@ package enum ModelToken {
 
     private static func rotated(_ word: UInt64, by count: UInt64) -> UInt64 { word << count | word >> (64 - count) }
 
-    private static func finished(_ word: UInt64) -> UInt64 {
+    private static func finalMix(_ word: UInt64) -> UInt64 {
         let first: UInt64 = (word ^ word >> 33) &* 0xFF51_AFD7_ED55_8CCD
         let second: UInt64 = (first ^ first >> 33) &* 0xC4CE_B9FE_1A85_EC53
         return second ^ second >> 33

@@ -6,21 +6,21 @@ extension ReferenceModel {
 
     func answer(_ query: ModelQuery) -> [[ModelValue?]] {
         let selectors: [ModelSelector] = selectors(of: query)
-        let found: [[VisibleRow]] = source(of: query).map { rows in
+        let matchesByPartition: [[VisibleRow]] = source(of: query).map { rows in
             let matches: [VisibleRow] = rows.filter { row in query.relations.allSatisfy { $0.holds(for: row.values) } }
             return query.reversed == nil ? matches : matches.reversed()
         }
         if let (column, word) = query.ranking {
-            let counted: [(row: VisibleRow, count: Int)] = inTokenOrder(found).map { (row: VisibleRow) in
+            let counted: [(row: VisibleRow, count: Int)] = inTokenOrder(matchesByPartition).map { (row: VisibleRow) in
                 (row, row.values[column.name].map { ModelSearch.frequency(of: word, in: $0) } ?? 0)
             }
             return counted.filter { $0.count > 0 }.sorted { $0.count > $1.count }.prefix(query.limit ?? .max)
                 .map { ranked in selectors.map { value(of: $0, in: [ranked.row]) } }
         }
         if query.groups.isEmpty, selectors.contains(where: \.isAggregate) {
-            return [selectors.map { value(of: $0, in: Array(found.joined())) }]
+            return [selectors.map { value(of: $0, in: Array(matchesByPartition.joined())) }]
         }
-        let groups: [[VisibleRow]] = found.flatMap { rows in
+        let groups: [[VisibleRow]] = matchesByPartition.flatMap { rows in
             self.groups(of: rows, by: query.groups).prefix(query.isDistinct ? 1 : query.perPartitionLimit ?? .max)
         }
         return groups.prefix(query.limit ?? .max).map { group in selectors.map { value(of: $0, in: group) } }
@@ -40,28 +40,28 @@ extension ReferenceModel {
 
     /// Partitions named by the query are in key order. Scanned partitions are in token order.
     private func partitionKeys(for query: ModelQuery, among stored: [[ModelValue]]) -> [[ModelValue]] {
-        let named: [[ModelValue]] = ReferenceModel.keys(
+        let namedKeys: [[ModelValue]] = ReferenceModel.keys(
             of: (query.view?.table ?? table).partitionKey, in: query.relations)
-        guard named.isEmpty else { return named }
+        guard namedKeys.isEmpty else { return namedKeys }
         return stored.map { (ModelToken.of($0), $0) }.sorted { $0.0 < $1.0 }.map(\.1)
     }
 
     /// The rows of a partition, in clustering order.
     private func rows(of key: [ModelValue]) -> [VisibleRow] {
         guard let partition = partitions[key] else { return [] }
-        var head: VisibleRow = VisibleRow()
-        for (column, value) in zip(table.partitionKey, key) { head.values[column.name] = value }
-        let hasStatics: Bool = partition.statics.show(table.statics, after: partition.deletion, in: self, to: &head)
+        var staticRow: VisibleRow = VisibleRow()
+        for (column, value) in zip(table.partitionKey, key) { staticRow.values[column.name] = value }
+        let hasStatics: Bool = partition.statics.addLiveValues(table.statics, after: partition.deletion, in: self, to: &staticRow)
         let (clustering, regulars): ([ModelColumn], [ModelColumn]) = (table.clustering, table.regulars)
         var rows: [VisibleRow] = []
         for (values, stored) in partition.rows.sorted(by: { ReferenceModel.precedes($0.key, $1.key, clustering) }) {
-            var row: VisibleRow = head
+            var row: VisibleRow = staticRow
             for (column, value) in zip(clustering, values) { row.values[column.name] = value }
             let deletion: Int64 = partition.deletion(of: values, in: table)
-            if stored.show(regulars, after: deletion, in: self, to: &row) { rows.append(row) }
+            if stored.addLiveValues(regulars, after: deletion, in: self, to: &row) { rows.append(row) }
         }
         // Static cells alone make one row, which satisfies no relation on a clustering or regular column.
-        return rows.isEmpty && hasStatics ? [head] : rows
+        return rows.isEmpty && hasStatics ? [staticRow] : rows
     }
 
     static func precedes(_ left: [ModelValue], _ right: [ModelValue], _ columns: [ModelColumn]) -> Bool {

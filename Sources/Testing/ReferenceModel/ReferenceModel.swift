@@ -11,7 +11,7 @@ package struct ReferenceModel {
     private(set) var period: Int = 0
     /// The timestamps up to which the cells of columns are dropped.
     private(set) var dropTimes: [String: Int64] = [:]
-    private var defaultLifetime: Int = 0
+    private var defaultTTLPeriods: Int = 0
     /// Models the server's timestamps.
     private var clock: Int64 = 0
     /// Orders the elements of lists.
@@ -41,7 +41,7 @@ package struct ReferenceModel {
         case .dropColumn(let column, let timestamp):
             table.columns.removeAll { $0 == column }
             dropTimes[column.name] = max(timestamp ?? .max, dropTimes[column.name] ?? .min)
-        case .defaultLifetime(let periods): defaultLifetime = periods
+        case .defaultTTLPeriods(let periods): defaultTTLPeriods = periods
         case .createView: break
         case .truncate: partitions = [:]
         }
@@ -62,25 +62,25 @@ package struct ReferenceModel {
     }
 
     private mutating func apply(_ write: ModelWrite) {
-        let lifetime: Int = write.lifetime ?? defaultLifetime
+        let ttlPeriods: Int = write.ttlPeriods ?? defaultTTLPeriods
         let cell: ModelCell = ModelCell(
-            value: .boolean(true), timestamp: write.timestamp ?? clock, expiry: lifetime == 0 ? .max : period + lifetime
+            value: .boolean(true), timestamp: write.timestamp ?? clock, expiry: ttlPeriods == 0 ? .max : period + ttlPeriods
         )
-        let inPartition: [ModelRelation] = write.key.filter { $0.columns[0].isClustering }
+        let clusteringRelations: [ModelRelation] = write.key.filter { $0.columns[0].isClustering }
         for key in ReferenceModel.keys(of: table.partitionKey, in: write.key) {
             var partition: ModelPartition = partitions[key] ?? ModelPartition()
             defer { partitions[key] = partition }
             if write.verb == .delete, write.changes.isEmpty {
-                if inPartition.isEmpty {
+                if clusteringRelations.isEmpty {
                     partition.deletion = max(partition.deletion, cell.timestamp)
                 } else {
-                    partition.rangeDeletions.append((inPartition, cell.timestamp))
+                    partition.rangeDeletions.append((clusteringRelations, cell.timestamp))
                 }
                 continue
             }
             let clusterings: [[ModelValue]] = ReferenceModel.keys(of: table.clustering, in: write.key)
             // An empty IN changes nothing, static columns included.
-            if clusterings.isEmpty, !inPartition.isEmpty { continue }
+            if clusterings.isEmpty, !clusteringRelations.isEmpty { continue }
             for (column, change) in write.changes where column.kind == .static {
                 apply(change, column, cell, to: &partition.statics, after: partition.deletion)
             }

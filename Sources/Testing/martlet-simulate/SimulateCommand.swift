@@ -162,7 +162,7 @@ struct SimulateCommand: ParsableCommand {
         CurrentProcess.restart(setting: "SWIFT_DETERMINISTIC_HASHING", to: "1")
         if listPlants { return printInjectedBugs() }
         if let plant { try enableBug(plant) }
-        var hasFailed: Bool = ProcessResources.environmentVariable(SimulateCommand.failure) != nil
+        var hasFailed: Bool = ProcessResources.environmentVariable(SimulateCommand.failureVariable) != nil
         let count: UInt64 = min(seeds, SimulateCommand.seedsPerProcess)
         for current in seed..<(seed &+ count) {
             if differential {
@@ -206,24 +206,24 @@ struct SimulateCommand: ParsableCommand {
     /// The number of seeds per process is limited, because the nodes' unfinished tasks leak when a world ends.
     private static let seedsPerProcess: UInt64 = 50
     /// An environment variable that is set if a seed failed in an earlier process.
-    private static let failure = "MARTLET_SIMULATION_FAILED"
+    private static let failureVariable = "MARTLET_SIMULATION_FAILED"
 
     /// Continues with the remaining seeds in a new process.
-    private func continueInNewProcess(at next: UInt64, _ rest: UInt64, _ hasFailed: Bool) throws {
-        var kept: [String] = []
+    private func continueInNewProcess(at next: UInt64, _ remainingCount: UInt64, _ hasFailed: Bool) throws {
+        var newArguments: [String] = []
         var arguments: ArraySlice<String> = CommandLine.arguments.dropFirst()
         while let argument = arguments.popFirst() {
             if argument == "--seed" || argument == "--seeds" {
                 _ = arguments.popFirst()
             } else if !argument.hasPrefix("--seed=") && !argument.hasPrefix("--seeds=") {
-                kept.append(argument)
+                newArguments.append(argument)
             }
         }
-        kept += ["--seed", "\(next)", "--seeds", "\(rest)"]
+        newArguments += ["--seed", "\(next)", "--seeds", "\(remainingCount)"]
         if hasFailed {
-            CurrentProcess.restart(with: kept, setting: SimulateCommand.failure, to: "1")
+            CurrentProcess.restart(with: newArguments, setting: SimulateCommand.failureVariable, to: "1")
         } else {
-            CurrentProcess.restart(with: kept, setting: "SWIFT_DETERMINISTIC_HASHING", to: "1")
+            CurrentProcess.restart(with: newArguments, setting: "SWIFT_DETERMINISTIC_HASHING", to: "1")
         }
         throw ValidationError("The simulator could not be restarted at seed \(next).")
     }

@@ -32,7 +32,7 @@ struct ChangeLogRules {
             keyspace.tables[log.name] = new.options.cdc ? feed.log(of: new, id: log.id) : nil
         }
         if case .table(let name) = outcome.event.target, let table = keyspace.tables[name], table.options.cdc,
-            keyspace.changeLog(of: table) == nil, before.tables[name]?.options.cdc != true || setsOption(statement)
+            keyspace.changeLog(of: table) == nil, before.tables[name]?.options.cdc != true || setsCDCOption(statement)
         {
             if table.isView {
                 result.warnings.append("A materialized view has no change feed. Read that of its base table")
@@ -47,7 +47,7 @@ struct ChangeLogRules {
     }
 
     /// `cdc` may have been set under a release that ignored it. Unrelated statements must not start a costly feed.
-    private func setsOption(_ statement: Statement) -> Bool {
+    private func setsCDCOption(_ statement: Statement) -> Bool {
         guard case .alterTable(let alter) = statement, case .setProperties(let properties) = alter.change else {
             return false
         }

@@ -43,18 +43,18 @@ package enum CreateStatementText {
     package static func table(_ table: TableDefinition, isVirtual: Bool, withInternals: Bool) -> String {
         var builder = TableText(table: table, isVirtual: isVirtual, withInternals: withInternals)
         guard table.isCompact else { return builder.build() }
-        return "/*\nWarning: Table \(builder.shownName) omitted because it has constructs not compatible with CQL "
+        return "/*\nWarning: Table \(builder.qualifiedName) omitted because it has constructs not compatible with CQL "
             + "(was created via legacy API).\nApproximate structure, for reference:\n"
             + "\(compactTableWarningEnd)\(builder.build())\n*/"
     }
 
-    package static func index(_ found: ColumnIndex, of table: TableDefinition) -> String {
-        let name: String = CQLIdentifier.quotedIfNeeded(found.index.name)
+    package static func index(_ columnIndex: ColumnIndex, of table: TableDefinition) -> String {
+        let name: String = CQLIdentifier.quotedIfNeeded(columnIndex.index.name)
         let tableName =
             "\(CQLIdentifier.quotedIfNeeded(table.keyspace)).\(CQLIdentifier.quotedIfNeeded(table.name))"
-        let target: String = found.index.target(of: CQLIdentifier.quotedIfNeeded(found.column.name))
-        guard let className = found.index.className else { return "CREATE INDEX \(name) ON \(tableName) (\(target));" }
-        let options: [String: String] = found.index.options
+        let target: String = columnIndex.index.target(of: CQLIdentifier.quotedIfNeeded(columnIndex.column.name))
+        guard let className = columnIndex.index.className else { return "CREATE INDEX \(name) ON \(tableName) (\(target));" }
+        let options: [String: String] = columnIndex.index.options
         return "CREATE CUSTOM INDEX \(name) ON \(tableName) (\(target)) USING \(StatementText.quoted(className))"
             + (options.isEmpty ? "" : " WITH OPTIONS = \(StatementText.map(options))") + ";"
     }
@@ -101,23 +101,23 @@ private struct TableText {
     /// Whether the text must be valid CQL. Cassandra's text for a table that is or was compact may not be.
     var isExecutable: Bool = false
     private var text = StatementText()
-    let shownName: String
+    let qualifiedName: String
 
     init(table: TableDefinition, isVirtual: Bool, withInternals: Bool) {
         self.table = table
         self.isVirtual = isVirtual
         self.withInternals = withInternals
-        self.shownName =
+        self.qualifiedName =
             "\(CQLIdentifier.quotedIfNeeded(table.keyspace)).\(CQLIdentifier.quotedIfNeeded(table.name))"
     }
 
     mutating func build() -> String {
         if isVirtual {
             text.append(
-                "/*\nWarning: Table \(shownName) is a virtual table and cannot be recreated with CQL.\n"
+                "/*\nWarning: Table \(qualifiedName) is a virtual table and cannot be recreated with CQL.\n"
                     + "Structure, for reference:\n")
         }
-        text.append("\(isVirtual ? "VIRTUAL" : "CREATE") TABLE \(shownName) (")
+        text.append("\(isVirtual ? "VIRTUAL" : "CREATE") TABLE \(qualifiedName) (")
         text.newLine()
         text.indent()
         let isSingleKey: Bool = table.partitionKey.count == 1 && table.clustering.isEmpty
@@ -216,12 +216,12 @@ private struct TableText {
         for dropped in table.droppedColumns {
             text.newLine()
             text.append(
-                "ALTER TABLE \(shownName) DROP \(CQLIdentifier.quotedIfNeeded(dropped.name)) "
+                "ALTER TABLE \(qualifiedName) DROP \(CQLIdentifier.quotedIfNeeded(dropped.name)) "
                     + "USING TIMESTAMP \(dropped.droppedAt);")
             guard let column = table.column(named: dropped.name) else { continue }
             text.newLine()
             text.append(
-                "ALTER TABLE \(shownName) ADD \(declaration(column.name, column.type, column.kind))"
+                "ALTER TABLE \(qualifiedName) ADD \(declaration(column.name, column.type, column.kind))"
                     + "\(masking(column))\(checks(of: column));")
         }
     }

@@ -95,19 +95,19 @@ package struct SchemaDescriber {
         case .type(let name):
             let keyspace = try keyspace(name.keyspace)
             guard let type = keyspace.types[name.name] else {
-                throw missing("User defined type", name.name, keyspace)
+                throw notFoundError("User defined type", name.name, keyspace)
             }
             return elements([element(type)])
         case .index(let name):
             let keyspace = try keyspace(name.keyspace)
             guard let table = keyspace.visibleTables.first(where: { $0.index(named: name.name) != nil }) else {
-                throw missing("Table for existing index", name.name, keyspace)
+                throw notFoundError("Table for existing index", name.name, keyspace)
             }
             return elements(indexElements(of: table).filter { $0.name == name.name })
         case .view(let name):
             let keyspace: KeyspaceDefinition = try keyspace(name.keyspace)
             guard let view = viewElement(name.name, in: keyspace, withInternals: internals) else {
-                throw missing("Materialized view", name.name, keyspace)
+                throw notFoundError("Materialized view", name.name, keyspace)
             }
             return elements([view])
         case .function(let name): return try overloads(of: name, isAggregate: false)
@@ -130,7 +130,7 @@ package struct SchemaDescriber {
         return keyspace
     }
 
-    private func missing(_ noun: String, _ name: String, _ keyspace: KeyspaceDefinition) -> CQLError {
+    private func notFoundError(_ noun: String, _ name: String, _ keyspace: KeyspaceDefinition) -> CQLError {
         .invalid(message: "\(noun) '\(name)' not found in '\(keyspace.name)'")
     }
 
@@ -178,10 +178,10 @@ package struct SchemaDescriber {
     }
 
     private func indexElements(of table: TableDefinition) -> [Element] {
-        table.indexes.map { found in
+        table.indexes.map { columnIndex in
             Element(
-                keyspace: table.keyspace, kind: "index", name: found.index.name,
-                statement: CreateStatementText.index(found, of: table))
+                keyspace: table.keyspace, kind: "index", name: columnIndex.index.name,
+                statement: CreateStatementText.index(columnIndex, of: table))
         }
     }
 
@@ -228,7 +228,7 @@ package struct SchemaDescriber {
         let keyspace: KeyspaceDefinition = try keyspace(name.keyspace)
         let found: [Element] = functions(of: keyspace, isAggregate: isAggregate).filter { $0.name == name.name }
         if found.isEmpty {
-            throw missing("User defined \(isAggregate ? "aggregate" : "function")", name.name, keyspace)
+            throw notFoundError("User defined \(isAggregate ? "aggregate" : "function")", name.name, keyspace)
         }
         return elements(found)
     }

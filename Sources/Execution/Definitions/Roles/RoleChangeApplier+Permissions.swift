@@ -6,18 +6,18 @@ import Query
 /// GRANT and REVOKE of permissions.
 extension RoleChangeApplier {
     mutating func grant(_ statement: PermissionStatement) throws(CQLError) {
-        let (resource, permissions) = try checked(statement, isRevoking: false)
+        let (resource, permissions) = try resolveAndAuthorize(statement, isRevoking: false)
         let granted: PermissionSet = rules.grants[resource]?[statement.role] ?? []
-        let known: PermissionSet = granted.intersection(permissions)
-        if !known.isEmpty {
+        let alreadyGranted: PermissionSet = granted.intersection(permissions)
+        if !alreadyGranted.isEmpty {
             outcome.warnings.append(
-                "Role '\(statement.role)' was already granted \(RoleChangeApplier.list(known)) on \(resource)")
+                "Role '\(statement.role)' was already granted \(RoleChangeApplier.list(alreadyGranted)) on \(resource)")
         }
         outcome.rules.set(granted.union(permissions), of: statement.role, on: resource)
     }
 
     mutating func revoke(_ statement: PermissionStatement) throws(CQLError) {
-        let (resource, permissions) = try checked(statement, isRevoking: true)
+        let (resource, permissions) = try resolveAndAuthorize(statement, isRevoking: true)
         let granted: PermissionSet = rules.grants[resource]?[statement.role] ?? []
         let missing: PermissionSet = permissions.subtracting(granted)
         if !missing.isEmpty {
@@ -33,17 +33,17 @@ extension RoleChangeApplier {
     }
 
     /// Returns the statement's resource and applicable permissions, after checking that the grantor holds them too.
-    private func checked(_ statement: PermissionStatement, isRevoking: Bool) throws(CQLError) -> (
+    private func resolveAndAuthorize(_ statement: PermissionStatement, isRevoking: Bool) throws(CQLError) -> (
         AccessResource, PermissionSet
     ) {
         let resource = try statement.resource.accessResource(keyspace: context.keyspace, in: metadata.schema)
         // GRANT ALL means what it does in Cassandra, but REVOKE ALL leaves nothing behind.
-        var byName: PermissionSet = resource.chain.last == .allKeyspaces ? [.backup, .restore] : []
+        var explicitOnly: PermissionSet = resource.chain.last == .allKeyspaces ? [.backup, .restore] : []
         if statement.permissions == .all {
-            byName.formIntersection(isRevoking ? rules.grants[resource]?[statement.role] ?? [] : [])
+            explicitOnly.formIntersection(isRevoking ? rules.grants[resource]?[statement.role] ?? [] : [])
         }
-        let permissions: PermissionSet = statement.permissions.set.intersection(resource.permissions.union(byName))
-        guard permissions.isDisjoint(with: byName) || metadata.formats >= .backups else {
+        let permissions: PermissionSet = statement.permissions.set.intersection(resource.permissions.union(explicitOnly))
+        guard permissions.isDisjoint(with: explicitOnly) || metadata.formats >= .backups else {
             throw .invalid(
                 message: "The BACKUP and RESTORE permissions require the cluster to be upgraded to formats "
                     + "\(FormatVersion.backups): see nodetool upgrade")

@@ -35,15 +35,15 @@ package final class RoleChanges: RoleStatements {
     package func apply(_ statement: Statement, by principal: Principal, keyspace: String?) async throws -> QueryResult {
         var secret: Secret = try secret(of: statement)
         if mayNeedHash(secret, statement, by: principal, keyspace: keyspace) { try await secret.computeHash(on: host) }
-        let (decided, transition): (ClusterMetadata, RoleTransition)
+        let (committed, transition): (ClusterMetadata, RoleTransition)
         do {
-            (decided, transition) = try await decide(statement, secret, by: principal, keyspace: keyspace)
+            (committed, transition) = try await commit(statement, secret, by: principal, keyspace: keyspace)
         } catch is HashNeeded {
             try await secret.computeHash(on: host)
-            (decided, transition) = try await decide(statement, secret, by: principal, keyspace: keyspace)
+            (committed, transition) = try await commit(statement, secret, by: principal, keyspace: keyspace)
         }
         var warnings: [String] = transition.warnings
-        if transition.isRestricting, let warning = try await warning(of: decided) { warnings.append(warning) }
+        if transition.isRestricting, let warning = try await unconfirmedNodesWarning(of: committed) { warnings.append(warning) }
         // A role that already existed has kept its password.
         guard let generated = secret.generated, let hash = secret.hash,
             transition.rules.roles.values.contains(where: { $0.passwordHash == hash })
@@ -57,15 +57,15 @@ package final class RoleChanges: RoleStatements {
     /// The newest metadata needs a password hash, which was skipped because the local metadata did not need it.
     private struct HashNeeded: Error {}
 
-    private func decide(
+    private func commit(
         _ statement: Statement, _ secret: Secret, by principal: Principal, keyspace: String?
     ) async throws -> (ClusterMetadata, RoleTransition) {
         let lastTransition = Mutex<RoleTransition?>(nil)
         let change: @Sendable (ClusterMetadata) throws -> ClusterMetadata? = { before in
             try RoleChanges.checkFormats(of: before)
-            let newest: Principal = try principal.renewed(under: before.access)
+            let currentPrincipal: Principal = try principal.renewed(under: before.access)
             let context = RoleTransition.Context(
-                principal: newest, keyspace: keyspace, passwordHash: secret.hashOrPlaceholder)
+                principal: currentPrincipal, keyspace: keyspace, passwordHash: secret.hashOrPlaceholder)
             let transition: RoleTransition? = try RoleTransition.applying(statement, to: before, context)
             lastTransition.withLock { $0 = transition }
             var after: ClusterMetadata = before
@@ -73,16 +73,16 @@ package final class RoleChanges: RoleStatements {
             if secret.needsHash, after.access != before.access { throw HashNeeded() }
             return after
         }
-        let decided: ClusterMetadata
+        let committed: ClusterMetadata
         do {
-            decided = try await log.change(timeout: timeout, provesNoChange: true, change)
+            committed = try await log.change(timeout: timeout, provesNoChange: true, change)
         } catch let error as CQLError { throw error } catch let error as HashNeeded { throw error } catch {
             throw CQLError.serverError(message: "The roles could not be changed: \(StorageFailure.message(error))")
         }
         guard let transition = lastTransition.withLock({ $0 }) else {
             throw CQLError.serverError(message: "This statement does not change roles")
         }
-        return (decided, transition)
+        return (committed, transition)
     }
 
     package static func checkFormats(of metadata: ClusterMetadata) throws(CQLError) {
@@ -94,8 +94,8 @@ package final class RoleChanges: RoleStatements {
     }
 
     /// Returns a warning about nodes that may still enforce the old rules, or nil if there are none.
-    private func warning(of decided: ClusterMetadata) async throws -> String? {
-        guard let names = try await log.unconfirmedNodes(decided, liveness) else { return nil }
+    private func unconfirmedNodesWarning(of committed: ClusterMetadata) async throws -> String? {
+        guard let names = try await log.unconfirmedNodes(committed, liveness) else { return nil }
         return
             "The change is in effect on all nodes except \(names): an unreachable node "
             + "applies the previous rules until it reaches another node"

@@ -15,10 +15,10 @@ struct RoleLists {
     func result(to statement: Statement) throws(CQLError) -> QueryResult? {
         switch statement {
         case .listRoles(let list):
-            return roles(try visible(list.member, isRecursive: list.isRecursive))
-        case .listUsers: return users(try visible(nil, isRecursive: true).filter(\.canLogin))
+            return roles(try visibleRoles(list.member, isRecursive: list.isRecursive))
+        case .listUsers: return users(try visibleRoles(nil, isRecursive: true).filter(\.canLogin))
         case .listSuperusers:
-            return users(try visible(nil, isRecursive: true).filter { rules.isSuperuser($0.name) })
+            return users(try visibleRoles(nil, isRecursive: true).filter { rules.isSuperuser($0.name) })
         case .listPermissions(let list): return try permissions(list)
         default: return nil
         }
@@ -29,7 +29,7 @@ struct RoleLists {
     }
 
     /// Returns the roles to list. A client without DESCRIBE on all roles sees only the roles granted to it.
-    private func visible(_ member: String?, isRecursive: Bool) throws(CQLError) -> [Role] {
+    private func visibleRoles(_ member: String?, isRecursive: Bool) throws(CQLError) -> [Role] {
         if let member, rules.roles[member] == nil { throw .invalid(message: "<role \(member)> doesn't exist") }
         let canListAll: Bool =
             principal.isSuperuser || principal.enforcesPermissions && principal.permissions(on: .allRoles).contains(.describe)
@@ -102,11 +102,11 @@ struct RoleLists {
         if grants.isEmpty { return .void }
         let order: [Permission: Int] = Dictionary(
             uniqueKeysWithValues: Permission.allCases.enumerated().map { ($0.element, $0.offset) })
-        let keyed = grants.map { (key: [$0.role, $0.resource.path], place: order[$0.permission] ?? 0, entry: $0) }
+        let keyed = grants.map { (key: [$0.role, $0.resource.path], permissionIndex: order[$0.permission] ?? 0, entry: $0) }
         let sorted = keyed.sorted { left, right in
             if left.key[0] != right.key[0] { return left.key[0].utf8.lexicographicallyPrecedes(right.key[0].utf8) }
             if left.key[1] != right.key[1] { return left.key[1].utf8.lexicographicallyPrecedes(right.key[1].utf8) }
-            return left.place < right.place
+            return left.permissionIndex < right.permissionIndex
         }
         let columns = RoleLists.columns([
             ("role", .text), ("username", .text), ("resource", .text), ("permission", .text),

@@ -34,7 +34,7 @@ package enum CompactLayout {
             compact.nextColumnID += 1
         }
         compact = compact.replacingColumns(columns)
-        for found in compact.indexes { try checkIndex(on: found.column, of: compact) }
+        for columnIndex in compact.indexes { try checkIndex(on: columnIndex.column, of: compact) }
         for column in table.droppedColumns {
             try checkDropping(column.name, isStatic ? .static : .regular, from: compact)
             if table.column(named: column.name) != nil { try checkAdding(to: compact) }

@@ -46,8 +46,8 @@ struct FunctionChangeApplier {
                 message: "Cannot replace function '\(name)', the new return type \(function.returnType.cqlName) is not "
                     + "compatible with the return type \(existing.returnType.cqlName) of existing function")
         }
-        if function.returnType != existing.returnType, let users = keyspace.dependents(of: existing) {
-            throw .invalid(message: "Cannot change the return type of function '\(name)', which is used by \(users)")
+        if function.returnType != existing.returnType, let dependents = keyspace.dependents(of: existing) {
+            throw .invalid(message: "Cannot change the return type of function '\(name)', which is used by \(dependents)")
         }
         return try storing(function, in: keyspace)
     }
@@ -73,15 +73,15 @@ struct FunctionChangeApplier {
 
     func dropFunction(_ statement: DropFunctionStatement, isAggregate: Bool) throws(CQLError) -> Outcome {
         let keyspaceName: String = try changeableKeyspaceName(of: statement.function)
-        let shown: String = shown(statement.function.name, statement.argumentTypes, in: keyspaceName)
+        let displayName: String = displayName(statement.function.name, statement.argumentTypes, in: keyspaceName)
         guard var keyspace = schema.keyspaces[keyspaceName],
             let function = try keyspace.target(of: statement, isAggregate: isAggregate)
         else {
             if statement.ifExists { return applier.noChange(keyspaceName) }
-            throw .invalid(message: "\(isAggregate ? "Aggregate" : "Function") '\(shown)' doesn't exist")
+            throw .invalid(message: "\(isAggregate ? "Aggregate" : "Function") '\(displayName)' doesn't exist")
         }
-        if let users = keyspace.dependents(of: function) {
-            throw .invalid(message: "Function '\(shown)' is still referenced by \(users)")
+        if let dependents = keyspace.dependents(of: function) {
+            throw .invalid(message: "Function '\(displayName)' is still referenced by \(dependents)")
         }
         keyspace[function: function.signature] = nil
         return Outcome(keyspace: keyspace, event: function.event(.dropped, in: keyspaceName))
@@ -124,7 +124,7 @@ struct FunctionChangeApplier {
         let state: FunctionDefinition = try scalar("State", statement.stateFunction, types, in: keyspace)
         guard state.returnType == stateType else {
             throw .invalid(
-                message: "State function \(shown(statement.stateFunction, types, in: keyspace.name)) return type must "
+                message: "State function \(displayName(statement.stateFunction, types, in: keyspace.name)) return type must "
                     + "be the same as the first argument type - check STYPE, argument and return types")
         }
         var returnType: CQLType = stateType
@@ -146,7 +146,7 @@ struct FunctionChangeApplier {
     private func scalar(
         _ role: String, _ name: String, _ types: [TypeName], in keyspace: KeyspaceDefinition
     ) throws(CQLError) -> FunctionDefinition {
-        let subject: String = "\(role) function \(shown(name, types, in: keyspace.name))"
+        let subject: String = "\(role) function \(displayName(name, types, in: keyspace.name))"
         guard let function = keyspace[function: try keyspace.signature(name, types)] else {
             throw .invalid(message: "\(subject) doesn't exist")
         }
@@ -192,7 +192,7 @@ struct FunctionChangeApplier {
         return Outcome(keyspace: changed, event: function.event(isNew ? .created : .updated, in: keyspace.name))
     }
 
-    private func shown(_ name: String, _ types: [TypeName]?, in keyspace: String) -> String {
+    private func displayName(_ name: String, _ types: [TypeName]?, in keyspace: String) -> String {
         guard let types else { return "\(keyspace).\(name)" }
         return "\(keyspace).\(name)(\(types.map(\.writtenText).joined(separator: ", ")))"
     }

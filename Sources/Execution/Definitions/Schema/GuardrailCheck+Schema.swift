@@ -7,10 +7,10 @@ import Storage
 extension GuardrailCheck {
     /// Applies a statement as `SchemaTransition.applying` does, and checks it before and after.
     mutating func applying(
-        _ written: Statement, to schema: Schema, context: SchemaContext
+        _ original: Statement, to schema: Schema, context: SchemaContext
     ) throws(CQLError) -> SchemaTransition? {
-        let ignored: [String] = try provide(written.tableProperties.map(\.name), to: .tableProperties)
-        let statement: Statement = ignored.isEmpty ? written : written.removingTableProperties(ignored)
+        let ignored: [String] = try provide(original.tableProperties.map(\.name), to: .tableProperties)
+        let statement: Statement = ignored.isEmpty ? original : original.removingTableProperties(ignored)
         try checkStatement(statement, schema, context)
         let transition: SchemaTransition? = try SchemaTransition.applying(statement, to: schema, context: context)
         if let transition, let event = transition.event, !SystemKeyspaceNames.isSystem(event.keyspace),

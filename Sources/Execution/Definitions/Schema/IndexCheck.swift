@@ -18,7 +18,7 @@ struct IndexCheck {
         }
         guard let className = index.className else { return }
         switch IndexDefinition.family(ofClass: className) {
-        case .attached: try checkAttached()
+        case .attached: try checkStorageAttached()
         case .sasi: try checkSASI()
         default: throw IndexCheck.unknownClass(className)
         }
@@ -47,7 +47,7 @@ struct IndexCheck {
         "maximum_node_connections", "construction_beam_width", "similarity_function", "optimize_for",
     ]
 
-    private func checkAttached() throws(CQLError) {
+    private func checkStorageAttached() throws(CQLError) {
         if column.indexes.contains(where: { $0.family == .attached && $0.part == index.part }) {
             throw .invalid(
                 message: "Cannot create more than one storage-attached index on the same column: \(column.name)")
@@ -69,12 +69,12 @@ struct IndexCheck {
         }
         // A restriction of a clustering column selects rows by their keys, so the options would have no effect.
         if column.kind == .clustering, Storage.TextAnalysis(index) != nil {
-            let shown: [String] = IndexCheck.textOptions.compactMap { name in
+            let optionText: [String] = IndexCheck.textOptions.compactMap { name in
                 index.options[name].map { "'\(name)': '\($0)'" }
             }
             throw .invalid(
                 message: "Analysis options are not supported on primary key columns, but found "
-                    + "{\(shown.joined(separator: ", "))}")
+                    + "{\(optionText.joined(separator: ", "))}")
         }
         try TextIndexCheck.run(index, on: column)
         try checkVectorOptions()
@@ -111,12 +111,12 @@ struct IndexCheck {
         guard case .vector = type else {
             throw .invalid(message: "CQL type \(type.cqlName) cannot have vector options")
         }
-        for (name, shown) in [
+        for (name, optionText) in [
             ("maximum_node_connections", "Maximum node connections"),
             ("construction_beam_width", "Construction beam width"),
         ] where index.options[name] != nil {
             throw .invalid(
-                message: "\(shown) cannot be set without enabling SAI_VECTOR_ALLOW_CUSTOM_PARAMETERS")
+                message: "\(optionText) cannot be set without enabling SAI_VECTOR_ALLOW_CUSTOM_PARAMETERS")
         }
         if let name = index.options["similarity_function"]?.uppercased(), VectorSimilarity(name: name) == nil {
             throw .invalid(
@@ -144,10 +144,10 @@ struct IndexCheck {
             try checkAnalyzer(IndexCheck.analyzerPackage + "StandardAnalyzer")
         }
         if let memory = index.options["max_compaction_flush_memory_in_mb"], Int64(memory) == nil {
-            let shown: String = index.options.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }
+            let optionText: String = index.options.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }
                 .joined(separator: ", ")
             throw .configError(
-                message: "Failed to validate custom indexer options: {\(shown), class_name=\(index.className ?? ""), "
+                message: "Failed to validate custom indexer options: {\(optionText), class_name=\(index.className ?? ""), "
                     + "target=\(index.target(of: column.name))}")
         }
         let mode: String = index.options["mode"] ?? "PREFIX"
@@ -167,8 +167,8 @@ struct IndexCheck {
         guard isText || name == "NoOpAnalyzer" else {
             throw .configError(message: "\(name) does not support type \(type.cqlName)")
         }
-        let folds: Bool = index.options["normalize_lowercase"] != nil || index.options["normalize_uppercase"] != nil
-        if name == "NonTokenizingAnalyzer", index.options["case_sensitive"] != nil, folds {
+        let normalizesCase: Bool = index.options["normalize_lowercase"] != nil || index.options["normalize_uppercase"] != nil
+        if name == "NonTokenizingAnalyzer", index.options["case_sensitive"] != nil, normalizesCase {
             throw .configError(
                 message: "case_sensitive option cannot be specified together with either normalize_lowercase or "
                     + "normalize_uppercase")

@@ -16,7 +16,7 @@ struct ReplicationOptions {
     let strategy: Strategy
     private(set) var options: [String: String]
     /// The datacenter that the statement referred to by its alias.
-    private var aliased: String?
+    private var aliasedDatacenter: String?
 
     /// - Parameters:
     ///   - map: the statement's replication map.
@@ -54,9 +54,9 @@ struct ReplicationOptions {
     func warnings(keyspace: String, context: SchemaContext) -> [String] {
         if SystemKeyspaceNames.isSystem(keyspace) { return [] }
         var warnings: [String] = []
-        if let aliased {
+        if let aliasedDatacenter {
             warnings.append(
-                "There is no datacenter \(context.dataCenterAlias); keyspace \(keyspace) is replicated in \(aliased) instead"
+                "There is no datacenter \(context.dataCenterAlias); keyspace \(keyspace) is replicated in \(aliasedDatacenter) instead"
             )
         }
         for name in options.keys.sorted() {
@@ -92,7 +92,7 @@ struct ReplicationOptions {
             options[name] == nil, let factor = options.removeValue(forKey: context.dataCenterAlias)
         else { return }
         options[name] = factor
-        aliased = name
+        aliasedDatacenter = name
     }
 
     private mutating func completeSimple(previous: [String: String], context: SchemaContext) throws(CQLError) {

@@ -228,7 +228,7 @@ extension SchemaChangeApplier {
             if type.isMultiCell {
                 let noun: String = type.isCollection ? "collection" : "user-defined"
                 throw .invalid(
-                    message: "Invalid non-frozen \(noun) type \(shown(type)) for PRIMARY KEY column '\(name)'")
+                    message: "Invalid non-frozen \(noun) type \(messageName(type)) for PRIMARY KEY column '\(name)'")
             }
             if type == .counter {
                 throw .invalid(message: "counter type is not supported for PRIMARY KEY column '\(name)'")
@@ -243,7 +243,7 @@ extension SchemaChangeApplier {
     }
 
     /// User-defined types in messages include their keyspace.
-    private func shown(_ type: CQLType) -> String {
+    private func messageName(_ type: CQLType) -> String {
         if case .userDefined(let userType, _) = type { return "\"\(userType.keyspace).\(userType.name)\"" }
         return type.cqlName
     }

@@ -26,9 +26,9 @@ extension SchemaChangeApplier {
         let index = IndexDefinition(
             name: name, id: newIndexID, part: part, className: className,
             options: options)
-        if let equal = column.indexes.first(where: { $0.isSame(as: index) }) {
+        if let duplicate = column.indexes.first(where: { $0.isSame(as: index) }) {
             if statement.ifNotExists { return noChange(keyspaceName) }
-            throw .invalid(message: "Index \(name) is a duplicate of existing index \(equal.name)")
+            throw .invalid(message: "Index \(name) is a duplicate of existing index \(duplicate.name)")
         }
         try IndexCheck(index: index, column: column, table: table).run()
         try checkFormats(for: index)
@@ -102,8 +102,8 @@ extension SchemaChangeApplier {
         var targets: [(ColumnDefinition, IndexDefinition.Part)] = []
         for requested in statement.targets {
             guard let column = table.visibleColumns.first(where: { $0.name.isExactly(requested.column) }) else {
-                let shown: String = CQLIdentifier.quotedIfNeeded(requested.column)
-                throw .invalid(message: "Undefined column name \(shown) in table \(displayName(table))")
+                let columnName: String = CQLIdentifier.quotedIfNeeded(requested.column)
+                throw .invalid(message: "Undefined column name \(columnName) in table \(displayName(table))")
             }
             var part: IndexDefinition.Part = IndexDefinition.Part(rawValue: requested.part.rawValue) ?? .whole
             if part == .whole, column.type.isCollection { part = .values }

@@ -14,13 +14,13 @@ extension SchemaChangeApplier {
             throw .invalid(message: "System keyspace '\(name)' is not user-modifiable")
         }
         try checkKeyspaceName(name)
-        let written = try replication(in: properties)
-        guard let written else { throw .invalid(message: "Missing mandatory option 'replication'") }
+        let replicationMap = try replication(in: properties)
+        guard let replicationMap else { throw .invalid(message: "Missing mandatory option 'replication'") }
         if schema.keyspaces[name] != nil {
             if statement.ifNotExists { return noChange(name) }
             throw .alreadyExists(keyspace: name)
         }
-        let strategy = try ReplicationOptions(written, previous: [:], keyspace: name, context: context)
+        let strategy = try ReplicationOptions(replicationMap, previous: [:], keyspace: name, context: context)
         let keyspace = KeyspaceDefinition(
             name: name, replication: strategy.map, durableWrites: try properties.bool("durable_writes") ?? true)
         return Outcome(
@@ -43,17 +43,17 @@ extension SchemaChangeApplier {
             return outcome
         }
         try checkKeyspaceName(name)
-        let written = try replication(in: properties)
+        let replicationMap = try replication(in: properties)
         guard var keyspace = schema.keyspaces[name] else {
             if statement.ifExists { return noChange(name) }
             throw .invalid(message: "Keyspace '\(name)' doesn't exist")
         }
         keyspace.durableWrites = try properties.bool("durable_writes") ?? keyspace.durableWrites
         var outcome = Outcome(keyspace: keyspace, event: SchemaChange(.updated, keyspace: name))
-        guard let written, !written.isEmpty else { return outcome }
+        guard let replicationMap, !replicationMap.isEmpty else { return outcome }
         var previous: [String: String] = keyspace.replication
         previous["class"] = nil
-        let strategy = try ReplicationOptions(written, previous: previous, keyspace: name, context: context)
+        let strategy = try ReplicationOptions(replicationMap, previous: previous, keyspace: name, context: context)
         let before: [String: String] = keyspace.replication
         keyspace.replication = strategy.map
         outcome.keyspace = keyspace
@@ -68,13 +68,13 @@ extension SchemaChangeApplier {
 
     /// Returns a warning if the change makes nodes replicas for data that they do not have, otherwise nil.
     private static func repairWarning(from before: [String: String], to after: [String: String]) -> String? {
-        let hasMore: Bool =
+        let increasesFactor: Bool =
             ReplicationFactor.total(of: before) < ReplicationFactor.total(of: after)
             || before["class"] == after["class"]
                 && after.contains { name, value in
                     name != "class" && (Int(value) ?? 0) > (Int(before[name] ?? "") ?? 0)
                 }
-        if hasMore {
+        if increasesFactor {
             return "When increasing replication factor you need to run a full (-full) repair to distribute the data."
         }
         guard before["class"] != after["class"] else { return nil }

@@ -83,10 +83,10 @@ package final class SchemaChanges: SchemaStatements {
             SchemaChanges.updatePermissions(transition, by: creator, &after)
             return after
         }
-        let decided: ClusterMetadata
+        let committed: ClusterMetadata
         do {
             // A no-op must be confirmed against the newest schema, not just this node's.
-            decided = try await log.change(timeout: timeout, provesNoChange: true, provesRefusal: true, change)
+            committed = try await log.change(timeout: timeout, provesNoChange: true, provesRefusal: true, change)
         } catch let failure as MetadataFailure {
             if case .tooLarge = failure {
                 throw CQLError.invalid(message: "The schema could not be changed: \(failure)")
@@ -96,7 +96,7 @@ package final class SchemaChanges: SchemaStatements {
         } catch let error as CQLError { throw error } catch {
             throw CQLError.serverError(message: "The schema could not be changed: \(StorageFailure.message(error))")
         }
-        if let blocker = applied?.pendingReason(to: decided.epoch) {
+        if let blocker = applied?.pendingReason(to: committed.epoch) {
             throw CQLError.serverError(
                 message: "The schema change was committed and will be applied, but this node could not apply it yet "
                     + "and keeps trying: \(blocker)")
@@ -106,7 +106,7 @@ package final class SchemaChanges: SchemaStatements {
         }
         guard let event = transition.event else { return QueryResult(.void, warnings: transition.warnings) }
         var warnings: [String] = transition.warnings + SchemaChanges.optionWarnings(transition)
-        warnings += try await confirm(transition, decided)
+        warnings += try await confirm(transition, committed)
         if case .keyspace = event.target, try await !waitForPlacement(event.keyspace) {
             warnings.append(
                 "The new replication of \(event.keyspace) takes effect once its data has been streamed to the new replicas. "
@@ -117,18 +117,18 @@ package final class SchemaChanges: SchemaStatements {
 
     /// Nodes that have missed a change can still form a write quorum among themselves. Their writes would go to a dropped
     /// table or column whose name is in use again, or bypass a new change feed. So these changes wait for them, or warn.
-    private func confirm(_ transition: SchemaTransition, _ decided: ClusterMetadata) async throws -> [String] {
+    private func confirm(_ transition: SchemaTransition, _ committed: ClusterMetadata) async throws -> [String] {
         let startsFeed: Bool = !transition.createdTables.isEmpty && transition.createdTables.allSatisfy(\.isChangeLog)
         guard let liveness, startsFeed || transition.dropsWritableData,
-            let nodes = try await log.unconfirmedNodes(decided, liveness)
+            let nodes = try await log.unconfirmedNodes(committed, liveness)
         else { return [] }
-        let agreed: String = "'nodetool describecluster' shows one schema version"
+        let schemaAgreement: String = "'nodetool describecluster' shows one schema version"
         return [
             startsFeed
                 ? "The change feed has started on all nodes except \(nodes). If they still serve clients, it can lack "
-                    + "their writes: start readers from a snapshot once \(agreed)"
+                    + "their writes: start readers from a snapshot once \(schemaAgreement)"
                 : "The drop is in effect on all nodes except \(nodes). If they still serve clients, do not reuse the "
-                    + "name until \(agreed): writes that reach only them would be lost"
+                    + "name until \(schemaAgreement): writes that reach only them would be lost"
         ]
     }
 
@@ -154,9 +154,9 @@ package final class SchemaChanges: SchemaStatements {
     private static func authorize(
         _ statement: Statement, _ keyspace: String?, by principal: Principal, _ rules: AccessRules, _ schema: Schema
     ) throws(CQLError) {
-        let newest: Principal = try principal.renewed(under: rules)
+        let currentPrincipal: Principal = try principal.renewed(under: rules)
         for requirement in RequiredPermission.of(statement, keyspace, schema) {
-            try newest.require(requirement.permission, on: requirement.resource)
+            try currentPrincipal.require(requirement.permission, on: requirement.resource)
         }
     }
 
@@ -170,8 +170,8 @@ package final class SchemaChanges: SchemaStatements {
     /// Waits briefly for a keyspace's replication to take effect, which is quick unless it has a lot of data.
     private func waitForPlacement(_ keyspace: String) async throws -> Bool {
         for _ in 0..<Int(min(timeout / 2, SchemaChanges.placementTimeout) / SchemaChanges.placementPollInterval) {
-            guard let present = log.current else { break }
-            if !present.isChangingReplication(of: keyspace), applied?.pendingReason(to: present.epoch) == nil { return true }
+            guard let current = log.current else { break }
+            if !current.isChangingReplication(of: keyspace), applied?.pendingReason(to: current.epoch) == nil { return true }
             try await time.sleep(for: SchemaChanges.placementPollInterval)
         }
         return log.current?.isChangingReplication(of: keyspace) != true

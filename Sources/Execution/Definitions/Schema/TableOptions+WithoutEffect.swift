@@ -6,8 +6,8 @@ internal import Storage
 extension TableOptions {
     /// Returns a warning that names the options changed to a non-default value, or nil if there are none.
     func warningOnOptionsWithoutEffect(since before: TableOptions) -> String? {
-        let (old, standard): ([String: String], [String: String]) = (before.withoutEffect, TableOptions().withoutEffect)
-        let names: [String] = withoutEffect.filter { $0.value != old[$0.key] && $0.value != standard[$0.key] }.keys
+        let (old, defaults): ([String: String], [String: String]) = (before.withoutEffect, TableOptions().withoutEffect)
+        let names: [String] = withoutEffect.filter { $0.value != old[$0.key] && $0.value != defaults[$0.key] }.keys
             .sorted()
         return names.isEmpty
             ? nil : "These table options are stored but have no effect: \(names.joined(separator: ", "))"

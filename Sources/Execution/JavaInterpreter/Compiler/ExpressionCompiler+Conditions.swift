@@ -23,9 +23,9 @@ extension ExpressionCompiler {
     }
 
     func outcomes(_ operand: Operand) -> Branches {
-        let known: Value? = operand.type == .boolean ? operand.constant : nil
+        let knownValue: Value? = operand.type == .boolean ? operand.constant : nil
         return Branches(
-            operand: operand, whenTrue: known == 0 ? Flow() : scope.flow, whenFalse: known == 1 ? Flow() : scope.flow)
+            operand: operand, whenTrue: knownValue == 0 ? Flow() : scope.flow, whenFalse: knownValue == 1 ? Flow() : scope.flow)
     }
 
     private func negation(_ inner: Branches) throws -> Branches {
@@ -37,9 +37,9 @@ extension ExpressionCompiler {
     private func shortCircuit(_ left: Branches, _ rest: Expression, isAnd: Bool) throws -> Branches {
         scope.flow = isAnd ? left.whenTrue : left.whenFalse
         let right: Branches = try condition(rest)
-        let decided: Operand = .constant((!isAnd).value, .boolean)
+        let shortCircuitValue: Operand = .constant((!isAnd).value, .boolean)
         return Branches(
-            operand: choice(left.operand, isAnd ? right.operand : decided, isAnd ? decided : right.operand),
+            operand: choice(left.operand, isAnd ? right.operand : shortCircuitValue, isAnd ? shortCircuitValue : right.operand),
             whenTrue: isAnd ? right.whenTrue : right.whenTrue.merged(with: left.whenTrue),
             whenFalse: isAnd ? right.whenFalse.merged(with: left.whenFalse) : right.whenFalse)
     }
@@ -58,7 +58,7 @@ extension ExpressionCompiler {
     }
 
     private func choice(_ test: Operand, _ first: Operand, _ second: Operand) -> Operand {
-        if let known = test.constant, first.isConstant, second.isConstant { return known.isTrue ? first : second }
+        if let knownValue = test.constant, first.isConstant, second.isConstant { return knownValue.isTrue ? first : second }
         return Operand(first.type) { try test.run($0).isTrue ? first.run($0) : second.run($0) }
     }
 

@@ -70,16 +70,16 @@ extension ExpressionCompiler {
             throw scope.error("The \(name)(\(JavaType.list(types))) \(reason)")
         }
         // Inference can double the size of a type with each `var`.
-        guard best.result.size <= JavaLimits.syntaxDepth else {
+        guard best.result.size <= JavaLimits.maximumSyntaxDepth else {
             throw scope.error("The type of the result is too complex")
         }
         return best
     }
 
-    private func invocation(_ overload: Overload, receiver: Operand?, _ given: [Operand]) throws -> Operand {
+    private func invocation(_ overload: Overload, receiver: Operand?, _ operands: [Operand]) throws -> Operand {
         let method: Method = overload.method
-        try noteEffects(of: method, given)
-        var converted: [Operand] = zip(given, overload.parameters).map { $0.converted(to: $1) }
+        try noteEffects(of: method, operands)
+        var converted: [Operand] = zip(operands, overload.parameters).map { $0.converted(to: $1) }
         if let element = overload.variadicElement {
             let fixedCount: Int = method.parameters.count - 1
             converted = Array(converted[..<fixedCount]) + [.array(of: element, Array(converted[fixedCount...]))]

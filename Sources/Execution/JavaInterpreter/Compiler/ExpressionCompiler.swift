@@ -81,7 +81,7 @@ final class ExpressionCompiler {
         case .cast(let type): return try cast(operands[0], to: type)
         case .instanceOf(let type):
             let (value, erased): (Operand, JavaType) = (operands[0], type.erased)
-            guard value.type.mayBe(type) else {
+            guard value.type.isCastable(to: type) else {
                 throw scope.error("Incompatible conditional operand types \(value.type) and \(type)")
             }
             return Operand(.boolean) { try $0.isInstance(value.run($0), of: erased).value }
@@ -115,7 +115,7 @@ final class ExpressionCompiler {
         if let source = value.type.primitive, let target = type.primitive, source != .boolean, target != .boolean {
             return value.converted(to: type)
         }
-        guard value.type != .null, value.type.mayBe(type.boxed) else {
+        guard value.type != .null, value.type.isCastable(to: type.boxed) else {
             throw scope.error("Cannot cast from \(value.type) to \(type)")
         }
         return value.checked(as: type.boxed).converted(to: type)
@@ -170,13 +170,13 @@ final class ExpressionCompiler {
     }
 
     private func identity(_ operation: Operator, _ left: Operand, _ right: Operand) throws -> Operand {
-        guard left.type.mayBe(right.type) else { throw undefined(operation, left, right) }
-        let wanted: Bool = operation == .equal
+        guard left.type.isCastable(to: right.type) else { throw undefined(operation, left, right) }
+        let isEqualityTest: Bool = operation == .equal
         if let first = left.text, let second = right.text {
-            return .constant(((first == second) == wanted).value, .boolean)
+            return .constant(((first == second) == isEqualityTest).value, .boolean)
         }
-        if right.type == .null { return Operand(.boolean) { try ((left.run($0) == right.run($0)) == wanted).value } }
-        return Operand(.boolean) { try ($0.areIdentical(left.run($0), right.run($0)) == wanted).value }
+        if right.type == .null { return Operand(.boolean) { try ((left.run($0) == right.run($0)) == isEqualityTest).value } }
+        return Operand(.boolean) { try ($0.areIdentical(left.run($0), right.run($0)) == isEqualityTest).value }
     }
 
     private func concatenation(_ left: Operand, _ right: Operand) throws -> Operand {
@@ -221,10 +221,10 @@ final class ExpressionCompiler {
     }
 
     private func elementAssignment(
-        _ expression: Expression, _ operation: Operator?, _ place: [Operand], isPostfix: Bool
+        _ expression: Expression, _ operation: Operator?, _ arrayAndIndex: [Operand], isPostfix: Bool
     ) throws -> Operand {
-        let type: JavaType = try element(of: place[0], at: place[1]).type
-        let (array, index, old): (Operand, Operand, Int) = (place[0], place[1].converted(to: .int), scope.newSlot())
+        let type: JavaType = try element(of: arrayAndIndex[0], at: arrayAndIndex[1]).type
+        let (array, index, old): (Operand, Operand, Int) = (arrayAndIndex[0], arrayAndIndex[1].converted(to: .int), scope.newSlot())
         let value: Operand = try newValue(expression, operation, old: .slot(old, type))
         return Operand(type) { machine in
             let (reference, index): (Value, Int) = (try array.run(machine), try index.run(machine))

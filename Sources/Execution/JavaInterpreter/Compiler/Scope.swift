@@ -89,8 +89,8 @@ final class Scope {
     func declare(_ name: String, type: JavaType) throws -> Variable {
         guard variable(name) == nil else { throw error("Duplicate local variable \(name)") }
         declarationCount += 1
-        guard declarationCount <= JavaLimits.variableCount else {
-            throw error("The body has more than \(JavaLimits.variableCount) variables")
+        guard declarationCount <= JavaLimits.maximumVariableCount else {
+            throw error("The body has more than \(JavaLimits.maximumVariableCount) variables")
         }
         let variable = Variable(name: name, type: type, slot: newSlot())
         variables.append(variable)
@@ -112,7 +112,7 @@ final class Scope {
 
     /// A string constant. Equal constants are the same object.
     func string(_ text: Text) throws -> Operand {
-        guard text.count <= JavaLimits.sourceLength else { throw error("The string constant is too long") }
+        guard text.count <= JavaLimits.maximumSourceLength else { throw error("The string constant is too long") }
         try machine.spend(text.count)
         return Operand(.string, text: text, run: interned(Text("\"") + text) { try $0.string(text) })
     }

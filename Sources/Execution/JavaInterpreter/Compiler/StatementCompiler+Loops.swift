@@ -2,14 +2,14 @@ extension StatementCompiler {
     func loop(_ head: Statement.Loop, _ statement: Statement, stepCount: Int) throws -> Action {
         let start: [Action] = try head.initializers.map(compile)
         let (entry, level, testsFirst): (Flow, UInt8, Bool) = (scope.flow, open(.loop), head.testsFirst)
-        let early: ExpressionCompiler.Branches? = testsFirst ? try loopCondition(head.condition) : nil
-        isReachable = early?.operand.constant != 0
+        let leadingTest: ExpressionCompiler.Branches? = testsFirst ? try loopCondition(head.condition) : nil
+        isReachable = leadingTest?.operand.constant != 0
         let body: Action = try compile(statement)
-        land(.continued(level))
+        mergeJumps(.continued(level))
         let reachesTest: Bool = testsFirst || isReachable
         isReachable = true
         let update: Action = .sequence(try head.updates.map(compile))
-        let test: ExpressionCompiler.Branches = try early ?? loopCondition(head.condition)
+        let test: ExpressionCompiler.Branches = try leadingTest ?? loopCondition(head.condition)
         try checkFinalsBeforeRepeating(since: entry)
         (scope.flow, isReachable) = (test.whenFalse, reachesTest && test.operand.constant != 1)
         let condition: Code = test.operand.run
@@ -42,7 +42,7 @@ extension StatementCompiler {
         let value: Operand = variable.type.isReference ? converted.checked(as: variable.type) : converted
         let (entry, level): (Flow, UInt8) = (scope.flow, open(.loop))
         let body: Action = try compile(statement)
-        land(.continued(level))
+        mergeJumps(.continued(level))
         try checkFinalsBeforeRepeating(since: entry)
         (scope.flow, isReachable) = (entry, true)
         return closeTarget(

@@ -108,7 +108,7 @@ final class StatementCompiler {
     }
 
     /// Merges the paths of the jumps that arrive at the current point.
-    func land(_ completion: Completion) {
+    func mergeJumps(_ completion: Completion) {
         scope.charge(4 * jumps.count)
         for jump in jumps where jump.completion == completion { merge(jump.flow) }
         jumps.removeAll { $0.completion == completion }
@@ -118,7 +118,7 @@ final class StatementCompiler {
     func closeTarget(_ action: Action) -> Action {
         targets.removeLast()
         let exit: Completion = .broke(UInt8(targets.count))
-        land(exit)
+        mergeJumps(exit)
         return Action { machine in
             let completion: Completion = try action.run(machine)
             return completion == exit ? .normal : completion
@@ -168,12 +168,12 @@ final class StatementCompiler {
     }
 
     private func switchStatement(_ expression: Expression, _ cases: [Statement.Case]) throws -> Action {
-        let given: Operand = try expressions.compile(expression)
-        let isText: Bool = given.type == .string
-        guard isText || given.type.converts(to: .int) else {
-            throw scope.error("Cannot switch on a value of type \(given.type)")
+        let operand: Operand = try expressions.compile(expression)
+        let isText: Bool = operand.type == .string
+        guard isText || operand.type.converts(to: .int) else {
+            throw scope.error("Cannot switch on a value of type \(operand.type)")
         }
-        let selector: Operand = isText ? given : given.converted(to: .int)
+        let selector: Operand = isText ? operand : operand.converted(to: .int)
         var entry: Flow = scope.flow
         // Numbers are keyed by their digits, and `default` by nil.
         var (starts, actions): ([Text?: Int], [Action]) = ([:], [])
@@ -184,7 +184,7 @@ final class StatementCompiler {
             merge(entry)
             let key: Text? = try group.label.map { label in
                 let value: Operand = try expressions.compile(label)
-                _ = try expressions.assignable(value, to: given.type)
+                _ = try expressions.assignable(value, to: operand.type)
                 guard let key = value.text ?? value.constant.map({ Text(String($0)) }) else {
                     throw label.position.error("Case expressions must be constant expressions")
                 }
@@ -218,12 +218,12 @@ final class StatementCompiler {
     }
 
     private func jump(to label: String?, isContinue: Bool) throws -> Action {
-        var found: Int? = targets.lastIndex { $0 == .loop || $0 == .switch && !isContinue }
+        var targetLevel: Int? = targets.lastIndex { $0 == .loop || $0 == .switch && !isContinue }
         if let label {
-            found = isContinue ? targets.firstIndex(of: .label(label, isOnLoop: true)).map { $0 + 1 } : level(of: label)
+            targetLevel = isContinue ? targets.firstIndex(of: .label(label, isOnLoop: true)).map { $0 + 1 } : level(of: label)
         }
-        guard let found else { throw scope.error("\(isContinue ? "continue" : "break") has no enclosing target") }
-        let completion: Completion = isContinue ? .continued(UInt8(found)) : .broke(UInt8(found))
+        guard let targetLevel else { throw scope.error("\(isContinue ? "continue" : "break") has no enclosing target") }
+        let completion: Completion = isContinue ? .continued(UInt8(targetLevel)) : .broke(UInt8(targetLevel))
         jumps.append((completion, scope.flow))
         endPath()
         return Action { _ in completion }

@@ -2,29 +2,29 @@ import JavaRegex
 
 /// `Pattern`, `Matcher`, and the methods of `String` that take a regular expression.
 enum PatternMethods {
-    private static let checked: Native.Trait = .interprets { _ = try PatternObject($0, on: $1) }
+    private static let validatesPattern: Native.Trait = .interprets { _ = try PatternObject($0, on: $1) }
     private static let caseInsensitive: Int = 2
 
     static let string: [Native] = [
-        Native("boolean matches(String)", checked) { try start($0, on: Call.receiver).find(isWhole: true, $0).value },
-        Native("String replaceFirst|replaceAll(String, String)", checked) {
-            try start($0, on: Call.receiver).replace(with: $0.text(1), $0)
+        Native("boolean matches(String)", validatesPattern) { try makeMatcher($0, on: Call.receiver).find(isWhole: true, $0).value },
+        Native("String replaceFirst|replaceAll(String, String)", validatesPattern) {
+            try makeMatcher($0, on: Call.receiver).replace(with: $0.text(1), $0)
         },
-        Native("String[] split(String); String[] split(String, int)", checked) {
-            try start($0, on: Call.receiver).split(limit: $0[1], $0)
+        Native("String[] split(String); String[] split(String, int)", validatesPattern) {
+            try makeMatcher($0, on: Call.receiver).split(limit: $0[1], $0)
         },
     ]
 
     static let pattern: [Native] = [
         Native("static int CASE_INSENSITIVE") { _ in caseInsensitive },
-        Native("static Self compile(String); static Self compile(String, int)", checked) { call in
+        Native("static Self compile(String); static Self compile(String, int)", validatesPattern) { call in
             guard call[1] & ~caseInsensitive == 0 else {
                 throw Unsupported("A pattern flag other than CASE_INSENSITIVE")
             }
             return try call.new(PatternObject(call.text(0), ignoresCase: call[1].isTrue, on: call.machine))
         },
-        Native("static boolean matches(String, CharSequence)", checked) {
-            try start($0, on: 1).find(isWhole: true, $0).value
+        Native("static boolean matches(String, CharSequence)", validatesPattern) {
+            try makeMatcher($0, on: 1).find(isWhole: true, $0).value
         },
         Native("Matcher matcher(CharSequence)") {
             try $0.new(MatcherObject($0.object(PatternObject.self), $0.text(0)))
@@ -50,7 +50,7 @@ enum PatternMethods {
     ]
 
     /// Creates a matcher for the pattern in the first argument.
-    private static func start(_ call: Call, on index: Int) throws -> MatcherObject {
+    private static func makeMatcher(_ call: Call, on index: Int) throws -> MatcherObject {
         try MatcherObject(PatternObject(call.text(0), on: call.machine), call.text(index))
     }
 }

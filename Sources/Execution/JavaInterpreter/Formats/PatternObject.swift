@@ -14,7 +14,7 @@ final class PatternObject: JavaObject {
     init(_ source: Text, ignoresCase: Bool = false, on machine: Machine) throws {
         try machine.spend(30 + 20 * source.count)
         let translation = SearchTranslation(
-            source.codePoints.map { UInt32($0) }, ignoresCase: ignoresCase, maximumDepth: JavaLimits.valueDepth)
+            source.codePoints.map { UInt32($0) }, ignoresCase: ignoresCase, maximumDepth: JavaLimits.maximumValueDepth)
         self.pattern = try PatternObject.compile(translation, of: source, on: machine)
         self.source = source
         super.init(.pattern)
@@ -45,10 +45,10 @@ final class PatternObject: JavaObject {
         return result.groups
     }
 
-    private static func compile(_ unread: SearchTranslation, of source: Text, on machine: Machine) throws
+    private static func compile(_ untranslated: SearchTranslation, of source: Text, on machine: Machine) throws
         -> SearchPattern
     {
-        var translation: SearchTranslation = unread
+        var translation: SearchTranslation = untranslated
         do {
             try translation.translate()
             try machine.expect(byteCount: translation.copiedByteCount)
@@ -62,7 +62,7 @@ final class PatternObject: JavaObject {
                 }
                 throw Raised(.patternSyntax, "\(reason) near index \(index)")
             case .unsupported(let construct): throw Unsupported("\(construct) in a regular expression")
-            case .tooDeep: throw Machine.exceeded(JavaLimits.valueDepth, "levels of nesting")
+            case .tooDeep: throw Machine.exceeded(JavaLimits.maximumValueDepth, "levels of nesting")
             case .tooLarge: throw Unsupported("A regular expression of this size")
             }
         }

@@ -41,7 +41,7 @@ enum CollectionMethods {
             try call.elements(0).allSatisfy { try call.collection().contains($0, on: call.machine) }.value
         },
         Native("boolean remove(Object)") { call in
-            if let set = try keyed(call.collection()) {
+            if let set = try backingMap(call.collection()) {
                 return (try set.remove(call[0], on: call.machine) != nil).value
             }
             return try remove(call, onlyFirst: true) { try call.machine.areEqual(call[0], $0) }
@@ -49,7 +49,7 @@ enum CollectionMethods {
         Native("boolean retainAll|removeAll(Collection<?>)") { call in
             var other: CollectionObject = try call.collection(0)
             // The larger collection defines equality, which matters for a sorted set of decimals.
-            if call.variant.isTrue, let set = try keyed(call.collection()), set.count > other.count {
+            if call.variant.isTrue, let set = try backingMap(call.collection()), set.count > other.count {
                 let removedCount: Int = try call.elements(0).count { try set.remove($0, on: call.machine) != nil }
                 return (removedCount > 0).value
             }
@@ -61,12 +61,12 @@ enum CollectionMethods {
         },
         Native("Object[] toArray()") { try $0.machine.array(of: .object, $0.elements()) },
         Native("T[] toArray(T[])") { call in
-            let (given, values): (ArrayObject, [Value]) = (try call.array(0), try call.elements())
+            let (target, values): (ArrayObject, [Value]) = (try call.array(0), try call.elements())
             let result: Value =
-                given.count >= values.count
-                ? call[0] : try call.machine.array(.array(given.elementType), lengths: [values.count])
+                target.count >= values.count
+                ? call[0] : try call.machine.array(.array(target.elementType), lengths: [values.count])
             try call.machine.array(result).store(
-                given.count > values.count ? values + [.null] : values, on: call.machine)
+                target.count > values.count ? values + [.null] : values, on: call.machine)
             return result
         },
     ]
@@ -172,7 +172,7 @@ enum CollectionMethods {
     }
 
     /// The map whose keys are the collection's elements, if there is one.
-    private static func keyed(_ collection: CollectionObject) -> MapObject? {
+    private static func backingMap(_ collection: CollectionObject) -> MapObject? {
         guard let view = collection as? MapView else { return collection as? MapObject }
         return view.part == .keys ? view.map : nil
     }

@@ -43,8 +43,8 @@ enum ContextMethods {
 
     private static func record(_ codec: ValueCodec, _ call: Call) throws -> Value {
         guard codec.javaClass == call.method.result.javaClass else {
-            let wanted: String = call.method.result.javaClass == .udtValue ? "UDT" : "tuple type"
-            throw Raised(.illegalState, "Function argument is not a \(wanted) but a \(codec.type.cqlName)")
+            let expectedKind: String = call.method.result.javaClass == .udtValue ? "UDT" : "tuple type"
+            throw Raised(.illegalState, "Function argument is not a \(expectedKind) but a \(codec.type.cqlName)")
         }
         return try call.new(RecordObject(codec))
     }

@@ -59,19 +59,19 @@ final class Method: Sendable {
 
     private init(_ parser: Parser, variant: Int, owner: JavaClass, native: Native) throws {
         var (names, parameters): ([String], [JavaType]) = ([], [])
-        if parser.take("new") {
+        if parser.consume("new") {
             (isStatic, result, names) = (true, Library.declaredType(owner), ["new"])
         } else {
-            isStatic = parser.take("static")
-            result = parser.take("void") ? .void : try parser.type()
-            repeat { names.append(try parser.identifier()) } while parser.take("|")
+            isStatic = parser.consume("static")
+            result = parser.consume("void") ? .void : try parser.type()
+            repeat { names.append(try parser.identifier()) } while parser.consume("|")
         }
-        isField = !parser.take("(")
-        if !isField, !parser.sees(")") { repeat { parameters.append(try parser.type()) } while parser.take(",") }
-        isVariadic = parser.take("...")
+        isField = !parser.consume("(")
+        if !isField, !parser.isNext(")") { repeat { parameters.append(try parser.type()) } while parser.consume(",") }
+        isVariadic = parser.consume("...")
         if isVariadic { parameters.append(.array(parameters.removeLast())) }
         if !isField { try parser.expect(")") }
-        thrown = parser.take("throws") ? try parser.type().javaClass : nil
+        thrown = parser.consume("throws") ? try parser.type().javaClass : nil
         (name, nameCount) = (names[variant], names.count)
         (self.owner, self.variant, self.parameters, self.native) = (owner, variant, parameters, native)
     }

@@ -110,12 +110,12 @@ final class RecordObject: JavaObject {
         try Raised.check(index: index, count: record.fields.count, .arrayIndexOutOfBounds)
         let codec: ValueCodec = record.codec.parts[index]
         if let primitive = declared.primitive, primitive == codec.primitive { return (record, index) }
-        var wanted: [JavaClass] = declared.boxed.javaClass.map { [$0] } ?? []
+        var requestedClasses: [JavaClass] = declared.boxed.javaClass.map { [$0] } ?? []
         for position in 1..<call.count where call.method.parameters[position].javaClass == .class {
-            wanted.append(JavaClass(rawValue: UInt8(clamping: try call.constant(position))) ?? .object)
+            requestedClasses.append(JavaClass(rawValue: UInt8(clamping: try call.constant(position))) ?? .object)
         }
-        guard zip([codec] + codec.parts, wanted).allSatisfy({ $0.javaClass.descends(from: $1) }) else {
-            let names: String = wanted.map { $0.name }.joined(separator: " of ")
+        guard zip([codec] + codec.parts, requestedClasses).allSatisfy({ $0.javaClass.descends(from: $1) }) else {
+            let names: String = requestedClasses.map { $0.name }.joined(separator: " of ")
             throw Raised(
                 .codecNotFound, "Codec not found for requested operation: [\(codec.type.cqlName) <-> \(names)]")
         }

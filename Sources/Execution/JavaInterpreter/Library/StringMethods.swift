@@ -29,7 +29,7 @@ enum StringMethods {
             let text: Text = try content(call)
             let range = try Raised.range(
                 call[0], call.optional(1) ?? text.count, count: text.count, .stringIndexOutOfBounds)
-            return try changed(call, to: Text(text[range]))
+            return try stringOrReceiver(call, to: Text(text[range]))
         },
         Native("int codePointAt(int)") { call in
             try Raised.check(index: call[0], count: content(call).count, .stringIndexOutOfBounds)
@@ -71,20 +71,20 @@ enum StringMethods {
         Native("boolean contentEquals(CharSequence)") { try ($0.text() == $0.text(0)).value },
         Native("boolean equalsIgnoreCase(String)") { call in
             guard call[0] != .null else { return false.value }
-            return try (cased(call).caseFolded == cased(call, 0).caseFolded).value
+            return try (textForCaseConversion(call).caseFolded == textForCaseConversion(call, 0).caseFolded).value
         },
-        Native("int compareToIgnoreCase(String)") { try cased($0).caseFolded.order(cased($0, 0).caseFolded) },
+        Native("int compareToIgnoreCase(String)") { try textForCaseConversion($0).caseFolded.order(textForCaseConversion($0, 0).caseFolded) },
         Native("String toLowerCase|toUpperCase(); String toLowerCase|toUpperCase(Locale)") {
-            try changed($0, to: cased($0).changingCase(toUpper: $0.variant.isTrue))
+            try stringOrReceiver($0, to: textForCaseConversion($0).changingCase(toUpper: $0.variant.isTrue))
         },
-        Native("String trim()") { try changed($0, to: $0.text().trimmed) },
-        Native("String strip()") { try changed($0, to: $0.text(stepsEach: 1).trimming { $0.isWhitespace }) },
+        Native("String trim()") { try stringOrReceiver($0, to: $0.text().trimmed) },
+        Native("String strip()") { try stringOrReceiver($0, to: $0.text(stepsEach: 1).trimming { $0.isWhitespace }) },
         Native("boolean isBlank()") { try $0.text(stepsEach: 1).allSatisfy { $0.isWhitespace }.value },
-        Native("String concat(String)") { try changed($0, to: $0.text() + $0.text(0)) },
+        Native("String concat(String)") { try stringOrReceiver($0, to: $0.text() + $0.text(0)) },
         Native("String repeat(int)") { call in
             let text: Text = try call.text()
             guard call[0] >= 0 else { throw Raised(.illegalArgument, "count is negative: \(call[0])") }
-            return try changed(call, to: call.machine.join(text.isEmpty ? 0 : call[0], "", [], "") { _ in text })
+            return try stringOrReceiver(call, to: call.machine.join(text.isEmpty ? 0 : call[0], "", [], "") { _ in text })
         },
         Native("String replace(char, char)") { try replace($0, [$0[0].char], with: [$0[1].char]) },
         Native("String replace(CharSequence, CharSequence)") { try replace($0, $0.text(0), with: $0.text(1)) },
@@ -106,12 +106,12 @@ enum StringMethods {
     }
 
     /// Returns a string for case conversion, charging extra for non-ASCII text, which is slow to convert.
-    private static func cased(_ call: Call, _ index: Int = Call.receiver) throws -> Text {
+    private static func textForCaseConversion(_ call: Call, _ index: Int = Call.receiver) throws -> Text {
         try call.text(index, stepsEach: call.text(index).allSatisfy { $0 < 128 } ? 0 : 20)
     }
 
     /// Java returns the string itself if nothing changes.
-    private static func changed(_ call: Call, to text: Text) throws -> Value {
+    private static func stringOrReceiver(_ call: Call, to text: Text) throws -> Value {
         try call.method.owner == .string && text == content(call) ? call.this : call.string(text)
     }
 
@@ -150,6 +150,6 @@ enum StringMethods {
             try call.machine.append(new, to: &result)
             (copied, next) = (found + old.count, found + max(1, old.count))
         }
-        return try changed(call, to: result + text[copied...])
+        return try stringOrReceiver(call, to: result + text[copied...])
     }
 }

@@ -48,7 +48,7 @@ struct BigMath {
         let (isNegative, half): (Bool, Int) = (
             left.isNegative != right.isNegative, (rest + rest).magnitude.order(right.magnitude)
         )
-        let grows: Bool =
+        let roundsAwayFromZero: Bool =
             switch rounding {
             case .up: true
             case .down: false
@@ -59,7 +59,7 @@ struct BigMath {
             case .halfEven: half > 0 || half == 0 && quotient.isOdd
             case .unnecessary: throw Raised(.arithmetic, "Rounding necessary")
             }
-        return grows ? quotient + BigInteger(isNegative ? -1 : 1) : quotient
+        return roundsAwayFromZero ? quotient + BigInteger(isNegative ? -1 : 1) : quotient
     }
 
     /// The digits of the magnitude.
@@ -106,11 +106,11 @@ struct BigMath {
     func quotient(_ left: DecimalValue, _ right: DecimalValue, digitCount: Int, _ rounding: Rounding) throws
         -> DecimalValue
     {
-        let (preferred, shift): (Int, Int) = (left.scale - right.scale, right.unscaled.bitWidth + digitCount)
+        let (preferredScale, shift): (Int, Int) = (left.scale - right.scale, right.unscaled.bitWidth + digitCount)
         let (whole, rest): (BigInteger, BigInteger) = try division(shifted(left.unscaled, by: shift), right.unscaled)
         if rest.isZero {
             return try rounded(
-                stripped(DecimalValue(whole, scale: preferred + shift), downTo: preferred), digitCount: digitCount,
+                stripped(DecimalValue(whole, scale: preferredScale + shift), downTo: preferredScale), digitCount: digitCount,
                 rounding)
         }
         guard digitCount > 0 else {
@@ -118,14 +118,14 @@ struct BigMath {
         }
         // Append a digit that represents the nonzero remainder.
         let marked: BigInteger = try shifted(whole, by: 1) + BigInteger(whole.isNegative ? -1 : 1)
-        return try rounded(DecimalValue(marked, scale: preferred + shift + 1), digitCount: digitCount, rounding)
+        return try rounded(DecimalValue(marked, scale: preferredScale + shift + 1), digitCount: digitCount, rounding)
     }
 
     func integralQuotient(_ left: DecimalValue, _ right: DecimalValue) throws -> DecimalValue {
-        let (whole, preferred): (DecimalValue, Int) = (
+        let (whole, preferredScale): (DecimalValue, Int) = (
             try quotient(left, right, scale: 0, .down), left.scale - right.scale
         )
-        return try preferred >= 0 ? rescaled(whole, to: preferred, .down) : stripped(whole, downTo: preferred)
+        return try preferredScale >= 0 ? rescaled(whole, to: preferredScale, .down) : stripped(whole, downTo: preferredScale)
     }
 
     func rescaled(_ number: DecimalValue, to scale: Int, _ rounding: Rounding) throws -> DecimalValue {
@@ -137,11 +137,11 @@ struct BigMath {
         return try rounded(rescaled(number, to: number.scale - surplus, rounding), digitCount: digitCount, rounding)
     }
 
-    /// Removes trailing zeros while the scale is above `least`.
-    func stripped(_ number: DecimalValue, downTo least: Int) throws -> DecimalValue {
-        if number.isZero { return DecimalValue(.zero, scale: least) }
+    /// Removes trailing zeros while the scale is above `minimumScale`.
+    func stripped(_ number: DecimalValue, downTo minimumScale: Int) throws -> DecimalValue {
+        if number.isZero { return DecimalValue(.zero, scale: minimumScale) }
         let zeroCount: Int = try digits(number.unscaled).utf8.reversed().prefix { $0 == 48 }.count
-        return try rescaled(number, to: max(least, number.scale - zeroCount), .down)
+        return try rescaled(number, to: max(minimumScale, number.scale - zeroCount), .down)
     }
 
     /// `toPlainString`.

@@ -19,11 +19,11 @@ class JavaObject {
     func compare(_ other: JavaObject, on machine: Machine) throws -> Int? { nil }
     /// `intValue` and the other methods of `Number`.
     func number(as target: Primitive, on machine: Machine) throws -> Value {
-        throw miscast(to: "class java.lang.Number")
+        throw classCastError(to: "class java.lang.Number")
     }
 
     @inline(never)
-    final func miscast(to target: String) -> Raised {
+    final func classCastError(to target: String) -> Raised {
         Raised(.classCast, "class \(type.name) cannot be cast to \(target)")
     }
 }

@@ -11,7 +11,7 @@ extension Machine {
     @inline(never)
     func object<Object: JavaObject>(_ reference: Value, as type: Object.Type) throws -> Object {
         let found: JavaObject = try object(reference)
-        guard let typed = found as? Object else { throw found.miscast(to: "the required class") }
+        guard let typed = found as? Object else { throw found.classCastError(to: "the required class") }
         return typed
     }
 
@@ -23,7 +23,7 @@ extension Machine {
 
     func cast(_ reference: Value, to type: JavaType) throws -> Value {
         if reference == .null || isInstance(reference, of: type) { return reference }
-        throw try object(reference).miscast(to: "class \(type.javaClass?.name ?? type.description)")
+        throw try object(reference).classCastError(to: "class \(type.javaClass?.name ?? type.description)")
     }
 
     @inline(never)
@@ -34,7 +34,7 @@ extension Machine {
     func unbox(_ reference: Value, _ type: Primitive) throws -> Value {
         let found: JavaObject = try object(reference)
         guard let box = found as? BoxObject, box.primitive == type else {
-            throw found.miscast(to: "class \(type.box.name)")
+            throw found.classCastError(to: "class \(type.box.name)")
         }
         return box.value
     }
@@ -84,9 +84,9 @@ extension Machine {
     func compare(_ left: Value, _ right: Value) throws -> Int {
         try spend(5)
         let (first, second): (JavaObject, JavaObject) = (try object(left), try object(right))
-        guard first.type == second.type else { throw second.miscast(to: "class \(first.type.name)") }
+        guard first.type == second.type else { throw second.classCastError(to: "class \(first.type.name)") }
         guard let order = try first.compare(second, on: self) else {
-            throw first.miscast(to: "class java.lang.Comparable")
+            throw first.classCastError(to: "class java.lang.Comparable")
         }
         return order
     }

@@ -21,7 +21,7 @@ final class Machine {
     @exclusivity(unchecked) private var freeIndices: [Int] = []
     @exclusivity(unchecked) private var remainingStepCount: Int
     @exclusivity(unchecked) private var byteCount: Int = 0
-    @exclusivity(unchecked) private var collectionByteCount: Int = Machine.collectionIntervalByteCount
+    @exclusivity(unchecked) private var nextCollectionByteCount: Int = Machine.collectionIntervalByteCount
     @exclusivity(unchecked) private var depth: Int = 0
 
     init(slotCount: Int, context: JavaCallContext, signature: FunctionSignature?) {
@@ -58,25 +58,25 @@ final class Machine {
         remainingStepCount -= stepCount
     }
 
-    /// Checks that `more` additional bytes would fit, before they are allocated.
+    /// Checks that `addedByteCount` additional bytes would fit, before they are allocated.
     @inline(never)
-    func expect(byteCount more: Int) throws {
-        guard more <= context.limits.byteCount - byteCount else {
+    func expect(byteCount addedByteCount: Int) throws {
+        guard addedByteCount <= context.limits.byteCount - byteCount else {
             throw Machine.exceeded(context.limits.byteCount, "bytes of memory")
         }
     }
 
     /// Adds bytes that an object now holds to the memory usage.
     @inline(never)
-    func reserve(byteCount more: Int) throws {
-        try expect(byteCount: more)
-        try spend(1 + more / 32)
-        byteCount += more
+    func reserve(byteCount addedByteCount: Int) throws {
+        try expect(byteCount: addedByteCount)
+        try spend(1 + addedByteCount / 32)
+        byteCount += addedByteCount
     }
 
     /// Enters a nested value, enforcing the depth limit.
     func descend() throws {
-        guard depth < JavaLimits.valueDepth else { throw Machine.exceeded(JavaLimits.valueDepth, "levels of nesting") }
+        guard depth < JavaLimits.maximumValueDepth else { throw Machine.exceeded(JavaLimits.maximumValueDepth, "levels of nesting") }
         try spend(4)
         depth += 1
     }
@@ -117,7 +117,7 @@ final class Machine {
     }
 
     func collectIfDue() throws {
-        if byteCount > collectionByteCount { try collect() }
+        if byteCount > nextCollectionByteCount { try collect() }
     }
 
     private func collect() throws {
@@ -136,7 +136,7 @@ final class Machine {
             freeIndices.append(index)
         }
         let growth: Int = min(byteCount + 8 * heap.count, (context.limits.byteCount - byteCount) / 2)
-        collectionByteCount = byteCount + max(Machine.collectionIntervalByteCount, growth)
+        nextCollectionByteCount = byteCount + max(Machine.collectionIntervalByteCount, growth)
         try spend(visitCount + heap.count / 4)
     }
 }

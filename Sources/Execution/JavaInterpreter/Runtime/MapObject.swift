@@ -42,22 +42,22 @@ final class MapObject: CollectionObject {
     func end(isFirst: Bool) -> EntryObject? { isFirst ? buckets.first?.first : buckets.first?.last }
 
     func entry(_ key: Value, on machine: Machine) throws -> EntryObject? {
-        let place: BucketPosition = try locate(key, on: machine)
-        return place.isFound ? buckets[place.bucket][place.index] : nil
+        let location: BucketPosition = try locate(key, on: machine)
+        return location.isFound ? buckets[location.bucket][location.index] : nil
     }
 
     /// Returns the entry of a key, inserting one with the value null if needed.
     func insert(_ key: Value, on machine: Machine) throws -> EntryObject {
         guard isModifiable else { throw Raised(.unsupportedOperation) }
         if buckets.isEmpty { try resize(to: initialBucketCount ?? 16, on: machine) }
-        let place: BucketPosition = try locate(key, on: machine)
-        if place.isFound { return buckets[place.bucket][place.index] }
+        let location: BucketPosition = try locate(key, on: machine)
+        if location.isFound { return buckets[location.bucket][location.index] }
         try machine.reserve(byteCount: EntryObject.size)
-        try machine.spend(12 + (buckets[place.bucket].count - place.index) / 32)
-        let entry = EntryObject(key: key, hash: place.hash, sequence: modificationCount)
-        buckets[place.bucket].insert(entry, at: place.index)
+        try machine.spend(12 + (buckets[location.bucket].count - location.index) / 32)
+        let entry = EntryObject(key: key, hash: location.hash, sequence: modificationCount)
+        buckets[location.bucket].insert(entry, at: location.index)
         (entryCount, modificationCount) = (entryCount + 1, modificationCount + 1)
-        if !isSorted, place.index >= 8, buckets.count < 64 { try resize(to: 2 * buckets.count, on: machine) }
+        if !isSorted, location.index >= 8, buckets.count < 64 { try resize(to: 2 * buckets.count, on: machine) }
         if !isSorted, entryCount > buckets.count * 3 / 4 { try resize(to: 2 * buckets.count, on: machine) }
         return entry
     }
@@ -75,8 +75,8 @@ final class MapObject: CollectionObject {
     }
 
     func remove(_ key: Value, on machine: Machine) throws -> EntryObject? {
-        let place: BucketPosition = try locate(key, on: machine)
-        return place.isFound ? try remove(at: place, on: machine) : nil
+        let location: BucketPosition = try locate(key, on: machine)
+        return location.isFound ? try remove(at: location, on: machine) : nil
     }
 
     /// Removes an entry without looking at its key, which may have changed: reading a `ByteBuffer` changes its hash code.
@@ -89,11 +89,11 @@ final class MapObject: CollectionObject {
         _ = try remove(at: BucketPosition(bucket: bucket, index: index), on: machine)
     }
 
-    private func remove(at place: BucketPosition, on machine: Machine) throws -> EntryObject {
+    private func remove(at location: BucketPosition, on machine: Machine) throws -> EntryObject {
         guard isModifiable else { throw Raised(.unsupportedOperation) }
-        try machine.spend((buckets[place.bucket].count - place.index) / 32)
+        try machine.spend((buckets[location.bucket].count - location.index) / 32)
         (entryCount, modificationCount) = (entryCount - 1, modificationCount + 1)
-        return buckets[place.bucket].remove(at: place.index)
+        return buckets[location.bucket].remove(at: location.index)
     }
 
     override func elements(on machine: Machine) throws -> [Value] { try entries(on: machine).map { $0.key } }

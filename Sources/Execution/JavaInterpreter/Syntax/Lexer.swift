@@ -42,8 +42,8 @@ final class Lexer {
     /// Translates Unicode escapes, which Java does before anything else.
     init(_ body: String) throws {
         var position = Position()
-        guard body.utf16.count <= JavaLimits.sourceLength else {
-            throw position.error("The body is longer than \(JavaLimits.sourceLength) characters")
+        guard body.utf16.count <= JavaLimits.maximumSourceLength else {
+            throw position.error("The body is longer than \(JavaLimits.maximumSourceLength) characters")
         }
         let source = Text(body)
         var (start, isEscaped): (Int, Bool) = (0, false)

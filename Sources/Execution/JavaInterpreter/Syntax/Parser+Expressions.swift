@@ -25,13 +25,13 @@ extension Parser {
     /// An expression, or `{…}` for an array.
     func initializer(of type: JavaType?) throws -> Expression {
         let start: Position = position
-        guard case .array(let element) = type, take("{") else { return try expression() }
+        guard case .array(let element) = type, consume("{") else { return try expression() }
         try descend()
         defer { ascend() }
         var elements: [Expression] = []
-        while !sees("}") {
+        while !isNext("}") {
             elements.append(try initializer(of: element))
-            if !take(",") { break }
+            if !consume(",") { break }
         }
         try expect("}")
         return try Expression(.arrayLiteral(element), elements, at: start)
@@ -40,7 +40,7 @@ extension Parser {
     private func conditional() throws -> Expression {
         let condition: Expression = try binary(above: 0)
         let start: Position = position
-        guard take("?") else { return condition }
+        guard consume("?") else { return condition }
         let first: Expression = try expression()
         try expect(":")
         try descend()
@@ -52,12 +52,12 @@ extension Parser {
         var left: Expression = try unary()
         while let precedence = Parser.precedences[peek().spelling], precedence > floor {
             let start: Position = position
-            if take("instanceof") {
+            if consume("instanceof") {
                 left = try Expression(.instanceOf(type()), [left], at: start)
                 continue
             }
             let kind: Expression.Kind =
-                Operator(rawValue: peek().spelling).map { .binary($0) } ?? (sees("&&") ? .and : .or)
+                Operator(rawValue: peek().spelling).map { .binary($0) } ?? (isNext("&&") ? .and : .or)
             advance()
             try descend()
             left = try Expression(kind, [left, binary(above: precedence)], at: start)
@@ -78,17 +78,17 @@ extension Parser {
     }
 
     private func prefix() throws -> Expression.Kind? {
-        if take("+") { return .plus }
-        if take("-") { return .minus }
-        if take("!") { return .not }
-        if take("~") { return .complement }
-        if take("++") { return .increment(.add, isPostfix: false) }
-        if take("--") { return .increment(.subtract, isPostfix: false) }
-        guard sees("(") else { return nil }
+        if consume("+") { return .plus }
+        if consume("-") { return .minus }
+        if consume("!") { return .not }
+        if consume("~") { return .complement }
+        if consume("++") { return .increment(.add, isPostfix: false) }
+        if consume("--") { return .increment(.subtract, isPostfix: false) }
+        guard isNext("(") else { return nil }
         var end: Int = 1
-        while peek(end).kind == .identifier || sees(",", at: end) { end += 1 }
-        if sees(")", at: end), sees("->", at: end + 1) { throw position.unsupported("A lambda expression") }
-        guard let end = typeEnd(from: 1), sees(")", at: end) else { return nil }
+        while peek(end).kind == .identifier || isNext(",", at: end) { end += 1 }
+        if isNext(")", at: end), isNext("->", at: end + 1) { throw position.unsupported("A lambda expression") }
+        guard let end = typeEnd(from: 1), isNext(")", at: end) else { return nil }
         // `(a) - b` is a subtraction, and `(int) - b` is a cast.
         let next: Lexeme = peek(end + 1)
         guard
@@ -105,13 +105,13 @@ extension Parser {
         var value: Expression = try primary()
         while true {
             let start: Position = position
-            if take(".") {
+            if consume(".") {
                 value = try member(of: value)
-            } else if take("[") {
+            } else if consume("[") {
                 value = try Expression(.index, [value, expression()], at: start)
                 try expect("]")
-            } else if sees("++") || sees("--") {
-                value = try Expression(.increment(sees("++") ? .add : .subtract, isPostfix: true), [value], at: start)
+            } else if isNext("++") || isNext("--") {
+                value = try Expression(.increment(isNext("++") ? .add : .subtract, isPostfix: true), [value], at: start)
                 advance()
             } else {
                 return value
@@ -121,25 +121,25 @@ extension Parser {
 
     private func member(of target: Expression) throws -> Expression {
         let start: Position = position
-        if sees("<") { throw start.unsupported("An explicit type argument of a method") }
-        let name: String = take("class") ? "class" : try identifier()
-        guard sees("(") else { return try Expression(.field(name), [target], at: start) }
+        if isNext("<") { throw start.unsupported("An explicit type argument of a method") }
+        let name: String = consume("class") ? "class" : try identifier()
+        guard isNext("(") else { return try Expression(.field(name), [target], at: start) }
         return try Expression(.call(name), [target] + arguments(), at: start)
     }
 
     private func arguments() throws -> [Expression] {
         try expect("(")
         var values: [Expression] = []
-        if take(")") { return values }
-        repeat { values.append(try expression()) } while take(",")
+        if consume(")") { return values }
+        repeat { values.append(try expression()) } while consume(",")
         try expect(")")
         return values
     }
 
     private func primary() throws -> Expression {
         let start: Position = position
-        if sees("(") { return try Expression(.parentheses, [parenthesized()], at: start) }
-        return take("new") ? try creation(at: start) : try atom()
+        if isNext("(") { return try Expression(.parentheses, [parenthesized()], at: start) }
+        return consume("new") ? try creation(at: start) : try atom()
     }
 
     private func atom() throws -> Expression {
@@ -149,10 +149,10 @@ extension Parser {
         case .number: return try number(isNegated: false)
         case .string: kind = .string(next.text)
         case .character: kind = .primitive(.char, Value(next.text[0]))
-        case .identifier where sees("(", at: 1): throw position.error("The method \(next.spelling) is undefined")
+        case .identifier where isNext("(", at: 1): throw position.error("The method \(next.spelling) is undefined")
         case .identifier: kind = .name(next.spelling)
-        case .symbol where sees("null"): kind = .null
-        case .symbol where sees("true") || sees("false"): kind = .primitive(.boolean, sees("true").value)
+        case .symbol where isNext("null"): kind = .null
+        case .symbol where isNext("true") || isNext("false"): kind = .primitive(.boolean, isNext("true").value)
         default: throw unexpected("an expression")
         }
         advance()
@@ -162,11 +162,11 @@ extension Parser {
     private func creation(at start: Position) throws -> Expression {
         var created: JavaType = try type(allowsDiamond: true)
         if case .array = created {
-            guard sees("{") else { throw unexpected("an array initializer") }
+            guard isNext("{") else { throw unexpected("an array initializer") }
             return try initializer(of: created)
         }
         var lengths: [Expression] = []
-        while !sees("]", at: 1), take("[") {
+        while !isNext("]", at: 1), consume("[") {
             try descend()
             lengths.append(try expression())
             try expect("]")
@@ -175,7 +175,7 @@ extension Parser {
         for _ in lengths { ascend() }
         if !lengths.isEmpty { return try Expression(.newArray(dimensions(of: created)), lengths, at: start) }
         let values: [Expression] = try arguments()
-        if sees("{") { throw start.unsupported("An anonymous class") }
+        if isNext("{") { throw start.unsupported("An anonymous class") }
         return try Expression(.new(created), values, at: start)
     }
 

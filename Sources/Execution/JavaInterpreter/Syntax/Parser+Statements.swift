@@ -9,14 +9,14 @@ extension Parser {
         let start: Position = position
         try expect("{")
         var statements: [Statement] = []
-        while !take("}") { statements.append(try blockStatement()) }
+        while !consume("}") { statements.append(try blockStatement()) }
         return Statement(.block(statements), at: start)
     }
 
-    private var seesDeclaration: Bool { sees("final") || typeEnd(from: 0).map { peek($0).kind } == .identifier }
+    private var isDeclarationNext: Bool { isNext("final") || typeEnd(from: 0).map { peek($0).kind } == .identifier }
 
     private func blockStatement() throws -> Statement {
-        guard seesDeclaration else { return try statement() }
+        guard isDeclarationNext else { return try statement() }
         let start: Position = position
         let declared: [Statement.Declarator] = try declarators()
         try expect(";")
@@ -24,53 +24,53 @@ extension Parser {
     }
 
     private func declarators() throws -> [Statement.Declarator] {
-        let isFinal: Bool = take("final")
-        let common: JavaType? = take("var") ? nil : try type()
+        let isFinal: Bool = consume("final")
+        let common: JavaType? = consume("var") ? nil : try type()
         var declared: [Statement.Declarator] = []
         repeat {
             let start: Position = position
             var declarator = Statement.Declarator(
                 name: try identifier(), type: try common.map(dimensions), isFinal: isFinal, position: start)
-            if take("=") { declarator.value = try initializer(of: declarator.type) }
+            if consume("=") { declarator.value = try initializer(of: declarator.type) }
             declared.append(declarator)
-        } while common != nil && take(",")
+        } while common != nil && consume(",")
         return declared
     }
 
     private func statement() throws -> Statement {
         try descend()
         defer { ascend() }
-        if sees("{") { return try block() }
+        if isNext("{") { return try block() }
         let (start, first): (Position, Int) = (position, index)
         let kind: Statement.Kind = try statementKind()
         return Statement(kind, at: start, lexemeCount: index - first)
     }
 
     private func statementKind() throws -> Statement.Kind {
-        if take(";") { return .block([]) }
-        if take("if") { return try ifChain() }
-        if take("for") { return try forLoop() }
-        if take("switch") { return try switchStatement() }
-        if take("try") { return try tryStatement() }
-        if take("while") { return .loop(Statement.Loop(condition: try parenthesized()), try statement()) }
-        if peek().kind == .identifier, sees(":", at: 1) {
+        if consume(";") { return .block([]) }
+        if consume("if") { return try ifChain() }
+        if consume("for") { return try forLoop() }
+        if consume("switch") { return try switchStatement() }
+        if consume("try") { return try tryStatement() }
+        if consume("while") { return .loop(Statement.Loop(condition: try parenthesized()), try statement()) }
+        if peek().kind == .identifier, isNext(":", at: 1) {
             let label: String = try identifier()
             advance()
             return .labeled(label, try statement())
         }
         let kind: Statement.Kind
-        if take("do") {
+        if consume("do") {
             let body: Statement = try statement()
             try expect("while")
             kind = .loop(Statement.Loop(condition: try parenthesized(), testsFirst: false), body)
-        } else if take("return") {
+        } else if consume("return") {
             kind = .return(try expression())
-        } else if take("throw") {
+        } else if consume("throw") {
             kind = .throw(try expression())
-        } else if sees("break") || sees("continue") {
-            let isContinue: Bool = sees("continue")
+        } else if isNext("break") || isNext("continue") {
+            let isContinue: Bool = isNext("continue")
             advance()
-            kind = .jump(label: sees(";") ? nil : try identifier(), isContinue: isContinue)
+            kind = .jump(label: isNext(";") ? nil : try identifier(), isContinue: isContinue)
         } else {
             kind = try expressionStatement().kind
         }
@@ -89,8 +89,8 @@ extension Parser {
 
     private func expressionStatements(before end: String) throws -> [Statement] {
         var statements: [Statement] = []
-        if sees(end) { return statements }
-        repeat { statements.append(try expressionStatement()) } while take(",")
+        if isNext(end) { return statements }
+        repeat { statements.append(try expressionStatement()) } while consume(",")
         return statements
     }
 
@@ -99,17 +99,17 @@ extension Parser {
         repeat {
             conditions.append(try parenthesized())
             branches.append(try statement())
-            guard take("else") else { return .if(conditions, branches, otherwise: nil) }
-        } while take("if")
+            guard consume("else") else { return .if(conditions, branches, otherwise: nil) }
+        } while consume("if")
         return .if(conditions, branches, otherwise: try statement())
     }
 
     private func forLoop() throws -> Statement.Kind {
         try expect("(")
         var loop = Statement.Loop()
-        if seesDeclaration {
+        if isDeclarationNext {
             let declared: [Statement.Declarator] = try declarators()
-            if declared.count == 1, declared[0].value == nil, take(":") {
+            if declared.count == 1, declared[0].value == nil, consume(":") {
                 let source: Expression = try expression()
                 try expect(")")
                 return .forEach(declared[0], source, try statement())
@@ -119,7 +119,7 @@ extension Parser {
             loop.initializers = try expressionStatements(before: ";")
         }
         try expect(";")
-        if !sees(";") { loop.condition = try expression() }
+        if !isNext(";") { loop.condition = try expression() }
         try expect(";")
         loop.updates = try expressionStatements(before: ")")
         try expect(")")
@@ -130,34 +130,34 @@ extension Parser {
         let selector: Expression = try parenthesized()
         try expect("{")
         var cases: [Statement.Case] = []
-        while !take("}") {
+        while !consume("}") {
             var label: Expression?
-            if !take("default") {
+            if !consume("default") {
                 try expect("case")
                 label = try expression()
             }
             try expect(":")
             var statements: [Statement] = []
-            while !sees("case"), !sees("default"), !sees("}") { statements.append(try blockStatement()) }
+            while !isNext("case"), !isNext("default"), !isNext("}") { statements.append(try blockStatement()) }
             cases.append(Statement.Case(label: label, statements: statements))
         }
         return .switch(selector, cases)
     }
 
     private func tryStatement() throws -> Statement.Kind {
-        if sees("(") { throw position.unsupported("The try-with-resources statement") }
+        if isNext("(") { throw position.unsupported("The try-with-resources statement") }
         let body: Statement = try block()
         var catches: [Statement.Catch] = []
-        while take("catch") {
+        while consume("catch") {
             try expect("(")
-            _ = take("final")
+            _ = consume("final")
             var types: [JavaType] = []
-            repeat { types.append(try type()) } while take("|")
+            repeat { types.append(try type()) } while consume("|")
             let name: String = try identifier()
             try expect(")")
             catches.append(Statement.Catch(types: types, name: name, body: try block()))
         }
-        guard !catches.isEmpty || sees("finally") else { throw unexpected("catch or finally") }
-        return .try(body, catches, finally: take("finally") ? try block() : nil)
+        guard !catches.isEmpty || isNext("finally") else { throw unexpected("catch or finally") }
+        return .try(body, catches, finally: consume("finally") ? try block() : nil)
     }
 }

@@ -23,20 +23,20 @@ final class Parser {
     func peek(_ distance: Int = 0) -> Lexeme { lexemes[min(index + distance, lexemes.count - 1)] }
 
     @inline(never)
-    func sees(_ spelling: String, at distance: Int = 0) -> Bool { peek(distance).spelling == spelling }
+    func isNext(_ spelling: String, at distance: Int = 0) -> Bool { peek(distance).spelling == spelling }
 
     func advance() { index += 1 }
 
     @inline(never)
-    func take(_ spelling: String) -> Bool {
-        guard sees(spelling) else { return false }
+    func consume(_ spelling: String) -> Bool {
+        guard isNext(spelling) else { return false }
         advance()
         return true
     }
 
     @inline(never)
     func expect(_ spelling: String) throws {
-        guard take(spelling) else { throw unexpected("\"\(spelling)\"") }
+        guard consume(spelling) else { throw unexpected("\"\(spelling)\"") }
     }
 
     func identifier() throws -> String {
@@ -45,16 +45,16 @@ final class Parser {
         return peek().spelling
     }
 
-    func unexpected(_ wanted: String) -> JavaCompileError {
+    func unexpected(_ expected: String) -> JavaCompileError {
         if let construct = Parser.unsupportedConstructs[peek().spelling] { return position.unsupported(construct) }
-        let place: String = peek().kind == .end ? "at the end" : "on token \"\(peek().spelling)\""
-        return position.error("Syntax error \(place), \(wanted) expected")
+        let location: String = peek().kind == .end ? "at the end" : "on token \"\(peek().spelling)\""
+        return position.error("Syntax error \(location), \(expected) expected")
     }
 
     func descend() throws {
         depth += 1
-        guard depth <= JavaLimits.syntaxDepth else {
-            throw position.error("The code is nested more than \(JavaLimits.syntaxDepth) levels deep")
+        guard depth <= JavaLimits.maximumSyntaxDepth else {
+            throw position.error("The code is nested more than \(JavaLimits.maximumSyntaxDepth) levels deep")
         }
     }
 
@@ -66,9 +66,9 @@ final class Parser {
     func typeEnd(from start: Int) -> Int? {
         guard isTypeName(at: start) else { return nil }
         var end: Int = start + 1
-        while sees(".", at: end), peek(end + 1).kind == .identifier { end += 2 }
+        while isNext(".", at: end), peek(end + 1).kind == .identifier { end += 2 }
         var open: Int = 0
-        while open > 0 || sees("<", at: end) {
+        while open > 0 || isNext("<", at: end) {
             switch peek(end).spelling {
             case "<": open += 1
             case ">", ">>", ">>>": open -= peek(end).spelling.utf8.count
@@ -77,7 +77,7 @@ final class Parser {
             }
             end += 1
         }
-        while sees("[", at: end), sees("]", at: end + 1) { end += 2 }
+        while isNext("[", at: end), isNext("]", at: end + 1) { end += 2 }
         return open == 0 ? end : nil
     }
 
@@ -90,18 +90,18 @@ final class Parser {
         }
         let start: Position = position
         var name: String = try identifier()
-        while take(".") { name += "." + (try identifier()) }
+        while consume(".") { name += "." + (try identifier()) }
         if let alias = aliases[name] { return try dimensions(of: alias) }
         guard let named = JavaClass.named(name, importsAll: !aliases.isEmpty) else {
             throw start.error(JavaClass.unresolved(name))
         }
         var arguments: [JavaType] = []
-        if take("<") {
-            if allowsDiamond, named.arity > 0, take(">") {
+        if consume("<") {
+            if allowsDiamond, named.arity > 0, consume(">") {
                 return .instance(named, [JavaType](repeating: .inferred(.null), count: named.arity))
             }
-            repeat { arguments.append(try typeArgument()) } while take(",")
-            if sees(">>") || sees(">>>") { lexemes[index].spelling.removeLast() } else { try expect(">") }
+            repeat { arguments.append(try typeArgument()) } while consume(",")
+            if isNext(">>") || isNext(">>>") { lexemes[index].spelling.removeLast() } else { try expect(">") }
             guard arguments.count == named.arity else {
                 throw start.error("Incorrect number of arguments for type \(name)")
             }
@@ -111,7 +111,7 @@ final class Parser {
 
     /// Reads any number of `[]`.
     func dimensions(of element: JavaType) throws -> JavaType {
-        guard sees("["), sees("]", at: 1) else { return element }
+        guard isNext("["), isNext("]", at: 1) else { return element }
         index += 2
         try descend()
         defer { ascend() }
@@ -123,8 +123,8 @@ final class Parser {
     }
 
     private func typeArgument() throws -> JavaType {
-        let isWildcard: Bool = take("?")
-        if isWildcard, !take("extends") { return .wildcard(.object) }
+        let isWildcard: Bool = consume("?")
+        if isWildcard, !consume("extends") { return .wildcard(.object) }
         let start: Position = position
         let argument: JavaType = try type()
         guard argument.isReference else {

@@ -32,8 +32,8 @@ final class Expression {
         self.operands = operands
         self.position = position
         self.height = operands.reduce(1) { max($0, $1.height + 1) }
-        guard height <= JavaLimits.expressionDepth else {
-            throw position.error("The expression is more than \(JavaLimits.expressionDepth) operations deep; split it")
+        guard height <= JavaLimits.maximumExpressionDepth else {
+            throw position.error("The expression is more than \(JavaLimits.maximumExpressionDepth) operations deep; split it")
         }
     }
 

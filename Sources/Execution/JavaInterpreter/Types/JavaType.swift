@@ -112,8 +112,8 @@ enum JavaType: Equatable, Sendable, CustomStringConvertible {
         case (.null, _): other.isReference
         case (.array(let source), .array(let target)):
             source.isReference ? source.isSubtype(of: target) : source == target
-        case (.instance(let source, let given), .instance(let target, let wanted)):
-            source.descends(from: target) && zip(wanted, given).allSatisfy { $0.contains($1) }
+        case (.instance(let source, let sourceArguments), .instance(let target, let targetArguments)):
+            source.descends(from: target) && zip(targetArguments, sourceArguments).allSatisfy { $0.contains($1) }
         default: isReference && other == .object
         }
     }
@@ -125,7 +125,7 @@ enum JavaType: Equatable, Sendable, CustomStringConvertible {
     }
 
     /// Whether a cast between two reference types can succeed.
-    func mayBe(_ other: JavaType) -> Bool {
+    func isCastable(to other: JavaType) -> Bool {
         guard isReference, other.isReference else { return false }
         if isSubtype(of: other) || other.isSubtype(of: self) { return true }
         guard let first = javaClass, let second = other.javaClass else { return false }

@@ -10,7 +10,7 @@ final class RecoveryCluster: @unchecked Sendable {
     let session: BackupSession
     private let shape: ClusterShape
     private let workload: BackupWorkload
-    private var restored: Set<UUID> = []
+    private var restoredBackupIDs: Set<UUID> = []
     private(set) var trials: [RestoreTrial] = []
 
     init(seed: UInt64, _ plan: BackupRunPlan, _ workload: BackupWorkload, _ options: RunOptions) throws {
@@ -43,16 +43,16 @@ final class RecoveryCluster: @unchecked Sendable {
 
     private func restore(_ entry: BackupSession.Entry) async throws {
         let times: ClosedRange<Int64> = entry.milliseconds
-        let within: Int64 = times.lowerBound + Int64(session.client.generator.below(times.count))
+        let randomMilliseconds: Int64 = times.lowerBound + Int64(session.client.generator.below(times.count))
         switch (entry.kind, entry.id) {
         case ("backup", let id?):
-            if restored.insert(id).inserted { try await restore(.backup(id, milliseconds: times)) }
+            if restoredBackupIDs.insert(id).inserted { try await restore(.backup(id, milliseconds: times)) }
         case ("restorable", _):
             let time: Int64 = session.client.generator.pick([
-                times.lowerBound, within, times.upperBound, times.upperBound,
+                times.lowerBound, randomMilliseconds, times.upperBound, times.upperBound,
             ])
             try await restore(.time(milliseconds: time))
-        case ("gap", _): try await restore(.time(milliseconds: within + 200), mayRefuse: true)
+        case ("gap", _): try await restore(.time(milliseconds: randomMilliseconds + 200), mayRefuse: true)
         default: throw session.failure(.listedBackupIsIntact, "SHOW BACKUPS", "it lists \(entry)")
         }
     }

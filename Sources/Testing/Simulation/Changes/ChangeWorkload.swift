@@ -16,27 +16,27 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
     /// The readers that no client is currently advancing.
     private var cursors: [FeedCursor] = FeedTable.allCases.map { FeedCursor($0, from: .oldest) }
     private var lateCursor: FeedCursor?
-    private var readingCount: Int = 0
+    private var activeReadCount: Int = 0
     private var lastCounterUpdate: FeedWrite?
     private var isFinishing: Bool = false
 
     private static let partitionCount: Int = 12
     private static let cursorLimit: Int = 10
     /// The limit on concurrent feed reads. It is below the number of clients, so that writes continue while reads hang.
-    private static let readingLimit: Int = 2
+    private static let activeReadLimit: Int = 2
     private static let tables: [FeedTable] = [.rows, .rows, .images, .brief]
 
-    init(_ clock: HistoryClock, _ cluster: SimulatedCluster, hasRightClocks: Bool) {
+    init(_ clock: HistoryClock, _ cluster: SimulatedCluster, hasCorrectClocks: Bool) {
         (self.clock, self.cluster) = (clock, cluster)
-        checker = FeedChecker(firstNumber: clock.operationCount + 1, hasRightClocks: hasRightClocks)
+        checker = FeedChecker(firstNumber: clock.operationCount + 1, hasCorrectClocks: hasCorrectClocks)
     }
 
     var schema: [String] { FeedTable.allCases.map(\.definition) }
 
     func act(_ client: WorkloadClient) async {
-        guard readingCount < ChangeWorkload.readingLimit, client.generator.oneIn(2) else { return await write(client) }
-        readingCount += 1
-        defer { readingCount -= 1 }
+        guard activeReadCount < ChangeWorkload.activeReadLimit, client.generator.oneIn(2) else { return await write(client) }
+        activeReadCount += 1
+        defer { activeReadCount -= 1 }
         var cursor: FeedCursor = cursors.remove(at: client.generator.below(cursors.count))
         await read(&cursor, client)
         if cursor.table == .brief, cursor.started != nil, lateCursor == nil { lateCursor = cursor }
@@ -50,12 +50,12 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
             cursors += FeedTable.allCases.flatMap { [FeedCursor($0, from: .oldest), FeedCursor($0, from: .snapshot)] }
             if let lateCursor { cursors.append(lateCursor) }
         }
-        var behind: [FeedCursor] = []
+        var laggingCursors: [FeedCursor] = []
         for var cursor in cursors {
-            if await !read(&cursor, client) { behind.append(cursor) }
+            if await !read(&cursor, client) { laggingCursors.append(cursor) }
         }
-        cursors = behind
-        return behind.isEmpty
+        cursors = laggingCursors
+        return laggingCursors.isEmpty
     }
 
     func violations() -> [Violation] { checker.violations }
@@ -124,7 +124,7 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
     @discardableResult
     private func read(_ cursor: inout FeedCursor, _ client: WorkloadClient) async -> Bool {
         let text: String = drawQuery(for: cursor, &client.generator)
-        let (position, asked): (String, Moment) = (cursor.position, clock.now)
+        let (position, requestStart): (String, Moment) = (cursor.position, clock.now)
         var options: QueryOptions = QueryOptions(consistency: client.generator.pick([.quorum, .localOne]))
         options.pageSize = isFinishing ? 5_000 : client.generator.pick([nil, 3, 20, 5_000])
         for _ in 0..<(isFinishing ? 100 : 4) {
@@ -144,7 +144,7 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
                 let rows: [ObservedChange] = result.rows.prefix(count).map { ObservedChange($0) }
                 for row in rows {
                     clock.note("node \(node + 1) \(cursor.name) → \(row)")
-                    checker.received(row, by: &cursor, during: asked...clock.now)
+                    checker.received(row, by: &cursor, during: requestStart...clock.now)
                 }
                 guard !stopsEarly, let state = result.pagingState else { return rows.last?.isCaughtUp ?? false }
                 options.pagingState = state

@@ -99,19 +99,19 @@ package struct FeedWrite: Sendable {
         guard row.operation == operation.rawValue || (row.operation == "snapshot" && operation != .delete),
             row.key["p"].integer == Int64(partition), row.key["c"].integer == Int64(clustering)
         else { return false }
-        var timed: [FeedJSON] = row.details["cells"].elements
-        for cell in timed where row.data[cell["column"].text ?? ""].integer != cell["value"].integer { return false }
+        var timestampedParts: [FeedJSON] = row.details["cells"].elements
+        for cell in timestampedParts where row.data[cell["column"].text ?? ""].integer != cell["value"].integer { return false }
         if table == .counters { return true }
-        let leavesImage: Bool = table == .images && row.operation != "snapshot" && operation != .delete
-        guard row.before.isNull, leavesImage ? row.after["v"].integer == Int64(number) : row.after.isNull else {
+        let hasPostimage: Bool = table == .images && row.operation != "snapshot" && operation != .delete
+        guard row.before.isNull, hasPostimage ? row.after["v"].integer == Int64(number) : row.after.isNull else {
             return false
         }
         let expected: [Int64?] = operation == .delete ? [] : [Int64(number)]
-        guard timed.map({ $0["value"].integer }) == expected else { return false }
-        if operation != .update { timed.append(row.details) }
-        return timed.allSatisfy { (part: FeedJSON) -> Bool in
-            guard let shown = part["timestamp"].integer else { return false }
-            return shown == timestamp ?? shown && part["ttl"].integer == lifetimeSeconds
+        guard timestampedParts.map({ $0["value"].integer }) == expected else { return false }
+        if operation != .update { timestampedParts.append(row.details) }
+        return timestampedParts.allSatisfy { (part: FeedJSON) -> Bool in
+            guard let actualTimestamp = part["timestamp"].integer else { return false }
+            return actualTimestamp == timestamp ?? actualTimestamp && part["ttl"].integer == lifetimeSeconds
         }
     }
 }

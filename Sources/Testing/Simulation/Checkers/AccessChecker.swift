@@ -71,10 +71,10 @@ package struct AccessChecker: Sendable {
         switch attempt {
         case .logIn(let user, let password):
             return holds(.exists(user), 1) && holds(.mayLogIn(user), 1) && holds(.password(user), password)
-        case .use(let user, let right):
+        case .use(let user, let permission):
             guard holds(.exists(user), 1), holds(.mayLogIn(user), 1) else { return false }
-            return holds(.isSuperuser(user), 1) || holds(.permission(user, right), 1)
-                || groups.contains { holds(.member(user, of: $0), 1) && holds(.permission($0, right), 1) }
+            return holds(.isSuperuser(user), 1) || holds(.permission(user, permission), 1)
+                || groups.contains { holds(.member(user, of: $0), 1) && holds(.permission($0, permission), 1) }
         }
     }
 
@@ -84,12 +84,12 @@ package struct AccessChecker: Sendable {
         func passwords(during other: Attempts.Element) -> Set<Int> {
             other.returned.map { values(of: .password(user), at: other.node, from: other.invoked, to: $0) } ?? []
         }
-        let present: Set<Int> = passwords(during: attempt)
+        let currentPasswords: Set<Int> = passwords(during: attempt)
         return attempts.contains { (login: Attempts.Element) in
             guard case .logIn(user, let password) = login.action, login.result == .permitted,
                 login.node == attempt.node, login.invoked < attempt.invoked
             else { return false }
-            return present.contains(password) && passwords(during: login).intersection(present).count > 1
+            return currentPasswords.contains(password) && passwords(during: login).intersection(currentPasswords).count > 1
         }
     }
 
@@ -97,20 +97,20 @@ package struct AccessChecker: Sendable {
     private func facts(_ attempt: AccessAttempt) -> [AccessFact] {
         switch attempt {
         case .logIn(let user, _): [.exists(user), .mayLogIn(user), .password(user)]
-        case .use(let user, let right):
-            [.exists(user), .mayLogIn(user), .isSuperuser(user), .permission(user, right)]
-                + groups.flatMap { [.member(user, of: $0), .permission($0, right)] }
+        case .use(let user, let permission):
+            [.exists(user), .mayLogIn(user), .isSuperuser(user), .permission(user, permission)]
+                + groups.flatMap { [.member(user, of: $0), .permission($0, permission)] }
         }
     }
 
     /// Returns the values of a fact that a node may use at any time between two moments.
     private func values(of fact: AccessFact, at node: Int, from start: Moment, to end: Moment) -> Set<Int> {
-        let known: [UInt64] = knownSince[node] ?? []
-        let own: [Int] = statementIndexes[fact] ?? []
+        let knownSinceNanoseconds: [UInt64] = knownSince[node] ?? []
+        let indexes: [Int] = statementIndexes[fact] ?? []
         // Statements that finished before this moment are superseded.
-        let floor: Moment? = own.last { known[$0] < start.nanoseconds }.map { statements[$0].invoked }
+        let floor: Moment? = indexes.last { knownSinceNanoseconds[$0] < start.nanoseconds }.map { statements[$0].invoked }
         var values: Set<Int> = []
-        for position in own where statements[position].invoked < end {
+        for position in indexes where statements[position].invoked < end {
             if let floor, isSettled(statements[position], before: floor) { continue }
             values.insert(statements[position].action.effects[fact] ?? 0)
         }
@@ -126,7 +126,7 @@ package struct AccessChecker: Sendable {
 
     /// Returns when a node certainly applies each statement. Knowing a later statement implies knowing earlier ones.
     private func visibilityTimes(at node: Int, _ faultTimeline: FaultTimeline) -> [UInt64] {
-        let direct: [UInt64] = statements.map { confirmed($0, at: node, faultTimeline) }
+        let direct: [UInt64] = statements.map { directVisibilityTime($0, at: node, faultTimeline) }
         // The minimum over each statement and all statements sent after it.
         var earliest: [UInt64] = direct + [.max]
         for position in direct.indices.reversed() { earliest[position] = min(earliest[position], earliest[position + 1]) }
@@ -137,7 +137,7 @@ package struct AccessChecker: Sendable {
         }
     }
 
-    private func confirmed(
+    private func directVisibilityTime(
         _ statement: Operation<AccessStatement, AccessConfirmation>, at node: Int, _ faultTimeline: FaultTimeline
     ) -> UInt64 {
         guard let returned = statement.returned, let answer = statement.result else { return .max }
@@ -152,9 +152,9 @@ package struct AccessChecker: Sendable {
 
     /// Describes the attempt and, for each fact that it depends on, the last statement that the node must have known.
     private func history(of attempt: Operation<AccessAttempt, AccessOutcome>) -> [String] {
-        let known: [UInt64] = knownSince[attempt.node] ?? []
+        let knownSinceNanoseconds: [UInt64] = knownSince[attempt.node] ?? []
         let last: [Int] = facts(attempt.action).compactMap { fact in
-            statementIndexes[fact]?.last { known[$0] < attempt.invoked.nanoseconds }
+            statementIndexes[fact]?.last { knownSinceNanoseconds[$0] < attempt.invoked.nanoseconds }
         }
         return Set(last).sorted().map { statements[$0].description } + [attempt.description]
     }

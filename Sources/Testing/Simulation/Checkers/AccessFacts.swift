@@ -57,7 +57,7 @@ package enum AccessAttempt: Sendable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .logIn(let user, let password): "\(user) logs in with password \(password)"
-        case .use(let user, let right): "\(user) \(right.isWrite ? "writes to" : "reads") \(right.table)"
+        case .use(let user, let permission): "\(user) \(permission.isWrite ? "writes to" : "reads") \(permission.table)"
         }
     }
 }

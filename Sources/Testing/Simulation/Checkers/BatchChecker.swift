@@ -20,11 +20,11 @@ package struct BatchChecker: Sendable {
         guard let first = readings.first, readings.contains(where: { $0.isPresent != first.isPresent }) else {
             return nil
         }
-        let shown: [String] = readings.map { reading in
+        let finalStates: [String] = readings.map { reading in
             "at the end: partition \(reading.partition) \(reading.isPresent ? "has its row" : "has no row of it")"
         }
         return Violation(
             .batchesAreWhole, subject: subject, reason: "a part of it happened, and a part did not",
-            history: history + shown)
+            history: history + finalStates)
     }
 }

@@ -14,16 +14,16 @@ package enum CancelChecker {
     package static func violation(
         _ read: Read, _ cancellation: Cancellation, expected: [Int64], of subject: String
     ) -> Violation? {
-        func broken(_ rule: Rule, _ reason: String) -> Violation {
+        func makeViolation(_ rule: Rule, _ reason: String) -> Violation {
             Violation(
                 rule, subject: subject, reason: reason, history: ["cancellation: \(cancellation)", "read: \(read)"])
         }
         switch (read, cancellation) {
         case (.returned(let values), _) where values != expected:
-            return broken(.readIsWholeOrFails, "the full result is \(expected)")
-        case (.returned, .confirmed): return broken(.cancellingIsExact, "the cancelled read succeeded")
+            return makeViolation(.readIsWholeOrFails, "the full result is \(expected)")
+        case (.returned, .confirmed): return makeViolation(.cancellingIsExact, "the cancelled read succeeded")
         case (.cancelled, .notSent), (.cancelled, .refused):
-            return broken(.cancellingIsExact, "nobody cancelled this read")
+            return makeViolation(.cancellingIsExact, "nobody cancelled this read")
         default: return nil
         }
     }

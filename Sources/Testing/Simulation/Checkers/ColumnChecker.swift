@@ -54,10 +54,10 @@ package struct ColumnChecker: Sendable {
             var floor: (timestamp: Int64, write: Operation<ColumnAction, ColumnResult>)?
             var seen: (timestamp: Int64, write: Operation<ColumnAction, ColumnResult>)?
             for write in history {
-                guard case .write(let own, let timestamp) = write.action, write.invoked < returned else { continue }
-                if own == value { seen = (timestamp, write) }
+                guard case .write(let writtenValue, let timestamp) = write.action, write.invoked < returned else { continue }
+                if writtenValue == value { seen = (timestamp, write) }
                 guard write.result == .acknowledged, let end = write.returned, end < read.invoked,
-                    !drops.contains(where: { mayFollow($0, write, before: returned) })
+                    !drops.contains(where: { mayHaveRemoved($0, write, before: returned) })
                 else { continue }
                 if timestamp > floor?.timestamp ?? .min { floor = (timestamp, write) }
             }
@@ -84,7 +84,7 @@ package struct ColumnChecker: Sendable {
     }
 
     /// Whether a drop may have removed a write.
-    private func mayFollow(
+    private func mayHaveRemoved(
         _ drop: ColumnDrop, _ write: Operation<ColumnAction, ColumnResult>, before end: Moment
     ) -> Bool {
         guard drop.invoked < end else { return false }

@@ -36,16 +36,16 @@ package struct CounterChecker: Sendable {
         for read in history.sorted(by: { $0.invoked < $1.invoked }) {
             guard case .value(let value) = read.result, let returned = read.returned else { continue }
             var certainSum: Int64 = 0
-            var open: CounterHistory = []
+            var uncertainIncrements: CounterHistory = []
             for operation in history {
                 guard case .add(let amount) = operation.action, operation.invoked < returned else { continue }
                 if operation.result != nil, let end = operation.returned, end < read.invoked {
                     certainSum += amount
                 } else {
-                    open.append(operation)
+                    uncertainIncrements.append(operation)
                 }
             }
-            let amounts: [Int64] = open.compactMap { if case .add(let amount) = $0.action { amount } else { nil } }
+            let amounts: [Int64] = uncertainIncrements.compactMap { if case .add(let amount) = $0.action { amount } else { nil } }
             guard !CounterChecker.canReach(value - certainSum, with: amounts) else { continue }
             let reason =
                 "a read returned \(value); increments acknowledged before it began are worth \(certainSum), and "
@@ -54,7 +54,7 @@ package struct CounterChecker: Sendable {
                     : "those whose outcome was open \(amounts.map(String.init).joined(separator: ", "))")
             return Violation(
                 .counterIsExact, subject: subject, reason: reason,
-                history: open.sorted { $0.invoked < $1.invoked }.map(\.description) + [read.description])
+                history: uncertainIncrements.sorted { $0.invoked < $1.invoked }.map(\.description) + [read.description])
         }
         return nil
     }

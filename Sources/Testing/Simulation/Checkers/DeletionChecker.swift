@@ -22,15 +22,15 @@ package struct DeletionChecker: Sendable {
             guard let timestamp = operation.action.timestamp else { continue }
             if timestamp > newest?.action.timestamp ?? .min { newest = operation }
         }
-        guard let deletion = newest, let deleted = deletion.action.timestamp else { return nil }
+        guard let deletion = newest, let deletionTimestamp = deletion.action.timestamp else { return nil }
         for reading in readings {
-            guard case .found(let value, let timestamp) = reading.result, timestamp < deleted else { continue }
+            guard case .found(let value, let timestamp) = reading.result, timestamp < deletionTimestamp else { continue }
             let written: RowHistory = history.filter { $0.action == .write(value: value, timestamp: timestamp) }
-            let shown: RowHistory = (written + [deletion]).sorted { $0.invoked < $1.invoked }
+            let evidence: RowHistory = (written + [deletion]).sorted { $0.invoked < $1.invoked }
             return Violation(
                 .nothingDeletedReturns, subject: subject,
                 reason: "node \(reading.node) holds at the end what was deleted",
-                history: shown.map(\.description) + ["node \(reading.node) at the end: \(reading.result)"])
+                history: evidence.map(\.description) + ["node \(reading.node) at the end: \(reading.result)"])
         }
         return nil
     }

@@ -40,13 +40,13 @@ package struct ExpiryChecker: Sendable {
             guard case .read(let now, let latest) = read.action else { continue }
             let floor: Operation<ExpiringAction, RowResult>? = newest(
                 history.filter { $0.result == .acknowledged && $0.returned.map { $0 < read.invoked } ?? false })
-            let known: Int64 = floor?.action.timestamp ?? .min
+            let floorTimestamp: Int64 = floor?.action.timestamp ?? .min
             switch read.result {
             case .found(let value, let timestamp):
                 guard let written = version(value, timestamp, before: read, in: history) else {
                     return violation(.nothingFromNowhere, "a read returned what nobody wrote", [read], subject)
                 }
-                if timestamp < known {
+                if timestamp < floorTimestamp {
                     return violation(
                         .quorumWriteIsVisible,
                         "a QUORUM read does not see a change that was acknowledged before it began",
@@ -57,7 +57,7 @@ package struct ExpiryChecker: Sendable {
                         .lifetimesAreKept, "a read saw a value whose time to live had passed", [written, read], subject)
                 }
             case .absent:
-                guard let floor, !isExplained(read, from: known, latest: latest, in: history) else { continue }
+                guard let floor, !isExplained(read, from: floorTimestamp, latest: latest, in: history) else { continue }
                 return violation(
                     .lifetimesAreKept, "a read does not see a value whose time to live had not passed", [floor, read],
                     subject)
@@ -86,7 +86,7 @@ package struct ExpiryChecker: Sendable {
         _ read: Operation<ExpiringAction, RowResult>, from timestamp: Int64, latest: Int64, in history: ExpiringHistory
     ) -> Bool {
         history.contains { operation in
-            guard let own = operation.action.timestamp, own >= timestamp,
+            guard let versionTimestamp = operation.action.timestamp, versionTimestamp >= timestamp,
                 read.returned.map({ operation.invoked < $0 }) ?? true
             else { return false }
             switch operation.action {
@@ -98,10 +98,10 @@ package struct ExpiryChecker: Sendable {
     }
 
     private func violation(
-        _ rule: Rule, _ reason: String, _ shown: [Operation<ExpiringAction, RowResult>?], _ subject: String
+        _ rule: Rule, _ reason: String, _ evidence: [Operation<ExpiringAction, RowResult>?], _ subject: String
     ) -> Violation {
         var numbers: Set<Int> = []
-        let history: ExpiringHistory = shown.compactMap { $0 }.filter { numbers.insert($0.number).inserted }
+        let history: ExpiringHistory = evidence.compactMap { $0 }.filter { numbers.insert($0.number).inserted }
         return Violation(
             rule, subject: subject, reason: reason,
             history: history.sorted { $0.invoked < $1.invoked }.map(\.description))

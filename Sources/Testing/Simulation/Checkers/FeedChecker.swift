@@ -29,19 +29,19 @@ package struct FeedChecker: Sendable {
     /// Indexes into `entries`, by write number.
     private var indexes: [Int: Int] = [:]
     private var ids: Set<String> = []
-    private var found: [Violation] = []
+    private var reportedViolations: [Violation] = []
 
     /// Errors that tell a reader to abandon its position.
     private static let rejections: [String] = [
         "The position ", "Invalid position", "The token range", "no change feed",
     ]
 
-    package init(firstNumber: Int = 1, hasRightClocks: Bool = true) {
-        (self.firstNumber, self.hasCorrectClocks) = (firstNumber, hasRightClocks)
+    package init(firstNumber: Int = 1, hasCorrectClocks: Bool = true) {
+        (self.firstNumber, self.hasCorrectClocks) = (firstNumber, hasCorrectClocks)
     }
 
     package var violations: [Violation] {
-        found + entries.compactMap { $0.acknowledged == nil ? nil : $0.repetition }.prefix(1)
+        reportedViolations + entries.compactMap { $0.acknowledged == nil ? nil : $0.repetition }.prefix(1)
     }
 
     package mutating func writeStarted(_ write: FeedWrite, at moment: Moment) {
@@ -73,7 +73,7 @@ package struct FeedChecker: Sendable {
             cursor.obsolete = nil
             guard !cursor.changes.isEmpty || !cursor.snapshot.isEmpty else { return }
             return report(.feedShowsWrites, cursor.name, "a truncation follows later writes", [row.description])
-        case "progress": if row.isCaughtUp { checkCompleteness(cursor, row, asked: request.lowerBound) }
+        case "progress": if row.isCaughtUp { checkCompleteness(cursor, row, requestStart: request.lowerBound) }
         default: for number in FeedWrite.numbers(in: row, of: cursor.table) { recordDelivery(number, row, &cursor) }
         }
         guard let time = row.timeMilliseconds else { return }
@@ -166,22 +166,22 @@ package struct FeedChecker: Sendable {
         }
     }
 
-    private mutating func checkCompleteness(_ cursor: FeedCursor, _ progress: ObservedChange, asked: Moment) {
+    private mutating func checkCompleteness(_ cursor: FeedCursor, _ progress: ObservedChange, requestStart: Moment) {
         if let row = cursor.obsolete {
             report(.feedShowsWrites, cursor.name, "no truncation follows a change that was wiped", [row.description])
         }
         let missing: [Entry] = entries.filter { (entry: Entry) -> Bool in
-            guard let end = entry.acknowledged, end < asked else { return false }
+            guard let end = entry.acknowledged, end < requestStart else { return false }
             return cursor.lacks(entry.write, invoked: entry.invoked)
         }
         if missing.isEmpty { return }
         report(
             .feedIsComplete, cursor.name, "it has caught up, but lacks \(missing.count) of the writes",
-            missing.prefix(5).map(\.line) + ["asked at \(asked.nanoseconds / 1_000) µs: \(progress)"])
+            missing.prefix(5).map(\.line) + ["asked at \(requestStart.nanoseconds / 1_000) µs: \(progress)"])
     }
 
     private mutating func report(_ rule: Rule, _ subject: String, _ reason: String, _ history: [String]) {
-        if found.contains(where: { $0.rule == rule }) { return }
-        found.append(Violation(rule, subject: subject, reason: reason, history: history))
+        if reportedViolations.contains(where: { $0.rule == rule }) { return }
+        reportedViolations.append(Violation(rule, subject: subject, reason: reason, history: history))
     }
 }

@@ -11,17 +11,17 @@
 /// survive it. A scan that overlaps a wipe is not checked.
 package struct LedgerChecker: Sendable {
     /// How many replicas a change or a scan involves.
-    package enum Reach: Int, Sendable {
+    package enum Level: Int, Sendable {
         case any = -1
         case one, quorum, all
 
-        func intersects(_ other: Reach) -> Bool { rawValue + other.rawValue >= Reach.all.rawValue }
+        func intersects(_ other: Level) -> Bool { rawValue + other.rawValue >= Level.all.rawValue }
 
         var name: String { ["ANY", "ONE", "QUORUM", "ALL"][rawValue + 1] }
     }
 
     private struct Change {
-        let reach: Reach
+        let level: Level
         let invoked: Moment
         var acknowledged: Moment?
         /// When a change at ANY was known to have reached a replica.
@@ -29,10 +29,10 @@ package struct LedgerChecker: Sendable {
         /// Whether its only replica or hint may have been destroyed.
         var mayBeLost: Bool = false
 
-        func isVisible(to scan: Reach, at moment: Moment) -> Bool {
+        func isVisible(to scan: Level, at moment: Moment) -> Bool {
             if mayBeLost { return false }
-            if let delivered { return Reach.one.intersects(scan) && delivered < moment }
-            return reach.intersects(scan) && acknowledged.map { $0 < moment } ?? false
+            if let delivered { return Level.one.intersects(scan) && delivered < moment }
+            return level.intersects(scan) && acknowledged.map { $0 < moment } ?? false
         }
     }
 
@@ -52,14 +52,14 @@ package struct LedgerChecker: Sendable {
 
     package init() {}
 
-    package mutating func beginInsert(_ row: Int, _ reach: Reach, at moment: Moment) {
-        inserts[row] = Change(reach: reach, invoked: moment)
+    package mutating func beginInsert(_ row: Int, _ level: Level, at moment: Moment) {
+        inserts[row] = Change(level: level, invoked: moment)
     }
 
     package mutating func acknowledgeInsert(_ row: Int, at moment: Moment) { inserts[row]?.acknowledged = moment }
 
-    package mutating func beginDeletion(_ row: Int, _ reach: Reach, at moment: Moment) {
-        deletions[row] = Change(reach: reach, invoked: moment)
+    package mutating func beginDeletion(_ row: Int, _ level: Level, at moment: Moment) {
+        deletions[row] = Change(level: level, invoked: moment)
     }
 
     package mutating func acknowledgeDeletion(_ row: Int, at moment: Moment) { deletions[row]?.acknowledged = moment }
@@ -74,24 +74,24 @@ package struct LedgerChecker: Sendable {
 
     /// Records that no node has pending hints.
     package mutating func noteHintsDelivered(at moment: Moment) {
-        for (row, insert) in inserts where insert.reach == .any && insert.acknowledged != nil {
+        for (row, insert) in inserts where insert.level == .any && insert.acknowledged != nil {
             inserts[row]?.delivered = insert.delivered ?? moment
         }
     }
 
     /// Stops requiring the rows that were written at ONE or ANY, because their only replica may be destroyed from now on.
     package mutating func releaseUnreplicatedRows() {
-        for (row, insert) in inserts where !insert.reach.intersects(.quorum) { inserts[row]?.mayBeLost = true }
+        for (row, insert) in inserts where !insert.level.intersects(.quorum) { inserts[row]?.mayBeLost = true }
     }
 
     /// Checks a scan that started at `start` and has just returned `rows`.
     package func violations(
-        _ rows: Set<Int>, scannedAt reach: Reach, from start: Moment, subject: String
+        _ rows: Set<Int>, scannedAt level: Level, from start: Moment, subject: String
     ) -> [Violation] {
         guard wipes.allSatisfy({ wipe in wipe.confirmed.map { $0 < start } ?? false }) else { return [] }
         let phantomRows: [Int] = rows.filter { inserts[$0] == nil }
-        let resurrectedRows: [Int] = rows.filter { mustBeAbsent($0, reach, start) }
-        let missing: [Int] = inserts.keys.filter { !rows.contains($0) && mustBePresent($0, reach, start) }
+        let resurrectedRows: [Int] = rows.filter { mustBeAbsent($0, level, start) }
+        let missing: [Int] = inserts.keys.filter { !rows.contains($0) && mustBePresent($0, level, start) }
         let findings: [(rule: Rule, message: String, rows: [Int])] = [
             (.nothingFromNowhere, "has rows that nobody wrote", phantomRows),
             (.nothingDeletedReturns, "has deleted rows", resurrectedRows),
@@ -101,23 +101,23 @@ package struct LedgerChecker: Sendable {
             guard let first = finding.rows.min() else { return nil }
             return Violation(
                 finding.rule, subject: subject,
-                reason: "a scan at \(reach.name) \(finding.message): \(finding.rows.count) of \(inserts.count)",
+                reason: "a scan at \(level.name) \(finding.message): \(finding.rows.count) of \(inserts.count)",
                 history: history(of: first) + ["\(LedgerChecker.time(start)): the scan begins"])
         }
     }
 
-    private func mustBePresent(_ row: Int, _ reach: Reach, _ start: Moment) -> Bool {
+    private func mustBePresent(_ row: Int, _ level: Level, _ start: Moment) -> Bool {
         guard let insert = inserts[row], deletions[row] == nil else { return false }
-        return insert.isVisible(to: reach, at: start) && !mayBeWiped(insert)
+        return insert.isVisible(to: level, at: start) && !mayBeWiped(insert)
     }
 
-    private func mustBeAbsent(_ row: Int, _ reach: Reach, _ start: Moment) -> Bool {
+    private func mustBeAbsent(_ row: Int, _ level: Level, _ start: Moment) -> Bool {
         if let acknowledged = inserts[row]?.acknowledged, wipes.contains(where: { acknowledged < $0.invoked }) {
             return true
         }
         // A wipe may remove the tombstone from one replica before another replica receives the insert.
         guard let deletion = deletions[row] else { return false }
-        return deletion.isVisible(to: reach, at: start) && !mayBeWiped(deletion)
+        return deletion.isVisible(to: level, at: start) && !mayBeWiped(deletion)
     }
 
     private func mayBeWiped(_ change: Change) -> Bool {
@@ -128,7 +128,7 @@ package struct LedgerChecker: Sendable {
         var events: [(start: Moment, end: Moment?, message: String)] = wipes.map { ($0.invoked, $0.ended, $0.statement) }
         for (verb, change) in [("insert", inserts[row]), ("delete", deletions[row])] {
             guard let change else { continue }
-            events.append((change.invoked, change.acknowledged, "\(verb) row \(row) at \(change.reach.name)"))
+            events.append((change.invoked, change.acknowledged, "\(verb) row \(row) at \(change.level.name)"))
         }
         return events.sorted { $0.start < $1.start }.map { event in
             "\(LedgerChecker.time(event.start)) to \(event.end.map(LedgerChecker.time) ?? "…"): \(event.message)"

@@ -46,8 +46,8 @@ package struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
     }
 
     private func shortest(_ history: History, from initial: Model.State) -> Counterexample {
-        let ended: History = shortestPrefix(history, from: initial)
-        let trimmed: Counterexample = latestStart(ended, from: initial)
+        let failingPrefix: History = shortestPrefix(history, from: initial)
+        let trimmed: Counterexample = latestStart(failingPrefix, from: initial)
         return withoutRedundantObservations(trimmed)
     }
 

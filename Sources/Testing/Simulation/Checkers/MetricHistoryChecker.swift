@@ -29,22 +29,22 @@ package enum MetricHistoryChecker {
     package static func violation(stored: Series, outage: Range<Int>, restarted: Series, of subject: String)
         -> Violation?
     {
-        func broken(_ rule: Rule, _ reason: String) -> Violation {
+        func makeViolation(_ rule: Rule, _ reason: String) -> Violation {
             Violation(
                 rule, subject: subject, reason: reason,
                 history: ["before: \(stored.summary)", "down: \(outage)", "after: \(restarted.summary)"])
         }
         if let lost = stored.samples.first(where: { !restarted.samples.contains($0) }) {
-            return broken(.metricHistorySurvives, "the sample \(lost) is missing or has changed")
+            return makeViolation(.metricHistorySurvives, "the sample \(lost) is missing or has changed")
         }
         if let lost = stored.starts.first(where: { !restarted.starts.contains($0) }) {
-            return broken(.metricHistorySurvives, "the start at \(lost) is missing")
+            return makeViolation(.metricHistorySurvives, "the start at \(lost) is missing")
         }
         if let time = restarted.times.first(where: { outage.contains($0) && outage.contains($0 + samplingSeconds) }) {
-            return broken(.outageIsAGap, "there is a sample at \(time)")
+            return makeViolation(.outageIsAGap, "there is a sample at \(time)")
         }
         if stored.samples.isEmpty || !restarted.times.contains(where: { $0 >= outage.upperBound }) {
-            return broken(.outageIsAGap, "the running node records no samples")
+            return makeViolation(.outageIsAGap, "the running node records no samples")
         }
         return violation(ofOrder: restarted, of: subject)
     }

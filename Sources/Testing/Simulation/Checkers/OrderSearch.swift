@@ -55,12 +55,12 @@ struct OrderSearch<Model: SequentialModel> {
         moments.sort { $0.moment < $1.moment }
         entries.append(Entry(operation: -1, isReturn: false, previous: 0, next: moments.isEmpty ? 1 : 2))
         entries.append(Entry(operation: -1, isReturn: true, previous: moments.count + 1, next: 1))
-        for (linearize, item) in moments.enumerated() {
-            let index: Int = linearize + 2
-            let isLast: Bool = linearize == moments.count - 1
+        for (position, item) in moments.enumerated() {
+            let index: Int = position + 2
+            let isLast: Bool = position == moments.count - 1
             entries.append(
                 Entry(
-                    operation: item.operation, isReturn: item.isReturn, previous: linearize == 0 ? 0 : index - 1,
+                    operation: item.operation, isReturn: item.isReturn, previous: position == 0 ? 0 : index - 1,
                     next: isLast ? 1 : index + 1))
             if item.isReturn { returns[item.operation] = index }
         }
@@ -68,10 +68,10 @@ struct OrderSearch<Model: SequentialModel> {
 
     /// Searches for orders that contain all operations with a known result and any subset of the others.
     ///
-    /// - Parameter isEnough: receives the final state of each order found, and returns true to stop the search.
-    /// - Returns: whether `isEnough` stopped the search.
-    mutating func run(_ isEnough: (Model.State) -> Bool) -> Bool {
-        if pendingKnownCount == 0, isEnough(state) { return true }
+    /// - Parameter shouldStop: receives the final state of each order found, and returns true to stop the search.
+    /// - Returns: whether `shouldStop` stopped the search.
+    mutating func run(_ shouldStop: (Model.State) -> Bool) -> Bool {
+        if pendingKnownCount == 0, shouldStop(state) { return true }
         var index: Int = entries[0].next
         while true {
             if entries[index].isReturn {
@@ -86,7 +86,7 @@ struct OrderSearch<Model: SequentialModel> {
                 return false
             }
             if linearize(index) {
-                if pendingKnownCount == 0, isEnough(state) { return true }
+                if pendingKnownCount == 0, shouldStop(state) { return true }
                 index = entries[0].next
             } else {
                 index = entries[index].next
@@ -98,7 +98,7 @@ struct OrderSearch<Model: SequentialModel> {
     private mutating func linearize(_ index: Int) -> Bool {
         let number: Int = entries[index].operation
         let operation: Operation<Model.Action, Model.Result> = history[number]
-        guard let next = Model.after(operation.action, on: state, telling: operation.result) else { return false }
+        guard let next = Model.after(operation.action, on: state, returning: operation.result) else { return false }
         // An unknown operation that changes nothing here is equivalent to one that is not placed.
         if operation.isUnknown, next == state { return false }
         linearized[number / 64] |= 1 << UInt64(number % 64)

@@ -24,28 +24,28 @@ package struct QuorumVisibilityChecker: Sendable {
                 continue
             }
             guard let result = operation.result else { continue }
-            let known: Floor? = floors[operation.number]
-            let seen: Int64?
+            let floorAtStart: Floor? = floors[operation.number]
+            let seenTimestamp: Int64?
             switch result {
             case .acknowledged:
-                seen = operation.action.timestamp
+                seenTimestamp = operation.action.timestamp
             case .found(let value, let timestamp):
                 if !isWritten(value, timestamp, in: history, before: operation) {
                     return unwrittenValueViolation(operation, subject)
                 }
-                if let known, timestamp < known.timestamp { return stale(operation, known, history, subject) }
-                seen = timestamp
+                if let floorAtStart, timestamp < floorAtStart.timestamp { return staleReadViolation(operation, floorAtStart, history, subject) }
+                seenTimestamp = timestamp
             case .absent:
-                if let known {
-                    guard let deletion = oldestDeletion(from: known.timestamp, in: history, before: operation) else {
-                        return stale(operation, known, history, subject)
+                if let floorAtStart {
+                    guard let deletion = oldestDeletion(from: floorAtStart.timestamp, in: history, before: operation) else {
+                        return staleReadViolation(operation, floorAtStart, history, subject)
                     }
-                    seen = deletion
+                    seenTimestamp = deletion
                 } else {
-                    seen = nil
+                    seenTimestamp = nil
                 }
             }
-            if let seen, seen > floor?.timestamp ?? .min { floor = Floor(timestamp: seen, witness: operation) }
+            if let seenTimestamp, seenTimestamp > floor?.timestamp ?? .min { floor = Floor(timestamp: seenTimestamp, witness: operation) }
         }
         return nil
     }
@@ -77,10 +77,10 @@ package struct QuorumVisibilityChecker: Sendable {
     ) -> Int64? {
         var oldest: Int64?
         for operation in history where operation.action.isDelete {
-            guard let own = operation.action.timestamp, own >= timestamp,
+            guard let deletionTimestamp = operation.action.timestamp, deletionTimestamp >= timestamp,
                 read.returned.map({ operation.invoked < $0 }) ?? true
             else { continue }
-            oldest = min(oldest ?? own, own)
+            oldest = min(oldest ?? deletionTimestamp, deletionTimestamp)
         }
         return oldest
     }
@@ -92,7 +92,7 @@ package struct QuorumVisibilityChecker: Sendable {
     }
 
     /// Reports a read below its floor, with only the operations that demonstrate it.
-    private func stale(
+    private func staleReadViolation(
         _ read: Operation<RowAction, RowResult>, _ floor: Floor, _ history: RowHistory, _ subject: String
     ) -> Violation {
         let newer = history.first { $0.action.timestamp == floor.timestamp }

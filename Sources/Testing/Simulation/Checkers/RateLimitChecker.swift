@@ -20,8 +20,8 @@ package enum RateLimitChecker {
     package static func violation(_ requests: [Request], perSecond: Int, stored: Set<Int>, of subject: String)
         -> Violation?
     {
-        func broken(_ rule: Rule, _ reason: String, _ shown: [Request]) -> Violation {
-            Violation(rule, subject: subject, reason: reason, history: shown.map { "\($0)" })
+        func makeViolation(_ rule: Rule, _ reason: String, _ evidence: [Request]) -> Violation {
+            Violation(rule, subject: subject, reason: reason, history: evidence.map { "\($0)" })
         }
         /// The burst plus the refill between two times.
         func allowance(from start: UInt64, to end: UInt64) -> Int {
@@ -32,16 +32,16 @@ package enum RateLimitChecker {
             let later: [Request] = admitted.filter { $0.span.lowerBound >= first.span.lowerBound }
             for (index, last) in later.enumerated()
             where index >= allowance(from: first.span.lowerBound, to: last.span.upperBound) {
-                return broken(.rateLimitHolds, "\(index + 1) were admitted at \(perSecond) per second", [first, last])
+                return makeViolation(.rateLimitHolds, "\(index + 1) were admitted at \(perSecond) per second", [first, last])
             }
         }
         for refused in requests where refused.isRefused {
-            if stored.contains(refused.number) { return broken(.refusedWriteIsNotApplied, "its row exists", [refused]) }
+            if stored.contains(refused.number) { return makeViolation(.refusedWriteIsNotApplied, "its row exists", [refused]) }
             let earlier: [Request] = admitted.filter { $0.span.lowerBound <= refused.span.upperBound }
             let wasExhausted: Bool = earlier.indices.contains { index in
                 earlier.count - index >= allowance(from: earlier[index].span.upperBound, to: refused.span.lowerBound)
             }
-            if !wasExhausted { return broken(.rateLimitIsFair, "\(perSecond) per second were not reached", [refused]) }
+            if !wasExhausted { return makeViolation(.rateLimitIsFair, "\(perSecond) per second were not reached", [refused]) }
         }
         return nil
     }

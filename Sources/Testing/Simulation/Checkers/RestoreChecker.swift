@@ -68,7 +68,7 @@ package struct RestoreChecker: Sendable {
             }
         }
         for (row, history) in versions.sorted(by: { $0.key < $1.key }) {
-            guard let (rule, reason) = fault(of: rows[row], history, truncations, reading) else { continue }
+            guard let (rule, reason) = violatedRule(of: rows[row], history, truncations, reading) else { continue }
             return Violation(
                 rule, subject: subject, reason: "row \(row) \(rows[row].map { "has \($0)" } ?? "is absent"): \(reason)",
                 history: (history.map(\.change) + truncations).map(\.description))
@@ -84,12 +84,12 @@ package struct RestoreChecker: Sendable {
         }
         for (counter, history) in increments.sorted(by: { $0.key < $1.key }) {
             let certainSum: Int64 = history.filter { isRequired($0.change) }.reduce(0) { $0 + $1.amount }
-            let open: [Int64] = history.filter { !isRequired($0.change) }.map(\.amount)
+            let uncertainAmounts: [Int64] = history.filter { !isRequired($0.change) }.map(\.amount)
             let value: Int64 = counters[counter] ?? 0
-            if CounterChecker.canReach(value - certainSum, with: open) { continue }
+            if CounterChecker.canReach(value - certainSum, with: uncertainAmounts) { continue }
             return Violation(
                 .counterIsExact, subject: subject,
-                reason: "counter \(counter) is \(value) instead of \(certainSum) plus any of \(open)",
+                reason: "counter \(counter) is \(value) instead of \(certainSum) plus any of \(uncertainAmounts)",
                 history: history.map(\.change.description))
         }
         return nil
@@ -99,7 +99,7 @@ package struct RestoreChecker: Sendable {
 
     private func isPermitted(_ change: Change) -> Bool { change.sent <= point.upperBound }
 
-    private func fault(
+    private func violatedRule(
         of cell: Cell?, _ history: [Version], _ truncations: [Change], _ reading: ClosedRange<Int64>
     ) -> (Rule, String)? {
         let truncated: Int64 = truncations.map(\.acknowledged).max() ?? .min

@@ -59,8 +59,8 @@ package struct ScanChecker: Sendable {
         let truncations: TableHistory = history.filter { $0.action == .truncate }
         for scan in history.sorted(by: { $0.invoked < $1.invoked }) {
             guard case .scan = scan.action, let returned = scan.returned else { continue }
-            var present: Set<Int> = []
-            var possible: Set<Int> = []
+            var requiredRows: Set<Int> = []
+            var allowedRows: Set<Int> = []
             for (row, insert) in inserts where insert.invoked < returned {
                 let isKnown: Bool = ends(insert, before: scan)
                 let isGone: Bool =
@@ -72,54 +72,54 @@ package struct ScanChecker: Sendable {
                 let mayBeGone: Bool =
                     deletes[row].map { $0.invoked < returned } ?? false
                     || truncations.contains { $0.invoked < returned && mayBeTruncated(insert, $0) }
-                if isKnown, !mayBeGone { present.insert(row) }
-                if !isGone { possible.insert(row) }
+                if isKnown, !mayBeGone { requiredRows.insert(row) }
+                if !isGone { allowedRows.insert(row) }
             }
             let changes: TableHistory = history.filter { operation in
                 if case .scan = operation.action { return false }
                 return true
             }
-            if let found = checkScan(scan, present, possible, changes, subject) { return found }
+            if let found = checkScan(scan, requiredRows, allowedRows, changes, subject) { return found }
         }
         return nil
     }
 
     private func checkScan(
-        _ scan: Operation<TableAction, TableResult>, _ present: Set<Int>, _ possible: Set<Int>, _ changes: TableHistory,
+        _ scan: Operation<TableAction, TableResult>, _ requiredRows: Set<Int>, _ allowedRows: Set<Int>, _ changes: TableHistory,
         _ subject: String
     ) -> Violation? {
         switch scan.result {
         case .count(let count):
-            if present.count <= count, count <= possible.count { return nil }
+            if requiredRows.count <= count, count <= allowedRows.count { return nil }
             return Violation(
                 .scansAreComplete, subject: subject,
-                reason: "\(count) rows were counted, and there were \(present.count) to \(possible.count)",
+                reason: "\(count) rows were counted, and there were \(requiredRows.count) to \(allowedRows.count)",
                 history: [scan.description])
         case .rows(let rows):
             let seen = Set(rows)
-            let (reason, wrong): (String, [Int])
+            let (reason, wrongRows): (String, [Int])
             if seen.count < rows.count {
-                (reason, wrong) = (
+                (reason, wrongRows) = (
                     "a scan has a row twice", seen.filter { row in rows.count { $0 == row } > 1 }.sorted()
                 )
-            } else if !present.isSubset(of: seen) {
-                (reason, wrong) = ("a scan lacks a row that was there", present.subtracting(seen).sorted())
-            } else if !seen.isSubset(of: possible) {
-                (reason, wrong) = ("a scan has a row that was not there", seen.subtracting(possible).sorted())
+            } else if !requiredRows.isSubset(of: seen) {
+                (reason, wrongRows) = ("a scan lacks a row that was there", requiredRows.subtracting(seen).sorted())
+            } else if !seen.isSubset(of: allowedRows) {
+                (reason, wrongRows) = ("a scan has a row that was not there", seen.subtracting(allowedRows).sorted())
             } else {
                 return nil
             }
             let relevant: TableHistory = changes.filter { operation in
                 switch operation.action {
-                case .insert(let row), .delete(let row): row == wrong[0]
+                case .insert(let row), .delete(let row): row == wrongRows[0]
                 case .truncate: scan.returned.map { operation.invoked < $0 } ?? true
                 case .scan: false
                 }
             }
             return Violation(
                 .scansAreComplete, subject: subject,
-                reason: reason + ", \(wrong.prefix(5).map(String.init).joined(separator: ", "))"
-                    + (wrong.count > 5 ? " and \(wrong.count - 5) more" : ""),
+                reason: reason + ", \(wrongRows.prefix(5).map(String.init).joined(separator: ", "))"
+                    + (wrongRows.count > 5 ? " and \(wrongRows.count - 5) more" : ""),
                 history: (relevant + [scan]).sorted { $0.invoked < $1.invoked }.map(\.description))
         default: return nil
         }

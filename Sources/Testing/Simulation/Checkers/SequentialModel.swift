@@ -9,7 +9,7 @@ package protocol SequentialModel: Sendable {
     /// - Parameter result: the response that the client received, or nil if there was none, so that any result is
     ///   allowed.
     /// - Returns: nil if the action cannot have this result in this state.
-    static func after(_ action: Action, on state: State, telling result: Result?) -> State?
+    static func after(_ action: Action, on state: State, returning result: Result?) -> State?
 
     /// Whether an action with this result left the state unchanged.
     static func isObservation(_ action: Action, _ result: Result) -> Bool
@@ -48,19 +48,19 @@ package enum ConditionalRegister: SequentialModel {
         }
     }
 
-    package static func after(_ action: Action, on state: Int64?, telling result: Result?) -> Int64?? {
-        let (next, told): (Int64?, Result)
+    package static func after(_ action: Action, on state: Int64?, returning result: Result?) -> Int64?? {
+        let (next, modelResult): (Int64?, Result)
         switch action {
         case .insertIfNotExists(let value):
-            (next, told) = state == nil ? (value, .applied) : (state, .notApplied(state))
+            (next, modelResult) = state == nil ? (value, .applied) : (state, .notApplied(state))
         case .compareAndSet(let expected, let new):
-            (next, told) = state == expected ? (new, .applied) : (state, .notApplied(state))
+            (next, modelResult) = state == expected ? (new, .applied) : (state, .notApplied(state))
         case .deleteIfExists:
-            (next, told) = state == nil ? (nil, .notApplied(nil)) : (nil, .applied)
+            (next, modelResult) = state == nil ? (nil, .notApplied(nil)) : (nil, .applied)
         case .read:
-            (next, told) = (state, .value(state))
+            (next, modelResult) = (state, .value(state))
         }
-        if let result, result != told { return .none }
+        if let result, result != modelResult { return .none }
         return .some(next)
     }
 

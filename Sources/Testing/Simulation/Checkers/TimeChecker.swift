@@ -74,28 +74,28 @@ package struct TimeChecker: Sendable {
     package func mustWin(_ pair: WritePair) -> Bool {
         let (first, second): (WritePair.Write, WritePair.Write) = (pair.first, pair.second)
         if second.time == .decided { return true }
-        guard let one = stableOffset(first.node, before: first.started, until: first.ended) else { return false }
+        guard let firstOffset = stableOffset(first.node, before: first.started, until: first.ended) else { return false }
         let isLongAfter: Bool = second.started - first.ended >= TimeChecker.safeGapNanoseconds
         let areSteady: Bool = clocks.indices.allSatisfy { stableOffset($0, before: first.started, until: second.ended) != nil }
         if second.time == .sent {
-            guard one < TimeChecker.maximumSkewMicroseconds else { return false }
+            guard firstOffset < TimeChecker.maximumSkewMicroseconds else { return false }
             if isLongAfter { return true }
-            let isRight: Bool = abs(one) <= TimeChecker.toleranceMicroseconds && areClean(until: second.ended)
-            return areSteady && (isRight || (isQuiet && isMajorityCorrect(from: first.started, to: second.ended)))
+            let isCorrect: Bool = abs(firstOffset) <= TimeChecker.toleranceMicroseconds && hasNoSmallSkew(until: second.ended)
+            return areSteady && (isCorrect || (isQuiet && isMajorityCorrect(from: first.started, to: second.ended)))
         }
         if first.node == second.node { return true }
-        guard let other = stableOffset(second.node, before: first.started, until: second.ended),
-            abs(one - other) < TimeChecker.maximumSkewMicroseconds
+        guard let secondOffset = stableOffset(second.node, before: first.started, until: second.ended),
+            abs(firstOffset - secondOffset) < TimeChecker.maximumSkewMicroseconds
         else { return false }
         if isLongAfter { return true }
         return areSteady
-            && (isQuiet || (abs(one - other) <= TimeChecker.toleranceMicroseconds && areClean(until: second.ended)))
+            && (isQuiet || (abs(firstOffset - secondOffset) <= TimeChecker.toleranceMicroseconds && hasNoSmallSkew(until: second.ended)))
     }
 
     /// Returns how far a node's clock was ahead, or nil if the offset was not constant for long enough.
     private func stableOffset(_ node: Int, before start: UInt64, until end: UInt64) -> Int64? {
-        let learned: UInt64 = start > TimeChecker.detectionNanoseconds ? start - TimeChecker.detectionNanoseconds : 0
-        let offsetRanges: [ClosedRange<Int64>] = clocks[node].ahead(from: learned, to: end)
+        let detectionStart: UInt64 = start > TimeChecker.detectionNanoseconds ? start - TimeChecker.detectionNanoseconds : 0
+        let offsetRanges: [ClosedRange<Int64>] = clocks[node].ahead(from: detectionStart, to: end)
         guard offsetRanges.count == 1,
             offsetRanges[0].upperBound - offsetRanges[0].lowerBound <= TimeChecker.toleranceMicroseconds
         else {
@@ -105,21 +105,21 @@ package struct TimeChecker: Sendable {
     }
 
     /// Whether no clock has ever been wrong by so little that other nodes would follow it.
-    private func areClean(until end: UInt64) -> Bool {
+    private func hasNoSmallSkew(until end: UInt64) -> Bool {
         clocks.allSatisfy { clock in
-            clock.ahead(from: 0, to: end).allSatisfy { stretch in
-                let isRight: Bool =
-                    max(abs(stretch.lowerBound), abs(stretch.upperBound)) <= TimeChecker.toleranceMicroseconds
-                return isRight || stretch.lowerBound > 600_000 || stretch.upperBound < -600_000
+            clock.ahead(from: 0, to: end).allSatisfy { offsets in
+                let isCorrect: Bool =
+                    max(abs(offsets.lowerBound), abs(offsets.upperBound)) <= TimeChecker.toleranceMicroseconds
+                return isCorrect || offsets.lowerBound > 600_000 || offsets.upperBound < -600_000
             }
         }
     }
 
     /// Whether a majority of the clocks were correct for long enough.
     private func isMajorityCorrect(from start: UInt64, to end: UInt64) -> Bool {
-        let right: Int = clocks.indices.count { node in
+        let correctCount: Int = clocks.indices.count { node in
             stableOffset(node, before: start, until: end).map { abs($0) <= TimeChecker.toleranceMicroseconds } ?? false
         }
-        return right * 2 > clocks.count
+        return correctCount * 2 > clocks.count
     }
 }

@@ -52,7 +52,7 @@ package final class FaultDriver: @unchecked Sendable {
         for (node, a) in machines.enumerated() {
             a.resume()
             a.disk.faults = DiskFaults()
-            set(node) { $0.drift(partsPerMillion: 0) }
+            changeClock(node) { $0.drift(partsPerMillion: 0) }
             for b in machines { cluster.world.network.setLink(from: a, to: b, LinkBehavior()) }
         }
         cluster.unreliability.probability = 0
@@ -77,8 +77,8 @@ package final class FaultDriver: @unchecked Sendable {
         case .slowLink(let a, let b, let milliseconds):
             setLink(a, b) { $0.latency.maximum = .milliseconds(milliseconds) }
         case .unreliableMessages(let probability): cluster.unreliability.probability = probability
-        case .clockJump(let node, let milliseconds): set(node) { $0.jump(byMicroseconds: Int64(milliseconds) * 1_000) }
-        case .clockDrift(let node, let parts): set(node) { $0.drift(partsPerMillion: Int64(parts)) }
+        case .clockJump(let node, let milliseconds): changeClock(node) { $0.jump(byMicroseconds: Int64(milliseconds) * 1_000) }
+        case .clockDrift(let node, let partsPerMillion): changeClock(node) { $0.drift(partsPerMillion: Int64(partsPerMillion)) }
         case .slowDisk(let node, let milliseconds):
             machines[node].disk.faults.latency = SimulatedLatency(
                 minimum: .microseconds(20), maximum: .milliseconds(2), slowProbability: 0.2,
@@ -105,8 +105,8 @@ package final class FaultDriver: @unchecked Sendable {
         case .breakingConnections(let nodes, _): for node in nodes { setLinks(of: node) { $0.resetProbability = 0 } }
         case .slowLink(let a, let b, _): setLink(a, b) { $0.latency = LinkBehavior().latency }
         case .unreliableMessages: cluster.unreliability.probability = 0
-        case .clockJump(let node, let milliseconds): set(node) { $0.jump(byMicroseconds: Int64(-milliseconds) * 1_000) }
-        case .clockDrift(let node, _): set(node) { $0.drift(partsPerMillion: 0) }
+        case .clockJump(let node, let milliseconds): changeClock(node) { $0.jump(byMicroseconds: Int64(-milliseconds) * 1_000) }
+        case .clockDrift(let node, _): changeClock(node) { $0.drift(partsPerMillion: 0) }
         case .slowDisk(let node, _): machines[node].disk.faults.latency = DiskFaults().latency
         case .failingDisk(let node, _):
             machines[node].disk.faults.failureProbability = 0
@@ -132,17 +132,17 @@ package final class FaultDriver: @unchecked Sendable {
     }
 
     private func flap(_ node: Int, _ period: Int, _ duration: Int) async {
-        var left: Int = duration
+        var remainingMilliseconds: Int = duration
         var isSplit = true
-        while left > 0 {
-            try? await cluster.clients.sleep(for: .milliseconds(min(left, period)))
-            left -= period
+        while remainingMilliseconds > 0 {
+            try? await cluster.clients.sleep(for: .milliseconds(min(remainingMilliseconds, period)))
+            remainingMilliseconds -= period
             isSplit.toggle()
             if isSplit { split([node]) } else { heal([node]) }
         }
     }
 
-    private func set(_ node: Int, _ change: (SimulatedTime) -> Void) {
+    private func changeClock(_ node: Int, _ change: (SimulatedTime) -> Void) {
         noteClock(of: node)
         change(machines[node].time)
         noteClock(of: node)

@@ -34,14 +34,14 @@ package struct FaultPlan: Sendable, Equatable {
     /// How long a request that its client has abandoned may still be in flight: the longest delaying fault plus the
     /// duration of a request.
     package var settlingMilliseconds: Int {
-        let late: [Int] = events.map { event in
+        let delayMilliseconds: [Int] = events.map { event in
             switch event.fault {
             case .pause, .split, .oneWay, .flapping, .slowDisk, .failingDisk, .fullDisk, .slowLink:
                 event.durationMilliseconds
             default: 0
             }
         }
-        return 4_000 + (late.max() ?? 0)
+        return 4_000 + (delayMilliseconds.max() ?? 0)
     }
 
     /// Generates a plan. Each plan uses only a few kinds of faults, so that a run tests their combination and clients

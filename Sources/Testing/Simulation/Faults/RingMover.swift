@@ -38,15 +38,15 @@ final class RingMover: @unchecked Sendable {
 
     /// Whether the ring has settled: every joined node owns tokens, and no departed node does.
     var isSettled: Bool {
-        guard hasEnded, !isMoving, let known = someNode(), !known.isRingChanging else { return false }
-        retireDepartedNodes(known)
-        return known.owners.count == cluster.present.count
+        guard hasEnded, !isMoving, let observer = mostCurrentOwner(), !observer.isRingChanging else { return false }
+        retireDepartedNodes(observer)
+        return observer.owners.count == cluster.present.count
     }
 
     /// Retires nodes that have left the ring. A decommission may start late, after the wait for it has ended.
-    private func retireDepartedNodes(_ known: Node) {
+    private func retireDepartedNodes(_ observer: Node) {
         for node in cluster.present {
-            guard let id = cluster.nodes[node].running?.hostID, !known.owners.contains(id) else { continue }
+            guard let id = cluster.nodes[node].running?.hostID, !observer.owners.contains(id) else { continue }
             cluster.removeMember(node)
             cluster.nodes[node].kill()
         }
@@ -64,21 +64,21 @@ final class RingMover: @unchecked Sendable {
     }
 
     private func runRandomRingChange() async {
-        if let known = someNode(), !known.isRingChanging { retireDepartedNodes(known) }
-        let going: [Int] = cluster.present.filter(canLeave)
+        if let observer = mostCurrentOwner(), !observer.isRingChanging { retireDepartedNodes(observer) }
+        let leaveCandidates: [Int] = cluster.present.filter(canLeave)
         let draw: Int = generator.below(10)
         if let spare = spares.first, draw < 3, shape.survivesLoss, let node = nodeToReplace(for: spare) {
             spares.removeFirst()
             await replace(node, by: spare)
-        } else if let spare = spares.first, going.isEmpty || draw < 6 {
+        } else if let spare = spares.first, leaveCandidates.isEmpty || draw < 6 {
             spares.removeFirst()
             await join(spare)
         } else if draw == 9 {
             let present: [Int] = cluster.present
             await move(present[generator.below(present.count)])
-        } else if !going.isEmpty {
-            let node: Int = going[generator.below(going.count)]
-            if shape.survivesLoss, generator.oneIn(3) { await remove(node) } else { await leave(node) }
+        } else if !leaveCandidates.isEmpty {
+            let node: Int = leaveCandidates[generator.below(leaveCandidates.count)]
+            if shape.survivesLoss, generator.oneIn(3) { await remove(node) } else { await decommission(node) }
         }
     }
 
@@ -107,16 +107,16 @@ final class RingMover: @unchecked Sendable {
     }
 
     /// Decommissions a node. It resumes leaving after a kill, so it is kept down only once it has left.
-    private func leave(_ node: Int) async {
+    private func decommission(_ node: Int) async {
         let leaving: SimulatedNode = cluster.nodes[node]
         guard let id: UUID = leaving.running?.hostID else { return }
         clock.note("node\(node + 1) goes")
-        let order: RingCommandHandle = startOperation("decommission", at: leaving) { _ = try await $0.decommission() }
+        let operation: RingCommandHandle = startOperation("decommission", at: leaving) { _ = try await $0.decommission() }
         if generator.oneIn(4) { await abortDecommission(node) }
         for step in 0..<(RingMover.timeoutStepCount * 4) {
             await sleep(1)
-            guard let known = someNode(besides: node) else { continue }
-            if !known.owners.contains(id) {
+            guard let observer = mostCurrentOwner(besides: node) else { continue }
+            if !observer.owners.contains(id) {
                 // Other nodes know that it has left, so the decommission is complete.
                 cluster.removeMember(node)
                 leaving.kill()
@@ -124,8 +124,8 @@ final class RingMover: @unchecked Sendable {
             }
             // The change may start late, because it waits for nodes that still use the previous ring. After a kill it
             // may never start.
-            let isOver: Bool = order.hasEnded || step > RingMover.timeoutStepCount
-            if isOver, !known.isRingChanging, leaving.isUp { return clock.note("node\(node + 1) stays") }
+            let isOver: Bool = operation.hasEnded || step > RingMover.timeoutStepCount
+            if isOver, !observer.isRingChanging, leaving.isUp { return clock.note("node\(node + 1) stays") }
         }
     }
 
@@ -139,12 +139,12 @@ final class RingMover: @unchecked Sendable {
     private func move(_ node: Int) async {
         let tokens: Set<Token> = Set((0..<RingMover.tokenCount).map { _ in Token(Int64(bitPattern: generator.next())) })
         clock.note("node\(node + 1) takes other tokens")
-        let order: RingCommandHandle = startOperation("move", at: cluster.nodes[node]) {
+        let operation: RingCommandHandle = startOperation("move", at: cluster.nodes[node]) {
             _ = try await $0.move(to: Array(tokens))
         }
         for _ in 0..<RingMover.timeoutStepCount {
             await sleep(1)
-            if order.hasEnded, let known = someNode(), !known.isRingChanging { return }
+            if operation.hasEnded, let observer = mostCurrentOwner(), !observer.isRingChanging { return }
         }
     }
 
@@ -196,11 +196,11 @@ final class RingMover: @unchecked Sendable {
     }
 
     private func hasLeftRing(_ id: UUID) -> Bool {
-        someNode().map { !$0.owners.contains(id) && !$0.isRingChanging } ?? false
+        mostCurrentOwner().map { !$0.owners.contains(id) && !$0.isRingChanging } ?? false
     }
 
     /// Returns the node with the newest metadata of those that consider themselves owners. A paused one may be stale.
-    private func someNode(besides node: Int? = nil) -> Node? {
+    private func mostCurrentOwner(besides node: Int? = nil) -> Node? {
         cluster.present.filter { $0 != node }.compactMap { cluster.nodes[$0].running }
             .filter { $0.owners.contains($0.hostID) }.max { $0.metadataEpoch < $1.metadataEpoch }
     }
@@ -212,14 +212,14 @@ final class RingMover: @unchecked Sendable {
         _ label: StaticString, at node: SimulatedNode, _ body: @escaping @Sendable (Node) async throws -> Void
     ) -> RingCommandHandle {
         let clock: HistoryClock = self.clock
-        let order = RingCommandHandle()
+        let operation = RingCommandHandle()
         cluster.clients.host.background.run(label, on: cluster.clients.host.loops[0]) {
             do {
                 try await node.perform(body)
             } catch { clock.note("\(label) at \(node.machine.name): \(error)") }
-            order.hasEnded = true
+            operation.hasEnded = true
         }
-        return order
+        return operation
     }
 
     private func sleep(_ steps: Int) async {

@@ -106,10 +106,10 @@ private final class UnreliableHandler: ConnectionHandler, @unchecked Sendable {
     func received(_ bytes: UnsafeRawBufferPointer) -> Int {
         // Pass through data that arrives with the handshake, because the start of the first frame is unknown here.
         guard isHandshakeDone, unreliability.probability > 0 || isInsideFrame else {
-            let used: Int = owner.received(bytes)
-            if used > 0 { isHandshakeDone = true }
-            isInsideFrame = isHandshakeDone && used < bytes.count
-            return used
+            let consumedByteCount: Int = owner.received(bytes)
+            if consumedByteCount > 0 { isHandshakeDone = true }
+            isInsideFrame = isHandshakeDone && consumedByteCount < bytes.count
+            return consumedByteCount
         }
         var offset = 0
         while let frame = UnreliableHandler.firstFrame(of: UnsafeRawBufferPointer(rebasing: bytes[offset...])) {
@@ -117,9 +117,9 @@ private final class UnreliableHandler: ConnectionHandler, @unchecked Sendable {
                 offset += frame.count
                 continue
             }
-            let used: Int = owner.received(frame)
-            isInsideFrame = used < frame.count
-            offset += used
+            let consumedByteCount: Int = owner.received(frame)
+            isInsideFrame = consumedByteCount < frame.count
+            offset += consumedByteCount
             if isInsideFrame { return offset }
         }
         return offset + owner.received(UnsafeRawBufferPointer(rebasing: bytes[offset...]))
@@ -159,9 +159,9 @@ private final class UnreliableHandler: ConnectionHandler, @unchecked Sendable {
         _ = connection?.loop.schedule(after: delay) { [self] in
             // Drop the frame if the owner is in the middle of another, because it would be read as part of that one.
             guard connection != nil, !isInsideFrame else { return }
-            let used: Int = frame.withUnsafeBytes { owner.received($0) }
+            let consumedByteCount: Int = frame.withUnsafeBytes { owner.received($0) }
             // A partly consumed frame cannot be redelivered here, so close the connection.
-            if used < frame.count { connection?.close() }
+            if consumedByteCount < frame.count { connection?.close() }
             owner.receiveCompleted()
         }
     }
@@ -183,8 +183,8 @@ private final class UnreliableHandler: ConnectionHandler, @unchecked Sendable {
         let payload = UnsafeRawBufferPointer(rebasing: frame[MessageFrame.headerByteCount...])
         var offset = 0
         while let header = MessageHeader(payload, at: offset) {
-            let once: [UInt8] = [Verb.counterMutation.rawValue, Verb.truncate.rawValue]
-            if !header.isResponse, once.contains(header.verbNumber) { return false }
+            let nonIdempotentVerbs: [UInt8] = [Verb.counterMutation.rawValue, Verb.truncate.rawValue]
+            if !header.isResponse, nonIdempotentVerbs.contains(header.verbNumber) { return false }
             offset += header.messageByteCount
         }
         return true

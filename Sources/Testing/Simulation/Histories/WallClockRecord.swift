@@ -24,12 +24,12 @@ package struct WallClockRecord: Sendable {
 
     /// Returns the range of seconds that the clock may have shown between two moments, or nil if nothing was recorded.
     package func seconds(from start: UInt64, to end: UInt64) -> ClosedRange<Int64>? {
-        var shown: [Int64] = readings.filter { start <= $0.nanoseconds && $0.nanoseconds <= end }.map(\.microseconds)
+        var wallMicroseconds: [Int64] = readings.filter { start <= $0.nanoseconds && $0.nanoseconds <= end }.map(\.microseconds)
         for moment in [start, end] {
             guard let reading = reading(at: moment) else { return nil }
-            shown.append(reading)
+            wallMicroseconds.append(reading)
         }
-        guard let low = shown.min(), let high = shown.max() else { return nil }
+        guard let low = wallMicroseconds.min(), let high = wallMicroseconds.max() else { return nil }
         // Add a margin, because interpolated readings are rounded.
         return (low - 2) / 1_000_000...(high + 2) / 1_000_000
     }
@@ -42,8 +42,8 @@ package struct WallClockRecord: Sendable {
             guard reading.nanoseconds <= end, next?.nanoseconds ?? .max > max(start, reading.nanoseconds) else {
                 continue
             }
-            let (one, other): (Int64, Int64) = (reading.ahead, next?.ahead ?? reading.ahead)
-            offsetRanges.append(min(one, other)...max(one, other))
+            let (startOffset, endOffset): (Int64, Int64) = (reading.ahead, next?.ahead ?? reading.ahead)
+            offsetRanges.append(min(startOffset, endOffset)...max(startOffset, endOffset))
         }
         return offsetRanges
     }
@@ -56,8 +56,8 @@ package struct WallClockRecord: Sendable {
             // There is no later reading, so assume that the clock follows virtual time.
             return before.microseconds + Int64((moment - before.nanoseconds) / 1_000)
         }
-        let whole = Double(after.nanoseconds - before.nanoseconds)
-        let part: Double = whole > 0 ? Double(moment - before.nanoseconds) / whole : 0
-        return before.microseconds + Int64(Double(after.microseconds - before.microseconds) * part)
+        let intervalNanoseconds = Double(after.nanoseconds - before.nanoseconds)
+        let fraction: Double = intervalNanoseconds > 0 ? Double(moment - before.nanoseconds) / intervalNanoseconds : 0
+        return before.microseconds + Int64(Double(after.microseconds - before.microseconds) * fraction)
     }
 }

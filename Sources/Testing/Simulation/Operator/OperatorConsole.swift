@@ -60,15 +60,15 @@ final class OperatorConsole: @unchecked Sendable {
         try? await cluster.clients.sleep(for: .milliseconds(milliseconds))
     }
 
-    /// Polls `obstacle` until it returns nil instead of a reason.
+    /// Polls `waitReason` until it returns nil instead of a reason.
     ///
     /// - Throws: `OperatorFailure` on timeout.
-    func wait(until goal: String, _ obstacle: () async throws -> String?) async throws {
+    func wait(until goal: String, _ waitReason: () async throws -> String?) async throws {
         let deadline: UInt64 = clock.nanoseconds + OperatorConsole.timeoutSeconds * 1_000_000_000
-        var pause = 100
+        var backoffMilliseconds = 100
         while true {
             let reason: String?
-            do { reason = try await obstacle() } catch let failure as AdminRequestFailure {
+            do { reason = try await waitReason() } catch let failure as AdminRequestFailure {
                 reason = failure.description
             }
             guard let reason else { return }
@@ -78,8 +78,8 @@ final class OperatorConsole: @unchecked Sendable {
                     violation: Violation(
                         .operationsEnd, subject: "waiting until \(goal)", reason: "it does not end", history: [reason]))
             }
-            await sleep(milliseconds: pause)
-            pause = min(3_000, pause * 3 / 2)
+            await sleep(milliseconds: backoffMilliseconds)
+            backoffMilliseconds = min(3_000, backoffMilliseconds * 3 / 2)
         }
     }
 
@@ -223,8 +223,8 @@ final class OperatorConsole: @unchecked Sendable {
         _ method: SimulatedNode.AdminMethod, _ path: String, _ parameters: [(String, String)] = [],
         on nodes: [Int]? = nil
     ) async throws {
-        let words: [String] = [path] + parameters.map { "\($0.0)=\($0.1)" }
-        note("\(words.joined(separator: " ")) on \(nodes.map(OperatorConsole.names) ?? "all nodes")")
+        let arguments: [String] = [path] + parameters.map { "\($0.0)=\($0.1)" }
+        note("\(arguments.joined(separator: " ")) on \(nodes.map(OperatorConsole.names) ?? "all nodes")")
         for node in nodes ?? cluster.present {
             try await wait(until: "\(path) succeeds") {
                 _ = try await request(method, path, parameters, at: node)

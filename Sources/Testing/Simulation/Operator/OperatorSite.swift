@@ -168,13 +168,13 @@ final class OperatorSite: @unchecked Sendable {
     }
 
     /// Scans a ledger at ONE on every node, and then at the given levels.
-    func audit(_ ledger: LedgerWorkload, at reaches: [LedgerChecker.Reach]) async throws {
+    func audit(_ ledger: LedgerWorkload, at levels: [LedgerChecker.Level]) async throws {
         for node in cluster.present {
             try await console.wait(until: "\(ledger.table) can be read") { await ledger.scan(.one, at: node, client) }
         }
-        for reach in reaches {
-            try await console.wait(until: "\(ledger.table) can be read at \(reach.name)") {
-                await ledger.scan(reach, at: console.someNode(), client)
+        for level in levels {
+            try await console.wait(until: "\(ledger.table) can be read at \(level.name)") {
+                await ledger.scan(level, at: console.someNode(), client)
             }
         }
     }

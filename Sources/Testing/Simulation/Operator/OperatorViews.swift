@@ -23,11 +23,11 @@ struct OperatorViews {
             case "batched": key = ["b", "p"]
             default: key = ["c", "p"]
             }
-            let keyed: [String] = [table == "ledger" ? "extra" : "v"] + key
+            let valueKey: [String] = [table == "ledger" ? "extra" : "v"] + key
             return [
                 View(
-                    name: table + "_by_value", base: table, key: keyed,
-                    columns: keyed + (table == "ledger" ? ["note"] : [])),
+                    name: table + "_by_value", base: table, key: valueKey,
+                    columns: valueKey + (table == "ledger" ? ["note"] : [])),
                 View(name: table + "_keys", base: table, key: key, columns: key),
             ]
         }
@@ -71,9 +71,9 @@ struct OperatorViews {
             let rows: [Row] = try await site.console.read(query, .quorum).filter { $0.bytes(at: 0) != nil }
             return Set(rows.map { row in view.columns.indices.map { row.literal(at: $0) }.joined(separator: ", ") })
         }
-        let (found, implied): (Set<String>, Set<String>) = (
+        let (actual, expected): (Set<String>, Set<String>) = (
             try await rows(of: view.name), try await rows(of: view.base)
         )
-        return found.symmetricDifference(implied).sorted().map { (found.contains($0) ? "excess: " : "missing: ") + $0 }
+        return actual.symmetricDifference(expected).sorted().map { (actual.contains($0) ? "excess: " : "missing: ") + $0 }
     }
 }

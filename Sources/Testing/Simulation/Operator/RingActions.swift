@@ -142,12 +142,12 @@ struct RingActions {
     /// A forced removal skips replicas that are down, so the only fault is a crash of its coordinator.
     private func forceRemoval(of id: UUID) async throws {
         try await site.idle(milliseconds: 20_000)
-        let driver: Int = console.someNode()
+        let coordinator: Int = console.someNode()
         console.note(
-            "removenode --force: \(await begin("/ring/removenode", [("node", "\(id)"), ("force", "true")], at: driver))"
+            "removenode --force: \(await begin("/ring/removenode", [("node", "\(id)"), ("force", "true")], at: coordinator))"
         )
         await console.sleep(milliseconds: site.generator.below(8 << site.generator.below(8)))
-        try await site.whileDown([driver]) { await console.sleep(milliseconds: 200) }
+        try await site.whileDown([coordinator]) { await console.sleep(milliseconds: 200) }
         try await removeNode(id)
     }
 
@@ -274,13 +274,13 @@ struct RingActions {
             try await site.whileDown([console.someNode(avoiding: [node])]) {
                 console.note("decommission node\(node + 1)")
                 _ = await begin("/ring/decommission", [], at: node)
-                var silentCount = 0
+                var unexplainedCount = 0
                 for _ in 0..<4 {
                     await console.sleep(milliseconds: 5_000)
                     let changes = try await console.ringChanges(at: node)
-                    if changes.contains(where: { $0.waitsFor.isEmpty }) { silentCount += 1 }
+                    if changes.contains(where: { $0.waitsFor.isEmpty }) { unexplainedCount += 1 }
                 }
-                guard silentCount == 4 else { return }
+                guard unexplainedCount == 4 else { return }
                 site.violations.append(
                     Violation(
                         .operationsEnd, subject: "decommission of node\(node + 1)",

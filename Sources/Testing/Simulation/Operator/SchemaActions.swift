@@ -33,7 +33,7 @@ struct SchemaActions {
             var statements: [String] = workload.schema.map {
                 $0.replacing("CREATE INDEX ", with: "CREATE INDEX IF NOT EXISTS ")
             }
-            if keepsID { statements = try await withPresentIDs(statements, of: workload) }
+            if keepsID { statements = try await withCurrentIDs(statements, of: workload) }
             statements = workload.tableNames.map { "DROP TABLE IF EXISTS \($0)" } + statements
             guard let paused = absent.first, paused.isMultiple(of: 2) else {
                 return try await site.whileDown(absent) { for text in statements { try await console.execute(text) } }
@@ -55,10 +55,10 @@ struct SchemaActions {
             console.note("suspend node\(stale + 1)")
             machine.suspend()
             try await console.execute("ALTER TABLE ledger DROP IF EXISTS extra", avoiding: [stale])
-            let dropped: UInt64 = site.clock.nanoseconds
+            let droppedAtNanoseconds: UInt64 = site.clock.nanoseconds
             let warning: String = console.lastWarnings.joined()
             ledger.isCutOffFromColumnDrop = { [console] in
-                console.isCutOff($0, namedIn: warning, sinceNanoseconds: dropped)
+                console.isCutOff($0, namedIn: warning, sinceNanoseconds: droppedAtNanoseconds)
             }
             try await console.execute("ALTER TABLE ledger ADD IF NOT EXISTS extra int", avoiding: [stale])
             ledger.endWipe(of: .column)
@@ -124,7 +124,7 @@ struct SchemaActions {
         ledger.confirmWipe(of: .rows)
     }
 
-    private func withPresentIDs(_ statements: [String], of workload: any Workload) async throws -> [String] {
+    private func withCurrentIDs(_ statements: [String], of workload: any Workload) async throws -> [String] {
         var tables: ArraySlice<String> = workload.tableNames[...]
         var result: [String] = []
         for statement in statements {

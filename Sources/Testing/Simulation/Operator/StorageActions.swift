@@ -84,18 +84,18 @@ struct StorageActions {
             await console.sleep(milliseconds: OperatorConsole.drainMilliseconds)
         }
         let failureCount: Int = site.supervisor.failedStarts.count
-        var refusing: [Int] = []
+        var downNodes: [Int] = []
         try await console.wait(until: "the nodes start or refuse to") {
-            refusing = nodes.filter { !cluster.nodes[$0].isUp }
+            downNodes = nodes.filter { !cluster.nodes[$0].isUp }
             let hasGivenUp: Bool = site.supervisor.failedStarts.count >= failureCount + StorageActions.startAttemptCount
-            return refusing.isEmpty || hasGivenUp ? nil : "\(OperatorConsole.names(refusing)) is starting"
+            return downNodes.isEmpty || hasGivenUp ? nil : "\(OperatorConsole.names(downNodes)) is starting"
         }
-        if refusing.isEmpty || nodes.count > 1 {
+        if downNodes.isEmpty || nodes.count > 1 {
             try await console.underFaults { for node in nodes { _ = await ledger.scan(.one, at: node, site.client) } }
         } else {
             console.note(site.supervisor.failedStarts.last ?? "")
             ledger.releaseUnreplicatedRows()
-            try await RingActions(site: site).replace(refusing)
+            try await RingActions(site: site).replace(downNodes)
         }
         try await site.waitForHealing()
     }
@@ -186,46 +186,46 @@ struct StorageActions {
     /// Such a keyspace guarantees only flushed data, so every change is flushed before any process is terminated.
     func repairWithoutCommitLog() async throws {
         guard site.replicaCount >= 3 else { return site.skip("QUORUM needs every replica") }
-        let drill = LedgerWorkload(site.clock, keyspace: "cache\(site.generator.below(1_000_000))")
-        let keyspace: [(String, String)] = [("keyspace", drill.keyspace)]
+        let workload = LedgerWorkload(site.clock, keyspace: "cache\(site.generator.below(1_000_000))")
+        let keyspace: [(String, String)] = [("keyspace", workload.keyspace)]
         try await console.execute(
-            "CREATE KEYSPACE \(drill.keyspace) WITH replication = \(site.replication) AND durable_writes = false")
-        for statement in drill.schema { try await console.execute(statement) }
-        try await console.execute("ALTER TABLE \(drill.table) WITH gc_grace_seconds = 0")
-        for _ in 0..<20 { await drill.insert(.all, at: console.someNode(), site.client) }
+            "CREATE KEYSPACE \(workload.keyspace) WITH replication = \(site.replication) AND durable_writes = false")
+        for statement in workload.schema { try await console.execute(statement) }
+        try await console.execute("ALTER TABLE \(workload.table) WITH gc_grace_seconds = 0")
+        for _ in 0..<20 { await workload.insert(.all, at: console.someNode(), site.client) }
         try await console.command(.work, "/flush", keyspace)
         let node: Int = site.generator.pick(cluster.present)
         let others: [Int] = cluster.present.filter { $0 != node }
         try await site.whileDown([node]) {
-            for _ in 0..<10 { await drill.delete(.quorum, at: console.someNode(), site.client) }
+            for _ in 0..<10 { await workload.delete(.quorum, at: console.someNode(), site.client) }
             try await console.command(.work, "/flush", keyspace, on: others)
         }
         try await site.idle(milliseconds: LedgerWorkload.propagationMilliseconds)
-        try await console.underFaults { try await site.repair(drill.keyspace) }
-        try await site.compact(drill.keyspace, on: others)
+        try await console.underFaults { try await site.repair(workload.keyspace) }
+        try await site.compact(workload.keyspace, on: others)
         try await site.whileDown([node]) {}
         try await console.waitForStableRing()
-        try await site.audit(drill, at: [.all])
-        site.violations += drill.violations()
-        try await loseUnloggedCounts(in: drill.keyspace, on: node)
-        try await console.execute("DROP KEYSPACE IF EXISTS \(drill.keyspace)")
+        try await site.audit(workload, at: [.all])
+        site.violations += workload.violations()
+        try await loseUnloggedCounts(in: workload.keyspace, on: node)
+        try await console.execute("DROP KEYSPACE IF EXISTS \(workload.keyspace)")
     }
 
     /// Enables the commit log and kills a counter leader. Its next updates must not erase the counts that it has lost.
     ///
     /// There are no faults meanwhile, because the other replicas have those counts only in memory.
     private func loseUnloggedCounts(in keyspace: String, on node: Int) async throws {
-        let drill: CounterWorkload = CounterWorkload(site.clock, keyspace: keyspace)
+        let workload: CounterWorkload = CounterWorkload(site.clock, keyspace: keyspace)
         func perform(_ action: CounterAction) async throws {
             // Several partitions, because the node leads only those that it replicates.
             for key in 0..<6 {
                 try await console.wait(until: "the counters of \(keyspace) answer at ALL") {
-                    let isDone: Bool = await drill.perform(action, on: key, site.client, at: node, level: .all)
+                    let isDone: Bool = await workload.perform(action, on: key, site.client, at: node, level: .all)
                     return isDone ? nil : "\(action) fails for counter \(key)"
                 }
             }
         }
-        for statement in drill.schema { try await console.execute(statement) }
+        for statement in workload.schema { try await console.execute(statement) }
         try await console.waitForStableRing()
         try await perform(.add(1_000))
         try await console.execute("ALTER KEYSPACE \(keyspace) WITH durable_writes = true")
@@ -234,6 +234,6 @@ struct StorageActions {
         try await console.waitForStableRing()
         try await perform(.add(1))
         try await perform(.read)
-        site.violations += drill.violations()
+        site.violations += workload.violations()
     }
 }

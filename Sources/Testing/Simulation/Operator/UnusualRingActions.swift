@@ -39,21 +39,21 @@ struct UnusualRingActions {
     }
 
     private func abort(
-        _ path: String, _ parameters: [(String, String)], at driver: Int, of subject: (node: Int, id: UUID),
+        _ path: String, _ parameters: [(String, String)], at coordinator: Int, of subject: (node: Int, id: UUID),
         behindReplication: Bool = false
     ) async throws {
         try await console.underFaults {
             if behindReplication { try await ring.changeOneFactor() }
-            console.note("\(path) for node\(subject.node + 1): \(await ring.begin(path, parameters, at: driver))")
+            console.note("\(path) for node\(subject.node + 1): \(await ring.begin(path, parameters, at: coordinator))")
             await console.sleep(milliseconds: site.generator.below(8 << site.generator.below(8)))
-            console.note("abort: \(await ring.begin("/ring/abort", [("node", "\(subject.id)")], at: driver))")
+            console.note("abort: \(await ring.begin("/ring/abort", [("node", "\(subject.id)")], at: coordinator))")
         }
         // A command with an unknown outcome may still be in flight.
         await console.sleep(milliseconds: OperatorConsole.drainMilliseconds)
         try await console.wait(until: "the change ends") {
             // Only its coordinator knows of a change that is waiting to start.
-            let isDriving: Bool = driver == subject.node && !ring.hasLeft(subject.id)
-            for node in site.cluster.present where node != subject.node || isDriving {
+            let isCoordinating: Bool = coordinator == subject.node && !ring.hasLeft(subject.id)
+            for node in site.cluster.present where node != subject.node || isCoordinating {
                 if let change = try await console.ringChanges(at: node).first { return "\(change)" }
             }
             return nil

@@ -51,32 +51,32 @@ package final class BackupRun: @unchecked Sendable {
     }
 
     static func settings(_ seed: UInt64, _ options: RunOptions) -> [String: String] {
-        let own: [String: String] = ["num_tokens": "4", "backup_destinations": "s3://\(BackupSession.bucket)"]
-        return SimulationRun.settings(seed).merging(own) { $1 }.merging(options.settings) { $1 }
+        let backupSettings: [String: String] = ["num_tokens": "4", "backup_destinations": "s3://\(BackupSession.bucket)"]
+        return SimulationRun.settings(seed).merging(backupSettings) { $1 }.merging(options.settings) { $1 }
     }
 
     /// Executes the run and returns its report.
     package func report() -> RunReport {
-        let other: BackupSession = recovery.session
+        let recoverySession: BackupSession = recovery.session
         do {
             let limit: Duration = .milliseconds(options.lengthMilliseconds) + .seconds(1_000)
             try cluster.run(timeLimit: limit) { [self] _ in try await run() }
             if violations.isEmpty {
-                try other.cluster.run(timeLimit: limit * 2) { [self] _ in
+                try recoverySession.cluster.run(timeLimit: limit * 2) { [self] _ in
                     try await recovery.run(copies, after: clock.nanoseconds)
                 }
             }
         } catch { record(error) }
-        let nodes: [SimulatedNode] = options.keepsLines ? cluster.nodes + other.cluster.nodes : []
+        let nodes: [SimulatedNode] = options.keepsLines ? cluster.nodes + recoverySession.cluster.nodes : []
         let nodeLines: [String] = nodes.flatMap { node in node.logLines.map { "\(node.machine.name): \($0)" } }
         var report: RunReport = RunReport(
             seed: cluster.world.seed, shape: plan.shape, work: [.rows, .counters], operationCount: clock.operationCount,
             plan: plan.faults, violations: violations, undecided: [],
-            trace: cluster.world.traceHash ^ cluster.clients.record.hash ^ other.cluster.world.traceHash,
-            lines: clock.lines + other.clock.lines + nodeLines, nanoseconds: clock.nanoseconds)
+            trace: cluster.world.traceHash ^ cluster.clients.record.hash ^ recoverySession.cluster.world.traceHash,
+            lines: clock.lines + recoverySession.clock.lines + nodeLines, nanoseconds: clock.nanoseconds)
         let succeeded: [RestoreTrial] = (trials + recovery.trials).filter(\.hasSucceeded)
         report.restoreCounts = (succeeded.count { !$0.point.isTime }, succeeded.count { $0.point.isTime })
-        report.journal = console.journal + other.console.journal
+        report.journal = console.journal + recoverySession.console.journal
         return report
     }
 
@@ -158,9 +158,9 @@ package final class BackupRun: @unchecked Sendable {
     private func backUpOrDrop(_ session: BackupSession) async throws {
         await session.client.sleep(4_000)
         if areFaultsOver { return }
-        let copied: Int64 = nowMilliseconds - Int64(BackupRunPlan.copySeconds * 1_000)
+        let lastCopyMilliseconds: Int64 = nowMilliseconds - Int64(BackupRunPlan.copySeconds * 1_000)
         if generator.oneIn(2),
-            let id = try await session.listing().first(where: { $0.id != nil && $0.milliseconds.upperBound < copied })?
+            let id = try await session.listing().first(where: { $0.id != nil && $0.milliseconds.upperBound < lastCopyMilliseconds })?
                 .id
         {
             _ = try await session.submit("DROP BACKUP '\(id)' IN \(BackupSession.url)")
@@ -171,7 +171,7 @@ package final class BackupRun: @unchecked Sendable {
 
     /// - Returns: nil unless the backup is known to have succeeded.
     private func backUp(_ session: BackupSession, isCancelled: Bool = false) async throws -> RestorePoint? {
-        let sent: Int64 = nowMilliseconds
+        let sentMilliseconds: Int64 = nowMilliseconds
         let statement: String =
             "BACKUP KEYSPACE sim TO \(BackupSession.url) WITH detached = true AND incremental = \(!generator.oneIn(4))"
         guard let id = try await session.submit(statement) else { return nil }
@@ -181,12 +181,12 @@ package final class BackupRun: @unchecked Sendable {
         }
         guard try await session.outcome(of: id)?.hasSucceeded == true else { return nil }
         // Restores are checked against the listed times, so these are checked against the client's.
-        let seen: RestorePoint = .backup(id, milliseconds: sent...nowMilliseconds)
+        let observedPoint: RestorePoint = .backup(id, milliseconds: sentMilliseconds...nowMilliseconds)
         let listed: ClosedRange<Int64>? = try await session.listing().first { $0.id == id }?.milliseconds
         if listed == nil, plan.truncatesReads { return nil }
         guard let listed,
-            [listed.lowerBound, listed.upperBound].allSatisfy({ seen.microseconds.contains($0 * 1_000) })
-        else { throw session.failure(.listedBackupIsIntact, "\(seen)", "it is not listed, or with other times") }
+            [listed.lowerBound, listed.upperBound].allSatisfy({ observedPoint.microseconds.contains($0 * 1_000) })
+        else { throw session.failure(.listedBackupIsIntact, "\(observedPoint)", "it is not listed, or with other times") }
         return .backup(id, milliseconds: listed)
     }
 

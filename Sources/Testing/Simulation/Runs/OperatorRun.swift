@@ -61,7 +61,7 @@ package final class OperatorRun: @unchecked Sendable {
         let violations: [Violation] = site.traffic.violations + site.violations
         var report = RunReport(
             seed: cluster.world.seed,
-            shape: ClusterShape(locations: locations, factors: factors, knowsDatacenters: true),
+            shape: ClusterShape(locations: locations, factors: factors, isDatacenterAware: true),
             work: plan.workloads, operationCount: site.clock.operationCount, plan: FaultPlan(console.faults),
             violations: violations, undecided: site.traffic.all.flatMap(\.undecided),
             trace: cluster.world.traceHash ^ cluster.clients.record.hash,

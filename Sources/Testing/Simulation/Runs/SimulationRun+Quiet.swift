@@ -7,13 +7,13 @@ import SimulatedHost
 extension SimulationRun {
     /// Longer than it takes to detect that a node is back and to deliver its hints.
     private static let hintMilliseconds = 20_000
-    private static let tryCount = 40
+    private static let attemptLimit = 40
     /// More attempts for ring changes, because a permanently dead node takes a while to be marked as down.
     private static let ringAttemptLimit = 240
 
     func settle() async {
         driver.heal()
-        if let mover, await !untilDone("the ring stands still", tries: SimulationRun.ringAttemptLimit, { mover.isSettled })
+        if let mover, await !retryUntil("the ring stands still", attemptCount: SimulationRun.ringAttemptLimit, { mover.isSettled })
         {
             return
         }
@@ -25,18 +25,18 @@ extension SimulationRun {
         // a hint is not delivered to a node that takes over from its target.
         if !plan.terminatesNodes, cluster.nodes.count > 1, mover == nil {
             for rows in rows {
-                guard await untilDone("replicas answer", { await self.readReplicas(of: rows) }) else { return }
+                guard await retryUntil("replicas answer", { await self.readReplicas(of: rows) }) else { return }
                 violations += rows.violations()
             }
             if !violations.isEmpty { return }
         }
         for rows in rows {
-            guard await untilDone("all replicas answer reads at ALL", { await rows.repair(client) }) else { return }
+            guard await retryUntil("all replicas answer reads at ALL", { await rows.repair(client) }) else { return }
         }
         for workload in workloads {
-            guard await untilDone("everything can be read", { await workload.finalRead(client) }) else { return }
+            guard await retryUntil("everything can be read", { await workload.finalRead(client) }) else { return }
         }
-        for rows in rows { _ = await untilDone("replicas answer", { await self.readReplicas(of: rows) }) }
+        for rows in rows { _ = await retryUntil("replicas answer", { await self.readReplicas(of: rows) }) }
     }
 
     private func waitForNodes() async -> Bool {
@@ -53,16 +53,16 @@ extension SimulationRun {
         return false
     }
 
-    private func untilDone(
-        _ what: String, tries: Int = SimulationRun.tryCount, _ body: () async -> Bool
+    private func retryUntil(
+        _ goal: String, attemptCount: Int = SimulationRun.attemptLimit, _ body: () async -> Bool
     ) async -> Bool {
-        for _ in 0..<tries {
+        for _ in 0..<attemptCount {
             if await body() { return true }
             await sleep(milliseconds: 500)
         }
         violations.append(
             Violation(
-                .clusterRecovers, subject: "cluster", reason: "it is not so that \(what)",
+                .clusterRecovers, subject: "cluster", reason: "it is not so that \(goal)",
                 history: Array(clock.lines.suffix(5))))
         return false
     }

@@ -68,7 +68,7 @@ package final class SimulationRun: @unchecked Sendable {
         var settings: [String: String] = SimulationRun.settings(seed)
         if options.nodeCount == nil, options.layout == nil {
             if options.spareCount == nil, choices.oneIn(3) { spareCount = 1 + choices.below(2) }
-            if choices.oneIn(4) { settings.merge(SimulationRun.repairing) { $1 } }
+            if choices.oneIn(4) { settings.merge(SimulationRun.continuousRepairSettings) { $1 } }
         }
         let shape = ClusterShape.drawn(
             &choices, nodeCount: nodeCount, spareCount: spareCount, isFixed: options.nodeCount != nil,
@@ -140,12 +140,12 @@ package final class SimulationRun: @unchecked Sendable {
         case .access: return AccessWorkload(clock, cluster, settlingMilliseconds: settling + 3_000)
         case .cancels: return CancelWorkload(clock, cluster)
         case .metrics: return MetricHistoryWorkload(clock, cluster, driver)
-        case .changes: return ChangeWorkload(clock, cluster, hasRightClocks: plan.hasCorrectClocks)
+        case .changes: return ChangeWorkload(clock, cluster, hasCorrectClocks: plan.hasCorrectClocks)
         }
     }
 
     /// The settings for runs with continuous repair.
-    private static let repairing: [String: String] = [
+    private static let continuousRepairSettings: [String: String] = [
         "continuous_repair": "true", "continuous_repair_window": "30s", "repair_throughput": "0MiB/s",
     ]
 
@@ -201,10 +201,10 @@ package final class SimulationRun: @unchecked Sendable {
                     inner.addTask { await self.driver.run(self.plan) }
                     inner.addTask { await self.sleep(milliseconds: self.options.lengthMilliseconds) }
                     // The clients continue until both the faults and the configured duration have ended.
-                    var left: Int = 2
+                    var remainingTaskCount: Int = 2
                     for await _ in inner {
-                        left -= 1
-                        if left == 0 { isStopping = true }
+                        remainingTaskCount -= 1
+                        if remainingTaskCount == 0 { isStopping = true }
                     }
                 }
                 await settle()
@@ -223,13 +223,13 @@ package final class SimulationRun: @unchecked Sendable {
         _ = try await connection.query("CREATE KEYSPACE sim WITH replication = \(shape.replication)")
         _ = try await connection.query("USE sim")
         for statement in workloads.flatMap(\.schema) { _ = try await connection.query(statement) }
-        let found = try await connection.query("SELECT id FROM system_schema.tables WHERE keyspace_name = 'sim'")
+        let tableIDs = try await connection.query("SELECT id FROM system_schema.tables WHERE keyspace_name = 'sim'")
         schema?.busyTables = workloads.flatMap(\.schema).compactMap { statement in
             let words: [Substring] = statement.split(separator: " ")
             guard statement.hasPrefix("CREATE TABLE "), words.count > 2 else { return nil }
             return words[2].hasPrefix("sim.") ? String(words[2]) : "sim.\(words[2])"
         }
-        for row in found.rows { if let id = try row[0, as: UUID.self] { driver.tables.append(id) } }
+        for row in tableIDs.rows { if let id = try row[0, as: UUID.self] { driver.tables.append(id) } }
         connection.close()
     }
 

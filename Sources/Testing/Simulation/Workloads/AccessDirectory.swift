@@ -40,27 +40,27 @@ struct AccessDirectory: Sendable {
         let user: String = AccessDirectory.users[generator.below(AccessDirectory.users.count)]
         let group: String = AccessDirectory.groups[generator.below(AccessDirectory.groups.count)]
         let role: String = generator.oneIn(2) ? user : group
-        let right: AccessPermission = AccessDirectory.permissions[generator.below(AccessDirectory.permissions.count)]
+        let permission: AccessPermission = AccessDirectory.permissions[generator.below(AccessDirectory.permissions.count)]
         let draw: Int = generator.below(20)
         // Restore dropped and disabled roles quickly, or users would have nothing to do.
         if !holds(.exists(role)) { return create(role) }
         if role == user, !holds(.mayLogIn(user)) { return setLogin(of: user) }
         switch draw {
-        case 0..<10: return toggle(right, of: role)
+        case 0..<10: return toggle(permission, of: role)
         case 10..<13 where holds(.exists(user)) && holds(.exists(group)): return toggle(user, in: group)
         case 13..<15 where role == user: return setLogin(of: user)
         case 15..<17 where role == user: return setPassword(of: user)
         case 17 where role == user: return setSuperuser(user)
         case 18: return drop(role)
-        default: return toggle(right, of: role)
+        default: return toggle(permission, of: role)
         }
     }
 
     private func holds(_ fact: AccessFact) -> Bool { facts[fact] == 1 }
 
-    private func toggle(_ right: AccessPermission, of role: String) -> AccessStatement {
-        let fact = AccessFact.permission(role, right)
-        let privilege: String = (right.isWrite ? "MODIFY" : "SELECT") + " ON sim.\(right.table)"
+    private func toggle(_ permission: AccessPermission, of role: String) -> AccessStatement {
+        let fact = AccessFact.permission(role, permission)
+        let privilege: String = (permission.isWrite ? "MODIFY" : "SELECT") + " ON sim.\(permission.table)"
         return holds(fact)
             ? AccessStatement("REVOKE \(privilege) FROM \(role)", [fact: 0], isRestricting: true)
             : AccessStatement("GRANT \(privilege) TO \(role)", [fact: 1], isRestricting: false)
@@ -116,7 +116,7 @@ struct AccessDirectory: Sendable {
         var effects: [AccessFact: Int] = [
             .exists(role): 0, .mayLogIn(role): 0, .isSuperuser(role): 0, .password(role): -1,
         ]
-        for right in AccessDirectory.permissions { effects[.permission(role, right)] = 0 }
+        for permission in AccessDirectory.permissions { effects[.permission(role, permission)] = 0 }
         for user in AccessDirectory.users {
             for group in AccessDirectory.groups where user == role || group == role {
                 effects[.member(user, of: group)] = 0

@@ -17,7 +17,7 @@ package final class AccessWorkload: Workload, @unchecked Sendable {
     private let settlingMilliseconds: Int
     private var directory = AccessDirectory()
     private let initial: AccessDirectory
-    private var hasAsked = false
+    private var hasStartedFinalLogins = false
 
     /// - Parameter settlingMilliseconds: how long a request that its client has abandoned may still be in flight.
     package init(_ clock: HistoryClock, _ cluster: SimulatedCluster, settlingMilliseconds: Int) {
@@ -36,26 +36,26 @@ package final class AccessWorkload: Workload, @unchecked Sendable {
         let present: [Int] = cluster.present
         let node: Int = present[client.generator.below(present.count)]
         let user: String = AccessDirectory.users[client.generator.below(AccessDirectory.users.count)]
-        let right: AccessPermission = AccessDirectory.permissions[
+        let permission: AccessPermission = AccessDirectory.permissions[
             client.generator.below(AccessDirectory.permissions.count)]
         let variant: Int = client.generator.below(5)
-        if client.generator.oneIn(8) { logIn(user, at: node, client, stays: false) }
-        if await sessions.use(right, user, at: node, client, variant: variant) { return }
-        if directory.admits(user) || client.generator.oneIn(10) { logIn(user, at: node, client, stays: true) }
+        if client.generator.oneIn(8) { logIn(user, at: node, client, keepsConnection: false) }
+        if await sessions.use(permission, user, at: node, client, variant: variant) { return }
+        if directory.admits(user) || client.generator.oneIn(10) { logIn(user, at: node, client, keepsConnection: true) }
     }
 
     package func finalRead(_ client: WorkloadClient) async -> Bool {
-        guard hasAsked else {
-            hasAsked = true
+        guard hasStartedFinalLogins else {
+            hasStartedFinalLogins = true
             for node in cluster.present {
-                for user in AccessDirectory.users { logIn(user, at: node, client, stays: true) }
+                for user in AccessDirectory.users { logIn(user, at: node, client, keepsConnection: true) }
             }
             return false
         }
         guard sessions.isQuiet else { return false }
         for node in cluster.present {
             for user in AccessDirectory.users {
-                for right in AccessDirectory.permissions { await sessions.use(right, user, at: node, client, variant: 2) }
+                for permission in AccessDirectory.permissions { await sessions.use(permission, user, at: node, client, variant: 2) }
             }
         }
         sessions.close()
@@ -70,10 +70,10 @@ package final class AccessWorkload: Workload, @unchecked Sendable {
     }
 
     /// Logs in, usually with the newest password and occasionally with an older one.
-    private func logIn(_ user: String, at node: Int, _ client: WorkloadClient, stays: Bool) {
+    private func logIn(_ user: String, at node: Int, _ client: WorkloadClient, keepsConnection: Bool) {
         var password: Int = directory.password(of: user)
         if password < 1 || client.generator.oneIn(6) { password = 1 + client.generator.below(max(1, password)) }
-        sessions.logIn(user, password: password, at: node, client: client.number, stays: stays)
+        sessions.logIn(user, password: password, at: node, client: client.number, keepsConnection: keepsConnection)
     }
 
     private func administer(_ client: WorkloadClient) async {

@@ -119,15 +119,15 @@ package final class BatchWorkload: Workload, @unchecked Sendable {
                 ))
         }
         for partition in removed?.partitions ?? [] {
-            let gone: Int = removed?.number ?? 0
+            let deletedBatchNumber: Int = removed?.number ?? 0
             tickets.append(
                 recorder.begin(
-                    BatchWorkload.key(gone, partition), .delete(timestamp: timestamp), client: client.number,
+                    BatchWorkload.key(deletedBatchNumber, partition), .delete(timestamp: timestamp), client: client.number,
                     node: node + 1))
             statements.append(
                 (
                     "DELETE FROM sim.batched WHERE p = ? AND b = ?",
-                    [Int32(truncatingIfNeeded: partition), Int32(truncatingIfNeeded: gone)]
+                    [Int32(truncatingIfNeeded: partition), Int32(truncatingIfNeeded: deletedBatchNumber)]
                 ))
         }
         var options = QueryOptions(consistency: .quorum)

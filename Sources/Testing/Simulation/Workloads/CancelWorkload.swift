@@ -12,7 +12,7 @@ final class CancelWorkload: Workload, @unchecked Sendable {
     private var isFilled: Bool = false
     /// The ID of a finished read. Canceling it again must not affect another read.
     private var staleID: UUID = UUID(high: 0, low: 0)
-    private var found: [Violation] = []
+    private var reportedViolations: [Violation] = []
 
     private static let view: String = "system_views.running_statements"
     private static let keys: [Int64] = Array(1...12)
@@ -42,7 +42,7 @@ final class CancelWorkload: Workload, @unchecked Sendable {
 
         async let pending: CancelChecker.Read = read(text, client, node)
         await client.sleep(exactly: .microseconds(1 + client.generator.below(300)))
-        let id: UUID? = await listed(client, node)?.first { $0.text == text }?.id
+        let id: UUID? = await runningStatements(client, node)?.first { $0.text == text }?.id
         var cancellation: CancelChecker.Cancellation = .notSent
         if let id { cancellation = await cancel(id, client, node) }
         let outcome: CancelChecker.Read = await pending
@@ -59,7 +59,7 @@ final class CancelWorkload: Workload, @unchecked Sendable {
     /// Checks that no read is still running, because all have exceeded their timeout by now.
     func finalRead(_ client: WorkloadClient) async -> Bool {
         for node in cluster.present {
-            guard let texts: [String] = await listed(client, node)?.map(\.text) else { return false }
+            guard let texts: [String] = await runningStatements(client, node)?.map(\.text) else { return false }
             if texts.contains(where: { $0.contains("FROM sim.cancels") }) {
                 note(
                     Violation(
@@ -69,10 +69,10 @@ final class CancelWorkload: Workload, @unchecked Sendable {
         return true
     }
 
-    func violations() -> [Violation] { found }
+    func violations() -> [Violation] { reportedViolations }
 
     private func note(_ violation: Violation) {
-        if !found.contains(where: { $0.rule == violation.rule }) { found.append(violation) }
+        if !reportedViolations.contains(where: { $0.rule == violation.rule }) { reportedViolations.append(violation) }
     }
 
     private func read(_ text: String, _ client: WorkloadClient, _ node: Int) async -> CancelChecker.Read {
@@ -83,7 +83,7 @@ final class CancelWorkload: Workload, @unchecked Sendable {
         }
     }
 
-    private func listed(_ client: WorkloadClient, _ node: Int) async -> [(id: UUID, text: String)]? {
+    private func runningStatements(_ client: WorkloadClient, _ node: Int) async -> [(id: UUID, text: String)]? {
         let select: String = "SELECT id, statement FROM \(Self.view)"
         guard case .done(let result) = await client.send(select, [], QueryOptions(), to: node) else { return nil }
         return result.rows.compactMap { row in

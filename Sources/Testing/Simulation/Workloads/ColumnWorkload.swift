@@ -46,11 +46,11 @@ package final class ColumnWorkload: Workload, @unchecked Sendable {
 
     package func violations() -> [Violation] {
         let checker = ColumnChecker(propagationMilliseconds: propagationMilliseconds)
-        return recorder.keys.compactMap { place in
-            let column: Int = place % columns.count
+        return recorder.keys.compactMap { cellKey in
+            let column: Int = cellKey % columns.count
             return checker.violation(
-                recorder.history(of: place), drops: drops[column] ?? [],
-                of: "column x\(column) of row \(place / columns.count)")
+                recorder.history(of: cellKey), drops: drops[column] ?? [],
+                of: "column x\(column) of row \(cellKey / columns.count)")
         }
     }
 
@@ -96,9 +96,9 @@ package final class ColumnWorkload: Workload, @unchecked Sendable {
         }
         var options = QueryOptions(consistency: .quorum)
         options.timestamp = timestamp
-        let marks: String = names.map { _ in "?" }.joined(separator: ", ")
+        let markers: String = names.map { _ in "?" }.joined(separator: ", ")
         let answer = await client.send(
-            "INSERT INTO sim.altered (\(names.joined(separator: ", "))) VALUES (\(marks))", values, options, to: node)
+            "INSERT INTO sim.altered (\(names.joined(separator: ", "))) VALUES (\(markers))", values, options, to: node)
         recorder.settle(tickets, answer, .acknowledged)
     }
 

@@ -12,7 +12,7 @@ package final class ConditionalWorkload: Workload, @unchecked Sendable {
 
     private let recorder: HistoryRecorder<ConditionalRegister.Action, ConditionalRegister.Result>
     /// The registers currently in use.
-    private var present: [Int]
+    private var activeKeys: [Int]
     private let operationLimit: Int
     private let shape: ClusterShape
     /// The value that any client last saw in each register, so that conditions sometimes hold.
@@ -27,17 +27,17 @@ package final class ConditionalWorkload: Workload, @unchecked Sendable {
     package init(_ clock: HistoryClock, _ shape: ClusterShape, keyCount: Int = 4, operationLimit: Int = 120) {
         self.shape = shape
         self.recorder = HistoryRecorder("register", clock)
-        self.present = Array(0..<keyCount)
+        self.activeKeys = Array(0..<keyCount)
         self.operationLimit = operationLimit
     }
 
     package var schema: [String] { ["CREATE TABLE registers (k int PRIMARY KEY, v bigint)"] }
 
     package func act(_ client: WorkloadClient) async {
-        let slot: Int = client.generator.below(present.count)
-        if recorder.history(of: present[slot]).count >= operationLimit { present[slot] = (present.max() ?? 0) + 1 }
-        let key: Int = present[slot]
-        let known: Int64? = lastSeen[key]
+        let slot: Int = client.generator.below(activeKeys.count)
+        if recorder.history(of: activeKeys[slot]).count >= operationLimit { activeKeys[slot] = (activeKeys.max() ?? 0) + 1 }
+        let key: Int = activeKeys[slot]
+        let lastSeenValue: Int64? = lastSeen[key]
         let action: Register.Action
         switch client.generator.below(10) {
         case 0...2: action = .read
@@ -45,7 +45,7 @@ package final class ConditionalWorkload: Workload, @unchecked Sendable {
         case 4: action = .insertIfNotExists(freshValue())
         default:
             let new: Int64 = freshValue()
-            action = known.map { .compareAndSet(expected: $0, new: new) } ?? .insertIfNotExists(new)
+            action = lastSeenValue.map { .compareAndSet(expected: $0, new: new) } ?? .insertIfNotExists(new)
         }
         await perform(action, on: key, client)
     }

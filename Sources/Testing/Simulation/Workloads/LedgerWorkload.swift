@@ -11,7 +11,7 @@ import Primitives
 ///
 /// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 final class LedgerWorkload: Workload, @unchecked Sendable {
-    typealias Reach = LedgerChecker.Reach
+    typealias Level = LedgerChecker.Level
 
     /// What a wipe removes.
     enum Extent {
@@ -34,7 +34,7 @@ final class LedgerWorkload: Workload, @unchecked Sendable {
     private var deletable: [Int] = []
     private var rowCount = 0
     /// The first violation of each rule at each consistency level.
-    private var found: [(reach: Reach, violation: Violation)] = []
+    private var reportedViolations: [(level: Level, violation: Violation)] = []
 
     init(_ clock: HistoryClock, keyspace: String) {
         self.clock = clock
@@ -52,12 +52,12 @@ final class LedgerWorkload: Workload, @unchecked Sendable {
     }
 
     func act(_ client: WorkloadClient) async {
-        let reach: Reach = client.generator.oneIn(3) ? .all : .quorum
+        let level: Level = client.generator.oneIn(3) ? .all : .quorum
         let node: Int = client.nextNode()
         switch client.generator.below(20) {
-        case 0..<10: await insert(reach, at: node, client)
+        case 0..<10: await insert(level, at: node, client)
         case 10..<12: await insert(.quorum, at: node, isConditional: true, client)
-        case 12..<18: await delete(reach, at: node, client)
+        case 12..<18: await delete(level, at: node, client)
         case 18: _ = await scan(.one, at: node, client)
         default: _ = await scan(.quorum, at: node, client)
         }
@@ -65,32 +65,32 @@ final class LedgerWorkload: Workload, @unchecked Sendable {
 
     func finalRead(_ client: WorkloadClient) async -> Bool { await scan(.all, at: client.nextNode(), client) == nil }
 
-    func violations() -> [Violation] { found.map(\.violation) }
+    func violations() -> [Violation] { reportedViolations.map(\.violation) }
 
     // MARK: Requests
 
-    func insert(_ reach: Reach, at node: Int, isConditional: Bool = false, _ client: WorkloadClient) async {
+    func insert(_ level: Level, at node: Int, isConditional: Bool = false, _ client: WorkloadClient) async {
         rowCount += 1
         let row: Int = rowCount
-        update { $0.beginInsert(row, reach, at: $1) }
+        update { $0.beginInsert(row, level, at: $1) }
         let text: String =
             "INSERT INTO \(table) (k, extra, note) VALUES (?, ?, {a: ?})" + (isConditional ? " IF NOT EXISTS" : "")
         let key = Int32(truncatingIfNeeded: row)
-        guard await send(text, [key, key, key], "insert \(row)", reach, node, client) else { return }
+        guard await send(text, [key, key, key], "insert \(row)", level, node, client) else { return }
         let now: Moment = clock.now
         rows.acknowledgeInsert(row, at: now)
         if !isCutOffFromColumnDrop(node) { column.acknowledgeInsert(row, at: now) }
-        if reach.intersects(.quorum) { deletable.append(row) }
+        if level.intersects(.quorum) { deletable.append(row) }
     }
 
-    func delete(_ reach: Reach, at node: Int, _ client: WorkloadClient) async {
+    func delete(_ level: Level, at node: Int, _ client: WorkloadClient) async {
         guard !deletable.isEmpty else { return }
         // Recent rows are the ones that hints and Paxos state still hold.
         let choiceCount: Int = client.generator.oneIn(2) ? min(10, deletable.count) : deletable.count
         let row: Int = deletable.remove(at: deletable.count - 1 - client.generator.below(choiceCount))
-        update { $0.beginDeletion(row, reach, at: $1) }
+        update { $0.beginDeletion(row, level, at: $1) }
         let key = Int32(truncatingIfNeeded: row)
-        guard await send("DELETE FROM \(table) WHERE k = ?", [key], "delete \(row)", reach, node, client) else {
+        guard await send("DELETE FROM \(table) WHERE k = ?", [key], "delete \(row)", level, node, client) else {
             return
         }
         update { $0.acknowledgeDeletion(row, at: $1) }
@@ -99,10 +99,10 @@ final class LedgerWorkload: Workload, @unchecked Sendable {
     /// Reads the entire table and checks the result.
     ///
     /// - Returns: the reason that the read failed, or nil if it succeeded.
-    func scan(_ reach: Reach, at node: Int, _ client: WorkloadClient) async -> String? {
+    func scan(_ level: Level, at node: Int, _ client: WorkloadClient) async -> String? {
         _ = clock.nextOperation()
         let start: Moment = clock.now
-        var options: QueryOptions = LedgerWorkload.options(reach)
+        var options: QueryOptions = LedgerWorkload.options(level)
         options.pageSize = nil
         switch await client.send("SELECT k, extra, note.a FROM \(table)", [], options, to: node, isPrepared: false) {
         case .refused(let reason), .unknown(let reason): return "node\(node + 1): \(reason)"
@@ -115,15 +115,15 @@ final class LedgerWorkload: Workload, @unchecked Sendable {
                 present.insert((try? row[2, as: Int32.self]) == key ? Int(key) : -Int(key))
                 if let extra = try? row[1, as: Int32.self] { withColumn.insert(extra == key ? Int(key) : -Int(key)) }
             }
-            clock.note("\(table) scan at \(reach.name) on node\(node + 1): \(present.count) rows")
+            clock.note("\(table) scan at \(level.name) on node\(node + 1): \(present.count) rows")
             let subject = "\(table) on node\(node + 1)"
-            var wrong: [Violation] = rows.violations(present, scannedAt: reach, from: start, subject: subject)
-            if wrong.isEmpty {
-                wrong = column.violations(withColumn, scannedAt: reach, from: start, subject: "extra of " + subject)
+            var scanViolations: [Violation] = rows.violations(present, scannedAt: level, from: start, subject: subject)
+            if scanViolations.isEmpty {
+                scanViolations = column.violations(withColumn, scannedAt: level, from: start, subject: "extra of " + subject)
             }
-            for violation in wrong
-            where !found.contains(where: { $0.reach == reach && $0.violation.rule == violation.rule }) {
-                found.append((reach, violation))
+            for violation in scanViolations
+            where !reportedViolations.contains(where: { $0.level == level && $0.violation.rule == violation.rule }) {
+                reportedViolations.append((level, violation))
             }
             return nil
         }
@@ -149,13 +149,13 @@ final class LedgerWorkload: Workload, @unchecked Sendable {
 
     /// - Returns: whether the change was acknowledged.
     private func send(
-        _ text: String, _ values: [(any CQLEncodable)?], _ description: String, _ reach: Reach, _ node: Int,
+        _ text: String, _ values: [(any CQLEncodable)?], _ description: String, _ level: Level, _ node: Int,
         _ client: WorkloadClient
     ) async -> Bool {
         _ = clock.nextOperation()
-        let request = "\(table) \(description) at \(reach.name) on node\(node + 1)"
+        let request = "\(table) \(description) at \(level.name) on node\(node + 1)"
         let isPrepared: Bool = !client.generator.oneIn(4)
-        switch await client.send(text, values, LedgerWorkload.options(reach), to: node, isPrepared: isPrepared) {
+        switch await client.send(text, values, LedgerWorkload.options(level), to: node, isPrepared: isPrepared) {
         case .done(let result):
             clock.note("\(request): acknowledged")
             return result.wasApplied ?? true
@@ -165,8 +165,8 @@ final class LedgerWorkload: Workload, @unchecked Sendable {
         }
     }
 
-    private static func options(_ reach: Reach) -> QueryOptions {
-        switch reach {
+    private static func options(_ level: Level) -> QueryOptions {
+        switch level {
         case .any: QueryOptions(consistency: .any)
         case .one: QueryOptions(consistency: .one)
         case .quorum: QueryOptions(consistency: .quorum)

@@ -17,7 +17,7 @@ final class MetricHistoryWorkload: Workload, @unchecked Sendable {
     private let driver: FaultDriver
     private var nextPollNanoseconds: UInt64 = 0
     private var restart: (node: Int, stored: Series, outage: Range<Int>)?
-    private var found: Violation?
+    private var firstViolation: Violation?
 
     private static let pollNanoseconds: UInt64 = 2_000_000_000
     private static let outageMilliseconds: Int = 20_000
@@ -39,8 +39,8 @@ final class MetricHistoryWorkload: Workload, @unchecked Sendable {
         nextPollNanoseconds = clock.nanoseconds + Self.pollNanoseconds
         let queriedNode: Int = client.generator.pick(cluster.present)
         guard let history: JSONValue = await history(at: queriedNode) else { return }
-        for node in cluster.present where found == nil {
-            found = MetricHistoryChecker.violation(
+        for node in cluster.present where firstViolation == nil {
+            firstViolation = MetricHistoryChecker.violation(
                 ofOrder: series(of: node, in: history), of: "node\(node + 1), as node\(queriedNode + 1) shows it")
         }
     }
@@ -54,14 +54,14 @@ final class MetricHistoryWorkload: Workload, @unchecked Sendable {
         guard let (node, stored, outage) = restart, cluster.nodes[node].isUp else { return false }
         await client.sleep(exactly: Self.resumeTime)
         guard let history: JSONValue = await history(at: node) else { return false }
-        if found == nil {
-            found = MetricHistoryChecker.violation(
+        if firstViolation == nil {
+            firstViolation = MetricHistoryChecker.violation(
                 stored: stored, outage: outage, restarted: series(of: node, in: history), of: "node\(node + 1)")
         }
         return true
     }
 
-    func violations() -> [Violation] { found.map { [$0] } ?? [] }
+    func violations() -> [Violation] { firstViolation.map { [$0] } ?? [] }
 
     /// Stops a node, or cuts its power after it has saved. Returns the times for which it can have no samples.
     private func takeDown(_ node: Int, _ client: WorkloadClient) async -> Range<Int> {
@@ -89,12 +89,12 @@ final class MetricHistoryWorkload: Workload, @unchecked Sendable {
 
     private func series(of node: Int, in history: JSONValue) -> Series {
         let address: String = cluster.nodes[node].address.hostText
-        let own: JSONValue = history["nodes"].elements.first { $0["address"].plainText == address } ?? .null
+        let nodeHistory: JSONValue = history["nodes"].elements.first { $0["address"].plainText == address } ?? .null
         let starts: [JSONValue] = history["events"].elements.filter {
-            $0["kind"].plainText == "started" && $0["host_id"] == own["host_id"]
+            $0["kind"].plainText == "started" && $0["host_id"] == nodeHistory["host_id"]
         }
         return Series(
-            samples: own["samples"].elements.map { $0.elements.map(\.integerValue) },
+            samples: nodeHistory["samples"].elements.map { $0.elements.map(\.integerValue) },
             starts: starts.map { $0["time"].integerValue })
     }
 }

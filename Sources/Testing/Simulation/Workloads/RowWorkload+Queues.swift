@@ -5,12 +5,12 @@ import Primitives
 /// Partitions used as queues: rows are inserted and deleted by the hundred, and clients read the first live row. Most
 /// rows that a read encounters are therefore deleted, and some of them have been reinserted in between.
 extension RowWorkload {
-    static let rowsOfQueue = 160
+    static let rowsPerQueue = 160
 
     func actOnQueue(_ partition: Int, _ client: WorkloadClient) async {
-        let row: Int = client.generator.below(rowsOfPartition)
+        let row: Int = client.generator.below(rowsPerPartition)
         switch client.generator.below(12) {
-        case 0: await changeRun(partition, row..<rowsOfPartition, isDeleted: false, client)
+        case 0: await changeRun(partition, row..<rowsPerPartition, isDeleted: false, client)
         case 1..<4: await changeRun(partition, 0..<max(row, 100), isDeleted: true, client)
         case 4: await changeRun(partition, row..<(row + 1), isDeleted: false, client)
         case 5: await changeRun(partition, row..<(row + 1), isDeleted: true, client)
@@ -37,7 +37,7 @@ extension RowWorkload {
     /// Reads the first live row, which also shows that all rows before it are absent.
     private func readFirst(_ partition: Int, _ client: WorkloadClient) async {
         let route: RequestRoute = chooseRoute(client, isRead: true)
-        let tickets = begin((0..<rowsOfPartition).map { key(partition, $0) }, .read, route, client)
+        let tickets = begin((0..<rowsPerPartition).map { key(partition, $0) }, .read, route, client)
         let answer = await client.send(
             nextSelection() + " LIMIT 1", [Int32(truncatingIfNeeded: partition)],
             QueryOptions(consistency: route.level), to: route.node)

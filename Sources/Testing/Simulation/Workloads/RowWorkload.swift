@@ -16,7 +16,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     let timestamps: ClientTimestamps
     private let shape: ClusterShape
     let partitionCount: Int
-    let rowsOfPartition: Int
+    let rowsPerPartition: Int
     let table: String
     /// Whether partitions also have a static row, which is numbered after the regular rows.
     let hasStatic: Bool
@@ -35,7 +35,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     ) {
         self.recorder = HistoryRecorder(hasStatic ? "row beside static" : isQueue ? "row of a queue" : "row", clock)
         self.isQueue = isQueue
-        self.rowsOfPartition = isQueue ? RowWorkload.rowsOfQueue : 4
+        self.rowsPerPartition = isQueue ? RowWorkload.rowsPerQueue : 4
         self.timestamps = ClientTimestamps(clock)
         self.shape = shape
         self.partitionCount = partitionCount
@@ -44,19 +44,19 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     }
 
     package var schema: [String] {
-        let shared: String = hasStatic ? ", s bigint static" : ""
-        return ["CREATE TABLE \(table) (p int, c int, v bigint, pad text\(shared), PRIMARY KEY (p, c))"]
+        let staticColumn: String = hasStatic ? ", s bigint static" : ""
+        return ["CREATE TABLE \(table) (p int, c int, v bigint, pad text\(staticColumn), PRIMARY KEY (p, c))"]
     }
 
     package func act(_ client: WorkloadClient) async {
         let partition: Int = client.generator.below(partitionCount)
         if isQueue { return await actOnQueue(partition, client) }
         if hasStatic, client.generator.oneIn(3) { return await actOnStatic(partition, client) }
-        let row: Int = client.generator.below(rowsOfPartition)
+        let row: Int = client.generator.below(rowsPerPartition)
         switch client.generator.below(100) {
         case 0..<40: await write(partition, row, client)
         case 40..<47: await delete(partition, row...row, client)
-        case 47..<50: await delete(partition, row...(rowsOfPartition - 1), client)
+        case 47..<50: await delete(partition, row...(rowsPerPartition - 1), client)
         case 50..<52: await delete(partition, nil, client)
         case 52..<80: await read(partition, row, client)
         case 80..<90: await scan(partition, pageSize: nil, client)
@@ -103,7 +103,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     /// Records one replica's local contents of a partition, once the cluster is quiet.
     package func note(_ result: QueryResult, of partition: Int, heldBy node: Int) throws {
         let found: [Int: RowResult] = try rows(of: result)
-        for row in 0..<rowsOfPartition + (hasStatic ? 1 : 0) {
+        for row in 0..<rowsPerPartition + (hasStatic ? 1 : 0) {
             let key: Int = key(partition, row)
             finalReadings[key, default: []].append(ReplicaReading(node: node, result: found[key] ?? .absent))
         }
@@ -129,11 +129,11 @@ package final class RowWorkload: Workload, @unchecked Sendable {
         "SELECT p, c, v, writetime(v)\(hasStatic ? ", s, writetime(s)" : "") FROM \(table)"
     }
 
-    func key(_ partition: Int, _ row: Int) -> Int { partition * (rowsOfPartition + 1) + row }
+    func key(_ partition: Int, _ row: Int) -> Int { partition * (rowsPerPartition + 1) + row }
 
     private func name(of key: Int) -> String {
-        let (partition, row): (Int, Int) = key.quotientAndRemainder(dividingBy: rowsOfPartition + 1)
-        return "row \(partition)/\(row == rowsOfPartition ? "static" : "\(row)") of \(table)"
+        let (partition, row): (Int, Int) = key.quotientAndRemainder(dividingBy: rowsPerPartition + 1)
+        return "row \(partition)/\(row == rowsPerPartition ? "static" : "\(row)") of \(table)"
     }
 
     // MARK: Consistency levels
@@ -153,15 +153,15 @@ package final class RowWorkload: Workload, @unchecked Sendable {
 
     func chooseRoute(_ client: WorkloadClient, isRead: Bool) -> RequestRoute {
         let node: Int = client.nextNode()
-        let everywhere = Array(0..<shape.nodeCount)
+        let allNodes = Array(0..<shape.nodeCount)
         guard shape.isDatacenterAware else {
-            return RequestRoute(node: node, nodes: everywhere, level: .quorum, domains: [.cluster])
+            return RequestRoute(node: node, nodes: allNodes, level: .quorum, domains: [.cluster])
         }
         let datacenter: String = shape.locations[node].datacenter
         switch client.generator.below(4) {
-        case 0: return RequestRoute(node: node, nodes: everywhere, level: .quorum, domains: [.cluster])
+        case 0: return RequestRoute(node: node, nodes: allNodes, level: .quorum, domains: [.cluster])
         case 1 where !isRead:
-            return RequestRoute(node: node, nodes: everywhere, level: .eachQuorum, domains: Set(allDomains))
+            return RequestRoute(node: node, nodes: allNodes, level: .eachQuorum, domains: Set(allDomains))
         default:
             return RequestRoute(
                 node: node, nodes: shape.nodes(in: datacenter), level: .localQuorum, domains: [.datacenter(datacenter)])
@@ -203,14 +203,14 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     /// - Parameter rows: the rows to delete, or nil for the entire partition.
     private func delete(_ partition: Int, _ rows: ClosedRange<Int>?, _ client: WorkloadClient) async {
         let timestamp: Int64 = timestamps.next(client)
-        let keys: [Int] = (rows ?? 0...(rowsOfPartition - (hasStatic ? 0 : 1))).map { key(partition, $0) }
+        let keys: [Int] = (rows ?? 0...(rowsPerPartition - (hasStatic ? 0 : 1))).map { key(partition, $0) }
         var text = "DELETE FROM \(table) WHERE p = ?"
         var values: [(any CQLEncodable)?] = [Int32(truncatingIfNeeded: partition)]
         if let rows {
             values.append(Int32(truncatingIfNeeded: rows.lowerBound))
             if rows.count == 1 {
                 text += " AND c = ?"
-            } else if rows.upperBound == rowsOfPartition - 1 {
+            } else if rows.upperBound == rowsPerPartition - 1 {
                 text += " AND c >= ?"
             } else {
                 text += " AND c >= ? AND c <= ?"
@@ -237,30 +237,30 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     /// Changes or reads the static row, or deletes a range of regular rows.
     private func actOnStatic(_ partition: Int, _ client: WorkloadClient) async {
         let p = Int32(truncatingIfNeeded: partition)
-        let own: Int = key(partition, rowsOfPartition)
+        let staticKey: Int = key(partition, rowsPerPartition)
         let value: Int64 = makeUniqueValue()
-        let row: Int = client.generator.below(rowsOfPartition)
+        let row: Int = client.generator.below(rowsPerPartition)
         switch client.generator.below(20) {
         case 0..<5:
             let timestamp: Int64 = timestamps.next(client)
             await change(
-                [own], .write(value: value, timestamp: timestamp), "UPDATE \(table) SET s = ? WHERE p = ?", [value, p],
+                [staticKey], .write(value: value, timestamp: timestamp), "UPDATE \(table) SET s = ? WHERE p = ?", [value, p],
                 timestamp, client)
         case 5..<8:
             let timestamp: Int64 = timestamps.next(client)
             await change(
-                [own, key(partition, row)], .write(value: value, timestamp: timestamp),
+                [staticKey, key(partition, row)], .write(value: value, timestamp: timestamp),
                 "INSERT INTO \(table) (p, c, v, s) VALUES (?, ?, ?, ?)",
                 [p, Int32(truncatingIfNeeded: row), value, value], timestamp, client)
         case 8:
             let timestamp: Int64 = timestamps.next(client)
             await change(
-                [own], .delete(timestamp: timestamp), "DELETE s FROM \(table) WHERE p = ?", [p], timestamp, client)
+                [staticKey], .delete(timestamp: timestamp), "DELETE s FROM \(table) WHERE p = ?", [p], timestamp, client)
         case 9..<11:
-            await delete(partition, row...max(row, client.generator.below(rowsOfPartition)), client)
+            await delete(partition, row...max(row, client.generator.below(rowsPerPartition)), client)
         default:
-            let how: String = client.generator.oneIn(2) ? "DISTINCT p, s, writetime(s)" : "p, s, writetime(s)"
-            await readStatic(partition, "SELECT \(how) FROM \(table) WHERE p = ? LIMIT 1", client)
+            let selection: String = client.generator.oneIn(2) ? "DISTINCT p, s, writetime(s)" : "p, s, writetime(s)"
+            await readStatic(partition, "SELECT \(selection) FROM \(table) WHERE p = ? LIMIT 1", client)
         }
     }
 
@@ -268,7 +268,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
 
     private func readStatic(_ partition: Int, _ text: String, _ client: WorkloadClient) async {
         let route: RequestRoute = chooseRoute(client, isRead: true)
-        let tickets = begin([key(partition, rowsOfPartition)], .read, route, client)
+        let tickets = begin([key(partition, rowsPerPartition)], .read, route, client)
         let answer = await client.send(
             text, [Int32(truncatingIfNeeded: partition)], QueryOptions(consistency: route.level), to: route.node)
         guard case .done(let result) = answer else { return recorder.forget(tickets, answer) }
@@ -304,7 +304,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
         if let requestedLevel {
             route = RequestRoute(node: route.node, nodes: route.nodes, level: requestedLevel, domains: Set(allDomains))
         }
-        let rowCount: Int = rowsOfPartition + (hasStatic ? 1 : 0)
+        let rowCount: Int = rowsPerPartition + (hasStatic ? 1 : 0)
         let keys: [Int] = (partition.map { $0...$0 } ?? 0...(partitionCount - 1)).flatMap { partition in
             (0..<rowCount).map { key(partition, $0) }
         }
@@ -350,7 +350,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
                 throw ClientError.malformedResponse("a row without its key")
             }
             if hasStatic, let value = try row["s", as: Int64.self], let timestamp = try time(of: value, at: 5) {
-                found[key(Int(p), rowsOfPartition)] = .found(value: value, timestamp: timestamp)
+                found[key(Int(p), rowsPerPartition)] = .found(value: value, timestamp: timestamp)
             }
             // A partition with only a static row returns it without a clustering key.
             guard let c = try row["c", as: Int32.self] else {

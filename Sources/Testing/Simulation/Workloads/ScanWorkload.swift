@@ -23,7 +23,7 @@ package final class ScanWorkload: Workload, @unchecked Sendable {
     /// The acknowledged rows that no client has tried to delete, ascending.
     private var deletable: [Int] = []
 
-    private static let rowsOfPartition = 3
+    private static let rowsPerPartition = 3
     /// Keeps scans short.
     private static let rowLimit = 500
 
@@ -134,8 +134,8 @@ package final class ScanWorkload: Workload, @unchecked Sendable {
     }
 
     private static func key(_ row: Int) -> (p: Int32, c: Int32) {
-        let (partition, place): (Int, Int) = row.quotientAndRemainder(dividingBy: rowsOfPartition)
-        return (Int32(truncatingIfNeeded: partition), Int32(truncatingIfNeeded: place))
+        let (partition, clustering): (Int, Int) = row.quotientAndRemainder(dividingBy: rowsPerPartition)
+        return (Int32(truncatingIfNeeded: partition), Int32(truncatingIfNeeded: clustering))
     }
 
     // MARK: Scans
@@ -218,7 +218,7 @@ package final class ScanWorkload: Workload, @unchecked Sendable {
                     guard let p = try? row[0, as: Int32.self], let c = try? row[1, as: Int32.self] else {
                         return .unknown("a row without its key")
                     }
-                    found.append(Int(p) * ScanWorkload.rowsOfPartition + Int(c))
+                    found.append(Int(p) * ScanWorkload.rowsPerPartition + Int(c))
                 }
                 options.pagingState = result.pagingState
             case .refused(let reason): return .refused(reason)

@@ -24,7 +24,7 @@ package final class SchemaWorkload: Workload, @unchecked Sendable {
     package var busyTables: [String] = []
     private var found: [Violation] = []
     /// The schema that each node reports.
-    private var seen: [(node: Int, lines: [String])] = []
+    private var reportedSchemas: [(node: Int, lines: [String])] = []
 
     package init(_ clock: HistoryClock, _ cluster: SimulatedCluster) {
         self.clock = clock
@@ -44,7 +44,7 @@ package final class SchemaWorkload: Workload, @unchecked Sendable {
     }
 
     package func finalRead(_ client: WorkloadClient) async -> Bool {
-        seen = []
+        reportedSchemas = []
         for node in cluster.present {
             var lines: [String] = []
             for text in [
@@ -57,16 +57,16 @@ package final class SchemaWorkload: Workload, @unchecked Sendable {
                     lines.append((0..<row.count).map { row.literal(at: $0) }.joined(separator: " "))
                 }
             }
-            seen.append((node + 1, lines.sorted()))
+            reportedSchemas.append((node + 1, lines.sorted()))
         }
         // The last change reaches all nodes, but not at the same time, so the caller retries until they agree.
-        return seen.allSatisfy { $0.lines == seen[0].lines }
+        return reportedSchemas.allSatisfy { $0.lines == reportedSchemas[0].lines }
     }
 
     package func violations() -> [Violation] {
         var violations: [Violation] = found
-        guard let first = seen.first else { return violations }
-        for (node, lines) in seen where lines != first.lines {
+        guard let first = reportedSchemas.first else { return violations }
+        for (node, lines) in reportedSchemas where lines != first.lines {
             violations.append(
                 Violation(
                     .schemasAgree, subject: "node \(node)", reason: "its schema is not that of node \(first.node)",
@@ -75,8 +75,8 @@ package final class SchemaWorkload: Workload, @unchecked Sendable {
         for number in tables.keys.sorted() {
             guard let table = tables[number], !table.isUncertain else { continue }
             let name = "'t\(number)'"
-            let isThere: Bool = first.lines.contains { $0.hasPrefix(name + " ") }
-            if isThere != table.exists {
+            let isListed: Bool = first.lines.contains { $0.hasPrefix(name + " ") }
+            if isListed != table.exists {
                 let reason: String = table.exists ? "was created and is not there" : "was dropped and is there"
                 violations.append(
                     Violation(.schemasAgree, subject: "table \(name)", reason: reason, history: first.lines))

@@ -34,13 +34,13 @@ package final class TimeWorkload: Workload, @unchecked Sendable {
         lastKey += 1
         let key: Int = lastKey
         let isFromFuture: Bool = client.generator.oneIn(6)
-        let isDecided: Bool = client.generator.oneIn(2)
+        let isConditional: Bool = client.generator.oneIn(2)
         let first: WritePair.Write?
         if isFromFuture {
             first = await write(
                 "INSERT INTO sim.times (v, k) VALUES (1, ?)", key, .sent, client,
                 ahead: TimeWorkload.futureMicroseconds)
-        } else if isDecided {
+        } else if isConditional {
             first = await write("INSERT INTO sim.times (v, k) VALUES (1, ?) IF NOT EXISTS", key, .decided, client)
         } else {
             first = await write("INSERT INTO sim.times (v, k) VALUES (1, ?)", key, .own, client)

@@ -21,7 +21,7 @@ final class TransactionWorkload: Workload, @unchecked Sendable {
     private let clock: HistoryClock
     private let shape: ClusterShape
     private var history: [Transaction] = []
-    private var found: [Violation] = []
+    private var reportedViolations: [Violation] = []
     private var groupCount: Int = 1
     private var isComplete: Bool = false
 
@@ -43,7 +43,7 @@ final class TransactionWorkload: Workload, @unchecked Sendable {
         keys.shuffle(using: &client.generator)
         switch client.generator.below(15) {
         case 0: await transfer(client)
-        case 1: _ = client.generator.oneIn(2) ? await audit(client) : await open(client)
+        case 1: _ = client.generator.oneIn(2) ? await audit(client) : await openAccounts(client)
         case 2:
             let text: String = "UPDATE \(Self.table(keys[0])) SET l = l + ? WHERE k = ? IF unused = null"
             _ = await perform(reading: [], appending: [keys[0]], client) { (text, [[Int64($0)], Self.row(keys[0])]) }
@@ -73,7 +73,7 @@ final class TransactionWorkload: Workload, @unchecked Sendable {
     }
 
     func violations() -> [Violation] {
-        found.prefix(1) + [ListAppendChecker(history).violation(isComplete: isComplete)].compactMap(\.self)
+        reportedViolations.prefix(1) + [ListAppendChecker(history).violation(isComplete: isComplete)].compactMap(\.self)
     }
 
     // MARK: Lists
@@ -133,7 +133,7 @@ final class TransactionWorkload: Workload, @unchecked Sendable {
                 let lists: [Int: [Int]] = Self.lists(reads, in: result)
                 if hasAnswer, lists != history[index].reads {
                     let lines: [String] = [history[index].line, "then \(lists.sorted { $0.key < $1.key })"]
-                    found.append(
+                    reportedViolations.append(
                         Violation(
                             .transactionsApplyOnce, subject: "#\(number)", reason: "a retry differs", history: lines))
                 }
@@ -177,7 +177,7 @@ final class TransactionWorkload: Workload, @unchecked Sendable {
 
     // MARK: Accounts
 
-    private func open(_ client: WorkloadClient) async -> Bool {
+    private func openAccounts(_ client: WorkloadClient) async -> Bool {
         let inserts: [String] = (0..<Self.accountCount).map {
             "INSERT INTO sim.accounts (id, balance) VALUES (\($0), \(Self.openingBalance)); "
         }
@@ -208,12 +208,12 @@ final class TransactionWorkload: Workload, @unchecked Sendable {
         _ = clock.nextOperation()
         guard case .done(let result) = await send((text, []), client) else { return false }
         let balances: [Int] = result.rows.map { Int($0.literal(at: 0)) ?? -1 }
-        let isRight: Bool =
+        let isBalanced: Bool =
             balances.count == Self.accountCount && balances.allSatisfy { $0 >= 0 }
             && balances.reduce(0, +) == Self.accountCount * Self.openingBalance
-        if !balances.isEmpty, !isRight {
+        if !balances.isEmpty, !isBalanced {
             let line: String = "\(balances) at \(clock.nanoseconds / 1_000) µs"
-            found.append(
+            reportedViolations.append(
                 Violation(.transactionsAreAtomic, subject: "accounts", reason: "the total is wrong", history: [line]))
         }
         return true

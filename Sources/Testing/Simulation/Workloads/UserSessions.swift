@@ -38,14 +38,14 @@ final class UserSessions: @unchecked Sendable {
 
     /// Logs a user in. It runs in the background, because the response to a rejected login is delayed.
     ///
-    /// - Parameter stays: whether to keep and use the connection. Otherwise it only tests the login.
-    func logIn(_ user: String, password: Int, at node: Int, client: Int, stays: Bool) {
+    /// - Parameter keepsConnection: whether to keep and use the connection. Otherwise it only tests the login.
+    func logIn(_ user: String, password: Int, at node: Int, client: Int, keepsConnection: Bool) {
         let sessionKey = SessionKey(node: node, user: user)
-        if stays, !pendingLogins.insert(sessionKey).inserted { return }
+        if keepsConnection, !pendingLogins.insert(sessionKey).inserted { return }
         loginCount += 1
         cluster.clients.host.background.run("log in", on: cluster.clients.host.loops[client % 2]) { [self] in
             let connection: CQLConnection? = await connect(sessionKey, password, client)
-            if stays {
+            if keepsConnection {
                 connections[sessionKey] = connection
                 statements[sessionKey] = nil
                 pendingLogins.remove(sessionKey)
@@ -81,7 +81,7 @@ final class UserSessions: @unchecked Sendable {
     /// - Parameter variant: 0 sends the statement as text, 1 sends a write in a batch, and higher values prepare it.
     /// - Returns: whether there was a connection and a response.
     @discardableResult
-    func use(_ right: AccessPermission, _ user: String, at node: Int, _ client: WorkloadClient, variant: Int) async -> Bool
+    func use(_ permission: AccessPermission, _ user: String, at node: Int, _ client: WorkloadClient, variant: Int) async -> Bool
     {
         let sessionKey = SessionKey(node: node, user: user)
         guard let connection = connections[sessionKey], connection.isOpen else {
@@ -90,21 +90,21 @@ final class UserSessions: @unchecked Sendable {
         }
         let key = Int32(truncatingIfNeeded: client.generator.below(keyCount))
         let text: String =
-            right.isWrite
-            ? "INSERT INTO sim.\(right.table) (k, v) VALUES (?, ?)" : "SELECT v FROM sim.\(right.table) WHERE k = ?"
-        let values: [(any CQLEncodable)?] = right.isWrite ? [key, key] : [key]
+            permission.isWrite
+            ? "INSERT INTO sim.\(permission.table) (k, v) VALUES (?, ?)" : "SELECT v FROM sim.\(permission.table) WHERE k = ?"
+        let values: [(any CQLEncodable)?] = permission.isWrite ? [key, key] : [key]
         var options = QueryOptions(consistency: .one)
         // Supply a timestamp, because a node with a wrong clock does not assign one.
-        if right.isWrite { options.timestamp = 1 }
+        if permission.isWrite { options.timestamp = 1 }
         var prepared: PreparedStatement?
         do {
             if variant > 1 { prepared = try await statement(text, sessionKey, connection) }
         } catch { return false }
-        let ticket = begin(.use(user, right), sessionKey, client.number)
+        let ticket = begin(.use(user, permission), sessionKey, client.number)
         do {
             if let prepared {
                 _ = try await connection.execute(prepared, values: values, options: options)
-            } else if variant == 1, right.isWrite {
+            } else if variant == 1, permission.isWrite {
                 _ = try await connection.batch(
                     [BatchStatement(text, values: values)], type: .unlogged, options: options)
             } else {

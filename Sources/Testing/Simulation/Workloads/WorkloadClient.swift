@@ -72,7 +72,7 @@ package final class WorkloadClient: @unchecked Sendable {
             try? await cluster.clients.sleep(for: .milliseconds(10))
             return .refused("\(error)")
         }
-        return await ended { try await connection.batch(entries, type: .logged, options: options) }
+        return await outcome { try await connection.batch(entries, type: .logged, options: options) }
     }
 
     /// Sends a statement to a node.
@@ -100,14 +100,14 @@ package final class WorkloadClient: @unchecked Sendable {
             }
         }
         let sent: PreparedStatement? = statement
-        return await ended {
+        return await outcome {
             if let sent { return try await connection.execute(sent, values: values, options: options) }
             return try await connection.query(text, values: values, options: options)
         }
     }
 
     /// Waits for a request and classifies its outcome.
-    private func ended(_ request: () async throws -> QueryResult) async -> Attempt<QueryResult> {
+    private func outcome(_ request: () async throws -> QueryResult) async -> Attempt<QueryResult> {
         do {
             let result: QueryResult = try await request()
             failureCount = 0
@@ -136,16 +136,16 @@ package final class WorkloadClient: @unchecked Sendable {
         if let connection = connections[node], connection.isOpen { return connection }
         connections[node] = nil
         statements[node] = nil
-        let made = try await cluster.clients.connect(to: cluster.nodes[node], options: options, loop: number % 2)
-        connections[node] = made
-        return made
+        let connection = try await cluster.clients.connect(to: cluster.nodes[node], options: options, loop: number % 2)
+        connections[node] = connection
+        return connection
     }
 
     private func prepare(_ text: String, _ connection: CQLConnection, _ node: Int) async throws -> PreparedStatement {
         if let statement = statements[node]?[text] { return statement }
-        let made = try await connection.prepare(text)
-        statements[node, default: [:]][text] = made
-        return made
+        let connection = try await connection.prepare(text)
+        statements[node, default: [:]][text] = statement
+        return statement
     }
 
     /// Whether an error guarantees that the request had no effect.

@@ -81,10 +81,10 @@ private final class RecordedHandler: ConnectionHandler {
     }
 
     func received(_ bytes: UnsafeRawBufferPointer) -> Int {
-        let used: Int = owner.received(bytes)
-        let seen = UnsafeRawBufferPointer(rebasing: bytes[..<used])
-        record.add(seen, connection: number, nanoseconds: time.monotonicNanoseconds)
-        return used
+        let consumedByteCount: Int = owner.received(bytes)
+        let consumed = UnsafeRawBufferPointer(rebasing: bytes[..<consumedByteCount])
+        record.add(consumed, connection: number, nanoseconds: time.monotonicNanoseconds)
+        return consumedByteCount
     }
 
     func receiveCompleted() { owner.receiveCompleted() }

@@ -36,17 +36,17 @@ package struct ClusterShape: Sendable, Equatable {
         package let count: Int
     }
 
-    init(locations: [NodeLocation], factors: [Factor], knowsDatacenters: Bool) {
+    init(locations: [NodeLocation], factors: [Factor], isDatacenterAware: Bool) {
         self.locations = locations
         self.factors = factors
-        self.isDatacenterAware = knowsDatacenters
+        self.isDatacenterAware = isDatacenterAware
     }
 
     /// One datacenter with one rack.
     package init(nodeCount: Int, copyCount: Int) {
         self.init(
             locations: Array(repeating: NodeLocation(datacenter: "datacenter1", rack: "rack1"), count: nodeCount),
-            factors: [Factor(datacenter: "datacenter1", count: min(copyCount, nodeCount))], knowsDatacenters: false)
+            factors: [Factor(datacenter: "datacenter1", count: min(copyCount, nodeCount))], isDatacenterAware: false)
     }
 
     /// Two datacenters. If the node count is odd, the first has the extra node.
@@ -64,7 +64,7 @@ package struct ClusterShape: Sendable, Equatable {
             factors: [
                 Factor(datacenter: "dc1", count: min(copyCount, first)),
                 Factor(datacenter: "dc2", count: min(copyCount, nodeCount - first)),
-            ], knowsDatacenters: true)
+            ], isDatacenterAware: true)
     }
 
     /// - Parameters:
@@ -79,7 +79,7 @@ package struct ClusterShape: Sendable, Equatable {
     ) -> ClusterShape {
         let weightedLayouts: [Layout] = [.plain, .plain, .plain, .plain, .single, .single, .many, .datacenters, .datacenters]
         var chosen: Layout = weightedLayouts[generator.below(weightedLayouts.count)]
-        let (rackLot, oddLot) = (generator.below(3), generator.below(2))
+        let (extraRackCount, extraNodeCount) = (generator.below(3), generator.below(2))
         if let layout { chosen = layout }
         if chosen == .datacenters, isFixed, nodeCount < 4 { chosen = .plain }
         switch chosen {
@@ -87,11 +87,11 @@ package struct ClusterShape: Sendable, Equatable {
         case .single: return ClusterShape(nodeCount: nodeCount + spareCount, copyCount: 1)
         case .many: return ClusterShape(nodeCount: nodeCount + spareCount, copyCount: nodeCount >= 5 ? 5 : 2)
         case .datacenters:
-            let count: Int = isFixed ? nodeCount : 6 + oddLot
+            let count: Int = isFixed ? nodeCount : 6 + extraNodeCount
             // Spares come from both datacenters alternately, so each keeps as many nodes as without spares.
             let copyCount: Int = min(3, count / 2)
             return ClusterShape(
-                twoDatacentersOf: count + spareCount, copyCount: copyCount, rackCount: rackLot + 1)
+                twoDatacentersOf: count + spareCount, copyCount: copyCount, rackCount: extraRackCount + 1)
         }
     }
 

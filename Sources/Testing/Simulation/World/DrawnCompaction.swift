@@ -18,8 +18,8 @@ enum DrawnCompaction {
 
     /// Returns random options as a CQL map literal.
     static func map(_ generator: inout SeededGenerator) -> String {
-        let words: [String] = options[generator.below(options.count)]
-        let entries: [String] = ["class=" + words[0]] + words.dropFirst()
+        let strategyAndOptions: [String] = options[generator.below(options.count)]
+        let entries: [String] = ["class=" + strategyAndOptions[0]] + strategyAndOptions.dropFirst()
         let pairs: [String] = entries.map { entry in
             "'" + entry.split(separator: "=").joined(separator: "': '") + "'"
         }

@@ -57,9 +57,9 @@ package final class SimulatedCluster: @unchecked Sendable {
                     in: world, name: "node\(number)", shardCount: shardCount, unreliability: unreliability,
                     settings: settings))
         }
-        for (node, place) in zip(nodes, shape?.locations ?? []) {
-            try node.configuration.set("data_center", place.datacenter)
-            try node.configuration.set("rack", place.rack)
+        for (node, location) in zip(nodes, shape?.locations ?? []) {
+            try node.configuration.set("data_center", location.datacenter)
+            try node.configuration.set("rack", location.rack)
         }
         if nodeCount > 1, settings["seeds"] == nil {
             let seeds: String = nodes.prefix(7).map { $0.address.hostText }.joined(separator: ",")

@@ -44,12 +44,12 @@ extension SimulatedNode {
         clients.host.background.run("ask an admin port", on: clients.host.loops[0]) {
             await call.run(method, path, query, admin)
         }
-        var waited = 0
-        while call.answer == nil, call.failure == nil, waited < SimulatedNode.adminTimeoutMilliseconds {
+        var waitedMilliseconds = 0
+        while call.answer == nil, call.failure == nil, waitedMilliseconds < SimulatedNode.adminTimeoutMilliseconds {
             guard running === process else { throw AdminRequestFailure(description: "\(subject): the process ended") }
-            let pause: Int = min(200, max(5, waited))
+            let pause: Int = min(200, max(5, waitedMilliseconds))
             try await clients.sleep(for: .milliseconds(pause))
-            waited += pause
+            waitedMilliseconds += pause
         }
         if let answer = call.answer { return answer }
         throw AdminRequestFailure(

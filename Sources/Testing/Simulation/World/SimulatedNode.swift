@@ -41,11 +41,11 @@ package final class SimulatedNode: @unchecked Sendable {
         self.machine = world.makeHost(name: name, loopCount: shardCount)
         self.configuration = NodeConfiguration()
         let host: String = machine.address(port: 0).hostText
-        let own: [String: String] = [
+        let machineSettings: [String: String] = [
             "data_file_directories": "/data", "rpc_address": host, "listen_address": host,
             "native_transport_port": String(SimulatedNode.nativePort),
         ]
-        for (key, value) in own { try configuration.set(key, value) }
+        for (key, value) in machineSettings { try configuration.set(key, value) }
         for (key, value) in settings { try configuration.set(key, value) }
     }
 

@@ -46,8 +46,8 @@ package final class WireClient: ConnectionHandler, @unchecked Sendable {
     private var connection: (any Connection)?
     private var splitter = FrameSplitter(side: .client, limits: .client)
     private var frames: FrameWriter
-    private var waiting: [(isDone: () -> Bool, continuation: UnsafeContinuation<Void, Never>)] = []
-    private var taken = 0
+    private var waiters: [(isDone: () -> Bool, continuation: UnsafeContinuation<Void, Never>)] = []
+    private var nextResponseIndex = 0
 
     private init(version: ProtocolVersion, loop: any Loop) {
         self.version = version
@@ -156,11 +156,11 @@ package final class WireClient: ConnectionHandler, @unchecked Sendable {
     ///
     /// - Throws: `Closed` if the connection closes first.
     package func next(_ count: Int) async throws -> [WireResponse] {
-        let end: Int = taken + count
+        let end: Int = nextResponseIndex + count
         await wait { [unowned self] in responses.count >= end || isClosed }
         guard responses.count >= end else { throw Closed() }
-        defer { taken = end }
-        return Array(responses[taken..<end])
+        defer { nextResponseIndex = end }
+        return Array(responses[nextResponseIndex..<end])
     }
 
     package func waitUntilClosed() async {
@@ -169,12 +169,12 @@ package final class WireClient: ConnectionHandler, @unchecked Sendable {
 
     private func wait(until isDone: @escaping () -> Bool) async {
         if isDone() { return }
-        await withUnsafeContinuation { waiting.append((isDone, $0)) }
+        await withUnsafeContinuation { waiters.append((isDone, $0)) }
     }
 
     private func wake() {
-        let done = waiting.filter { $0.isDone() }
-        waiting.removeAll { $0.isDone() }
+        let done = waiters.filter { $0.isDone() }
+        waiters.removeAll { $0.isDone() }
         for entry in done { entry.continuation.resume() }
     }
 

@@ -2,25 +2,25 @@ import Simulation
 import Testing
 
 @Suite struct LedgerCheckerTests {
-    private typealias Reach = LedgerChecker.Reach
+    private typealias Level = LedgerChecker.Level
 
     private func at(_ sequence: Int) -> Moment { Moment(sequence: sequence) }
 
     /// A ledger whose row 1 was inserted between the moments 1 and 2.
-    private func ledger(_ reach: Reach = .quorum) -> LedgerChecker {
+    private func ledger(_ level: Level = .quorum) -> LedgerChecker {
         var checker = LedgerChecker()
-        checker.beginInsert(1, reach, at: at(1))
+        checker.beginInsert(1, level, at: at(1))
         checker.acknowledgeInsert(1, at: at(2))
         return checker
     }
 
-    private func rules(_ checker: LedgerChecker, _ rows: Set<Int>, _ reach: Reach = .quorum, from: Int = 20) -> [Rule] {
-        checker.violations(rows, scannedAt: reach, from: at(from), subject: "table").map(\.rule)
+    private func rules(_ checker: LedgerChecker, _ rows: Set<Int>, _ level: Level = .quorum, from: Int = 20) -> [Rule] {
+        checker.violations(rows, scannedAt: level, from: at(from), subject: "table").map(\.rule)
     }
 
     @Test func aRowIsRequiredOnlyWhereTheReplicasIntersect() {
-        let required: [[Bool]] = [Reach.one, .quorum, .all].map { write in
-            [Reach.one, .quorum, .all].map { rules(ledger(write), [], $0) == [.acknowledgedWriteIsReadable] }
+        let required: [[Bool]] = [Level.one, .quorum, .all].map { write in
+            [Level.one, .quorum, .all].map { rules(ledger(write), [], $0) == [.acknowledgedWriteIsReadable] }
         }
         #expect(required == [[false, false, true], [false, true, true], [true, true, true]])
     }

@@ -129,7 +129,7 @@ private func operation(
         for (index, candidate) in left.enumerated() {
             let mustWait: Bool = left.contains { other in other.returned.map { $0 < candidate.invoked } ?? false }
             guard !mustWait,
-                let next = Register.after(candidate.action, on: state, telling: candidate.result)
+                let next = Register.after(candidate.action, on: state, returning: candidate.result)
             else { continue }
             var rest: [RegisterOperation] = left
             rest.remove(at: index)
