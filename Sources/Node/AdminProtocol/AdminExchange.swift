@@ -7,7 +7,6 @@ import Primitives
 /// `Sendable` is unchecked because all mutation happens on the connection's loop.
 final class AdminExchange: ConnectionHandler, @unchecked Sendable {
     enum Outcome: Sendable {
-        /// A complete response.
         case response(HTTPResponse)
         /// A streamed response has ended. Its lines were passed to `onLine`.
         case ended
@@ -18,7 +17,6 @@ final class AdminExchange: ConnectionHandler, @unchecked Sendable {
 
     private let request: [UInt8]
     private let loop: any Loop
-    /// The idle timeout.
     private let idleTimeout: Duration
     /// Called with each line, and returns whether to continue. Nil if the response is a single message.
     private let onLine: (@Sendable (JSONValue) -> Bool)?

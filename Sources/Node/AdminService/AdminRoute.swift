@@ -36,7 +36,6 @@ package struct AdminRoute: Sendable {
         self.answer = answer
     }
 
-    /// A GET route that responds with JSON.
     static func get(
         _ path: String, _ answer: @escaping @Sendable (HTTPRequest) async throws(AdminFailure) -> JSONValue
     ) -> AdminRoute {
@@ -53,7 +52,6 @@ package struct AdminRoute: Sendable {
         }
     }
 
-    /// A POST route that responds with a JSON result.
     static func post(
         _ path: String, _ answer: @escaping @Sendable (HTTPRequest) async throws(AdminFailure) -> JSONValue
     ) -> AdminRoute {
@@ -86,7 +84,6 @@ package enum AdminResponse: Sendable {
 }
 
 extension HTTPRequest {
-    /// Returns an integer parameter, or `defaultValue` if it is absent.
     func number(_ name: String, defaultValue: Int, in range: ClosedRange<Int>) throws(AdminFailure) -> Int {
         guard let text = parameter(name) else { return defaultValue }
         guard let value = Int(text), range.contains(value) else {

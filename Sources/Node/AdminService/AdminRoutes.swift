@@ -147,7 +147,6 @@ package struct AdminRoutes: Sendable {
         HTTPResponse(status: status, body: Array((FailureReport(reason: reason).json.compactText + "\n").utf8))
     }
 
-    /// The routes that every node provides.
     private static func commonRoutes(_ node: any NodeAdministration) -> [AdminRoute] {
         [
             // Any response shows that the process is alive.

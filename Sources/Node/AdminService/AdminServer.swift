@@ -29,7 +29,6 @@ package final class AdminServer: Sendable {
         self.loop = loop
     }
 
-    /// Starts listening.
     package static func start(
         at address: SocketAddress, for node: any NodeAdministration, access: AdminAccess? = nil,
         security: (any TransportSecurity)? = nil, limits: Limits = Limits(), on host: Host
@@ -38,7 +37,6 @@ package final class AdminServer: Sendable {
             at: address, with: AdminRoutes(node, access: access), security: security, limits: limits, on: host)
     }
 
-    /// Starts listening with the given routes.
     package static func start(
         at address: SocketAddress, with routes: AdminRoutes, security: (any TransportSecurity)? = nil,
         limits: Limits = Limits(), on host: Host
@@ -206,8 +204,6 @@ final class AdminConnection: ConnectionHandler, @unchecked Sendable {
             loop.execute { [self] in finish(request, response) }
         }
     }
-
-    // MARK: Long-running operations
 
     private static let lineType = HTTPResponse.lineStreamType
     /// A line is sent at least this often, so that the client can tell that the node is alive.

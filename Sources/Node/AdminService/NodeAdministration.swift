@@ -69,7 +69,6 @@ package protocol HandoffControl: Sendable {
 package protocol AdminAuditing: Sendable {
     /// Called before each request that changes something.
     func willChange(_ request: HTTPRequest, by user: String?, from address: SocketAddress?)
-    /// Called when authentication fails.
     func didRejectLogin(_ user: String?, from address: SocketAddress?)
     /// Called when an authenticated user lacks the permission for a request.
     func didForbid(_ request: HTTPRequest, by user: String?, from address: SocketAddress?)

@@ -3,7 +3,7 @@ import Cluster
 import NodeCore
 import Synchronization
 
-/// Holds the parts of a node while it runs, and releases them when it stops.
+/// Holds the services of a node while it runs, and releases them when it stops.
 final class NodeLifecycle: Sendable {
     fileprivate enum LifecycleState {
         case starting
@@ -24,7 +24,7 @@ final class NodeLifecycle: Sendable {
     }
 }
 
-/// Gives a group of routes the parts of the running node that it uses, and no others.
+/// Gives a group of routes only those services of the running node that it uses.
 struct PartsSource<Services>: Sendable {
     private let lifecycle: NodeLifecycle
     private let narrow: @Sendable (Node.Services) -> Services
@@ -34,13 +34,11 @@ struct PartsSource<Services>: Sendable {
         self.narrow = narrow
     }
 
-    /// Whether the node's components are not available yet.
     var isStarting: Bool {
         if case .starting = lifecycle.now { return true }
         return false
     }
 
-    /// Returns the node's components and its latest cluster metadata.
     func current() throws(AdminFailure) -> (services: Services, metadata: ClusterMetadata) {
         switch lifecycle.now {
         case .starting: throw .unavailable("The node is starting.")

@@ -50,7 +50,6 @@ package final class Operation: Sendable {
         }
     }
 
-    /// Sets the description of the current activity.
     package func note(_ activity: String) {
         status.withLock { $0.activity = activity }
     }

@@ -7,7 +7,6 @@ import Query
 
 /// Finds the tables that have SSTables.
 enum StoredTables {
-    /// Returns all tables that are neither virtual nor computed.
     static func all(in schema: Schema) -> [TableDefinition] {
         schema.sortedKeyspaces.filter { !$0.isVirtual }.flatMap(\.sortedTables).filter {
             !SystemTables.isComputed($0.keyspace, $0.name)
@@ -80,7 +79,6 @@ extension PartsSource {
         return namesNoTable ? StoredTables.all(in: schema) : chosen
     }
 
-    /// The one table that a request names.
     func chosenTable(_ request: HTTPRequest) throws(AdminFailure) -> TableDefinition {
         guard let keyspace = request.parameter("keyspace"), let name = request.parameter("table") else {
             throw .invalid("The parameters keyspace and table are required.")

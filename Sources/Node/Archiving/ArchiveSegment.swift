@@ -24,8 +24,6 @@ package struct ArchiveSegment {
     private static let header: [UInt8] = Array("MLAR".utf8) + [1]
     static let maximumBlockByteCount: Int = 256 << 20
 
-    // MARK: Writing
-
     /// Hot: once per archived write.
     static func append(_ mutation: RawSpan, incarnation: UInt64, at microseconds: Int64, to records: inout ByteWriter) {
         records.write(microseconds)
@@ -63,8 +61,6 @@ package struct ArchiveSegment {
         let checksum: UInt32 = await Checksum.yieldingCRC32C(bytes, seed: seed)
         return [24, 16, 8, 0].map { (shift: UInt32) in UInt8(truncatingIfNeeded: checksum >> shift) }
     }
-
-    // MARK: Reading
 
     /// Checks the stored bytes of a segment.
     package init(_ object: consuming [UInt8], key: String) async throws(Defect) {

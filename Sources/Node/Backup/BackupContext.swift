@@ -7,7 +7,7 @@ import Primitives
 package import Storage
 import Synchronization
 
-/// The parts of a node that backup and restore use.
+/// The node services that backup and restore use.
 package struct BackupContext: Sendable {
     let host: Host
     let local: NodeID
@@ -78,7 +78,6 @@ package struct BackupContext: Sendable {
         liveMembers(in: metadata).first { metadata.member($0)?.state == .normal } == local
     }
 
-    /// Returns a node's display name.
     func name(of node: NodeID) -> String { metadata.current?.member(node)?.internode.description ?? node.description }
 
     /// Maps items with at most `width` running concurrently, spread over the loops. Cancellation is propagated, and no

@@ -25,7 +25,6 @@ package struct BackupError: Error, Equatable, Sendable, CustomStringConvertible 
 }
 
 extension BackupError {
-    /// Classifies any error.
     package init(_ error: any Error) {
         switch error {
         case let known as BackupError: self = known

@@ -11,7 +11,7 @@ package import Query
 package import Storage
 package import Views
 
-/// The parts of a node that an import uses.
+/// The node services that an import uses.
 package protocol ImportServices: Sendable {
     var backups: BackupService { get }
     var host: Host { get }
@@ -48,7 +48,8 @@ extension ImportServices {
         return ranges.reduce(into: [:]) { $0[$1.range] = $1.replicas.natural }
     }
 
-    /// Other replicas take part even if they receive no row: their watermarks would claim that they have the imported ones.
+    /// The hold includes replicas that receive no rows. Otherwise their repair watermarks would claim that they have
+    /// the imported rows.
     package func importHold(of table: UUID) -> ImportHold {
         let (metadata, liveness, local): (MetadataLog, Liveness, NodeID) = (
             metadata, gossip.liveness, NodeID(local.hostID)

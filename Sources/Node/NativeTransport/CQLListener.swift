@@ -27,7 +27,6 @@ actor CQLListener: ClientListener {
 
     var isOpen: Bool { listener != nil }
 
-    /// Starts accepting clients. Does nothing if already open.
     func open() async throws(NetworkError) {
         await changes.enter()
         defer { changes.leave() }
@@ -38,7 +37,6 @@ actor CQLListener: ClientListener {
         boundAddress.withLock { $0 = opened.address }
     }
 
-    /// Stops accepting clients. Existing connections stay open.
     func close() async {
         await changes.enter()
         defer { changes.leave() }

@@ -2,7 +2,7 @@ package import DataModel
 package import Primitives
 package import Storage
 
-/// The storage figures for `/metrics`, gathered with one visit to each shard.
+/// The storage metrics for `/metrics`, gathered with one visit to each shard.
 package struct StorageMetricsSnapshot: Sendable {
     package let statistics: [TableStatistics]
     // The histograms are in separate arrays, so that writing one metric family does not touch the others' memory.

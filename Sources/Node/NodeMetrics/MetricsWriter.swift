@@ -57,13 +57,11 @@ package struct MetricsWriter: ~Copyable {
         full.reserveCapacity(capacity)
     }
 
-    /// Returns the complete output.
     package consuming func finish() -> [UInt8] {
         endPart()
         return full
     }
 
-    /// Starts a metric family.
     package mutating func family(_ name: StaticString, _ kind: Kind, _ help: StaticString) {
         self.name = name.withUTF8Buffer { Array($0) }
         bucketName = self.name + Array("_bucket".utf8)
@@ -162,8 +160,6 @@ package struct MetricsWriter: ~Copyable {
             endLine()
         }
     }
-
-    // MARK: Bytes
 
     private mutating func endLine() {
         part.write(UInt8(ascii: "\n"))

@@ -54,8 +54,6 @@ package struct HTTPRequest: Equatable, Sendable {
         headers.first { $0.name == name }?.value
     }
 
-    /// Serializes the request.
-    ///
     /// - Parameter authority: the host and port for the Host header.
     package func bytes(authority: String) -> [UInt8] {
         var target: String = PercentEncoding.encodedPath(path)

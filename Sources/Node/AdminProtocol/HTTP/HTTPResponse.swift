@@ -19,8 +19,6 @@ package struct HTTPResponse: Equatable, Sendable {
         self.allowed = allowed
     }
 
-    /// Serializes the response.
-    ///
     /// - Parameter hasBody: false for a response to HEAD, which describes the body without including it.
     package func bytes(keepsConnection: Bool, hasBody: Bool = true) -> [UInt8] {
         head(keepsConnection: keepsConnection) + (hasBody ? body : [])

@@ -83,7 +83,6 @@ package struct NodeReport: Report {
     package var percentRepaired: Double?
     /// What the node currently cannot do, and why. Nil if it is healthy.
     package var condition: String?
-    /// The certificates of its ports.
     package var certificates: [Certificate]
 
     package struct Certificate: Report {

@@ -135,7 +135,7 @@ package struct RingReport: Report {
     package var keyspace: String?
     /// Whether `owned` counts replicas, and not just tokens.
     package var isOwnershipEffective: Bool
-    /// A caveat about the ownership figures.
+    /// A caveat about the ownership percentages.
     package var note: String?
     /// Sorted by datacenter, then by address.
     package var nodes: [RingNode]

@@ -119,7 +119,7 @@ struct BackupRoutes: Sendable {
     }
 }
 
-/// The parts of a node that `BackupRoutes` uses.
+/// The node services that `BackupRoutes` uses.
 protocol BackupServices: Sendable {
     var backups: BackupService { get }
     var authenticator: Authenticator { get }

@@ -107,7 +107,7 @@ struct HistoryRoutes: Sendable {
     private static func number(_ value: UInt64?) -> JSONValue { value.map { .big($0) } ?? .null }
 }
 
-/// The parts of a node that `HistoryRoutes` uses.
+/// The node services that `HistoryRoutes` uses.
 protocol HistoryServices: Sendable {
     var host: Host { get }
     var log: Logger { get }

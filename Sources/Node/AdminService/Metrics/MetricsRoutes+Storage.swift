@@ -4,7 +4,6 @@ import NodeCore
 import NodeMetrics
 import Storage
 
-/// Storage health metrics.
 extension MetricsRoutes {
     func writeStorage(_ writer: inout MetricsWriter, _ services: any MetricsServices) async {
         let health: StorageHealth = services.engine.health

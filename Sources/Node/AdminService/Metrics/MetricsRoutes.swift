@@ -253,7 +253,7 @@ final class MetricsRoutes: Sendable {
     }
 }
 
-/// The parts of a node that `MetricsRoutes` uses.
+/// The node services that `MetricsRoutes` uses.
 protocol MetricsServices: Sendable {
     var views: NodeViews { get }
     var host: Host { get }

@@ -85,7 +85,7 @@ struct HintRoutes: HandoffControl {
     }
 }
 
-/// The parts of a node that `HintRoutes` uses.
+/// The node services that `HintRoutes` uses.
 protocol HintServices: Sendable {
     var gossip: GossipLoop { get }
     var hints: HintStore { get }

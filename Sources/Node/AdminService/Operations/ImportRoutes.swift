@@ -16,8 +16,8 @@ import Storage
 import Synchronization
 import Views
 
-/// Imports SSTables. Those of a snapshot of this cluster are linked as they are. Cassandra's, and those imported
-/// without naming a table, are written row by row.
+/// Imports SSTables. SSTables from a snapshot of this cluster are linked unchanged. Cassandra SSTables, and any that
+/// are imported without a table name, are written row by row.
 struct ImportRoutes: Sendable {
     private let source: PartsSource<any ImportServices>
     private let operations: Operations

@@ -89,7 +89,8 @@ struct ManualRepair: Sendable {
         }
         try await services.waitForNewRanges(of: keyspaces, operation)
         let first: RepairPlan = try plan()
-        // Planning fails once a selected host or datacenter has left. Its ranges then fail under the old plan, by name.
+        // Planning fails once a selected host or datacenter has left. The old plan then stays in use, and its failed
+        // ranges name the node.
         let continuation: RepairContinuation? = progress.map {
             RepairContinuation(after: $0, epoch: { services.metadata.current?.epoch }, plan: { try? plan() })
         }

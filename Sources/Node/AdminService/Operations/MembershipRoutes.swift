@@ -378,7 +378,7 @@ struct MembershipRoutes: Sendable {
     }
 }
 
-/// The parts of a node that `MembershipRoutes` uses.
+/// The node services that `MembershipRoutes` uses.
 protocol MembershipServices: Sendable {
     var metadata: MetadataLog { get }
     var gossip: GossipLoop { get }

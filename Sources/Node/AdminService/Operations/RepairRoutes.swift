@@ -305,7 +305,7 @@ struct RepairRoutes: Sendable {
     }
 }
 
-/// The parts of a node that `RepairRoutes` uses.
+/// The node services that `RepairRoutes` uses.
 protocol RepairServices: Sendable {
     var host: Host { get }
     var local: LocalNode { get }

@@ -61,7 +61,6 @@ struct SSTableRoutes: Sendable {
         }
     }
 
-    /// Rebuilds the index files of a table.
     private func rebuildIndexes(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
         let engine: StorageEngine = try source.current().services.engine
         let names: [String] = request.parameters("index")
@@ -241,7 +240,7 @@ struct SSTableRoutes: Sendable {
     }
 }
 
-/// The parts of a node that `SSTableRoutes` uses.
+/// The node services that `SSTableRoutes` uses.
 protocol SSTableRouteServices: Sendable {
     var engine: StorageEngine { get }
     var healer: RangeHealer { get }

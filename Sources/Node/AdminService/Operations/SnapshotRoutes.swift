@@ -167,7 +167,7 @@ struct SnapshotRoutes: Sendable {
     }
 }
 
-/// The parts of a node that `SnapshotRoutes` uses.
+/// The node services that `SnapshotRoutes` uses.
 protocol SnapshotServices: Sendable {
     var engine: StorageEngine { get }
 }

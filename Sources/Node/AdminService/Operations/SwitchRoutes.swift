@@ -68,20 +68,19 @@ struct SwitchRoutes: Sendable {
 
     private func gossips(_ services: any SwitchServices) async -> Bool { await services.gossip.isGossipRunning() }
 
-    /// Returns the node's components. Throws once a drain has started.
+    /// Throws once a drain has started.
     private func serving() throws(AdminFailure) -> any SwitchServices {
         let services: any SwitchServices = try source.current().services
         try draining.requireNotDraining()
         return services
     }
 
-    /// Startup opens the native transport once the node has its ranges, overriding any toggle. Repair starts last.
+    /// Rejects a toggle during startup, which would override it by opening the native transport. Repair starts last, so
+    /// it marks the end of startup.
     private func requireStarted(_ services: any SwitchServices) async throws(AdminFailure) {
         if await services.clientListener.isOpen || services.repair.current != nil { return }
         throw .unavailable(services.staleRowsWait ?? "The node is starting or joining the ring.")
     }
-
-    // MARK: Clients
 
     private var clientSwitches: [AdminRoute] {
         [
@@ -113,8 +112,6 @@ struct SwitchRoutes: Sendable {
         ]
     }
 
-    // MARK: Compaction
-
     private func automaticCompaction(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
         let engine: StorageEngine = try source.current().services.engine
         let tables: [TableDefinition] = try source.chosenTables(request)
@@ -133,8 +130,6 @@ struct SwitchRoutes: Sendable {
         let ids: [UUID] = try source.chosenTables(request).map(\.id)
         try await withAdminFailure { try await engine.setAutoCompactionEnabled(isEnabled, tables: ids) }
     }
-
-    // MARK: Draining
 
     /// Disconnects from clients and peers and flushes everything, so that the next startup has nothing to replay. The
     /// process keeps serving its admin port until it is stopped.
@@ -166,7 +161,7 @@ struct SwitchRoutes: Sendable {
     }
 }
 
-/// The parts of a node that `SwitchRoutes` uses.
+/// The node services that `SwitchRoutes` uses.
 protocol SwitchServices: Sendable {
     var views: NodeViews { get }
     var backups: BackupService { get }

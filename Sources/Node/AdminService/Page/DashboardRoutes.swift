@@ -277,7 +277,7 @@ struct DashboardRoutes: Sendable {
     }
 }
 
-/// The parts of a node that `DashboardRoutes` uses.
+/// The node services that `DashboardRoutes` uses.
 protocol DashboardServices: Sendable {
     var views: NodeViews { get }
     var host: Host { get }

@@ -88,7 +88,7 @@ struct AuditRoutes: AdminAuditing {
     }
 }
 
-/// The parts of a node that `AuditRoutes` uses.
+/// The node services that `AuditRoutes` uses.
 protocol AuditServices: Sendable {
     var configuration: NodeConfiguration { get }
     var audit: AuditSwitch { get }

@@ -14,7 +14,7 @@ import Views
 /// Changes last until the node stops. The configuration file is not modified.
 final class LiveSettings: Sendable {
     private let configuration: Mutex<NodeConfiguration>
-    /// Held on loop 0 from reading `current` until `take`, so that concurrent changes do not undo each other.
+    /// Held on loop 0 from reading `current` until `update`, so that concurrent changes do not undo each other.
     let changes: SerialGate = SerialGate()
 
     init(_ configuration: NodeConfiguration) {

@@ -89,7 +89,7 @@ struct NetworkRoutes: Sendable {
     }
 }
 
-/// The parts of a node that `NetworkRoutes` uses.
+/// The node services that `NetworkRoutes` uses.
 protocol NetworkServices: Sendable {
     var metadata: MetadataLog { get }
 }

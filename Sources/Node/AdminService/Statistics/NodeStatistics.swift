@@ -242,7 +242,7 @@ struct NodeStatistics: Sendable {
     }
 }
 
-/// The parts of a node that `NodeStatistics` uses.
+/// The node services that `NodeStatistics` uses.
 protocol StatisticsServices: Sendable {
     var host: Host { get }
     var engine: StorageEngine { get }

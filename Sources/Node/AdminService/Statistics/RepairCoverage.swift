@@ -35,7 +35,7 @@ struct RepairCoverage: Sendable {
 
 }
 
-/// The parts of a node that `RepairCoverage` uses.
+/// The node services that `RepairCoverage` uses.
 protocol CoverageServices: Sendable {
     var host: Host { get }
     var repair: NodeRepair { get }

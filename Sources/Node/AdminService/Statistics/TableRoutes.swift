@@ -37,7 +37,7 @@ final class TableRoutes: Sendable {
 
     // MARK: Statistics
 
-    /// The figures of one table, summed over all shards.
+    /// The metrics of one table, summed over all shards.
     struct TableMeasurements: Sendable {
         let table: TableDefinition
         let statistics: TableStatistics
@@ -101,7 +101,7 @@ final class TableRoutes: Sendable {
         return .object(members)
     }
 
-    /// Adds the figures that do not come from storage: speculative retries and repair coverage.
+    /// Adds the metrics that do not come from storage: speculative retries and repair coverage.
     private func withCoordination(_ measurements: [TableMeasurements]) async throws(AdminFailure) -> [TableMeasurements] {
         let group: ShardGroup = try source.current().services.group
         let counts: [UUID: Int] = try await withAdminFailure {
@@ -306,7 +306,7 @@ extension TableRoutes.TableMeasurements {
     }
 }
 
-/// The parts of a node that `TableRoutes` uses.
+/// The node services that `TableRoutes` uses.
 protocol TableServices: Sendable {
     var local: LocalNode { get }
     var engine: StorageEngine { get }

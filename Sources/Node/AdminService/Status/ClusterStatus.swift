@@ -215,7 +215,7 @@ private struct Ownership {
     }
 }
 
-/// The parts of a node that `ClusterStatus` uses.
+/// The node services that `ClusterStatus` uses.
 protocol ClusterServices: Sendable {
     var local: LocalNode { get }
     var engine: StorageEngine { get }

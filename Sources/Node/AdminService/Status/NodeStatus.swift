@@ -165,7 +165,7 @@ extension RingState {
     }
 }
 
-/// The parts of a node that `NodeStatus` uses.
+/// The node services that `NodeStatus` uses.
 protocol StatusServices: Sendable {
     var host: Host { get }
     var local: LocalNode { get }

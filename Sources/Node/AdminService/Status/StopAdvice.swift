@@ -33,7 +33,7 @@ struct StopSafetyCheck {
     /// Whether a node has lost data of a keyspace, so that it cannot serve reads of it.
     var isIncomplete: (NodeID, String) -> Bool = { _, _ in false }
 
-    /// A permanent obstacle takes precedence, so that the caller does not wait in vain.
+    /// `alwaysUnsafe` takes precedence, so that the caller does not wait in vain.
     var advice: StopAdvice {
         var wait: StopAdvice?
         for holding in holdings {

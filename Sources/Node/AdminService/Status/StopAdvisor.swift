@@ -16,7 +16,6 @@ final class StopAdvisor: StopAdvising {
     /// The number of requests waiting until the node may be stopped.
     private let stopWaiterCount = Atomic<Int>(0)
     private static let stopWaiterLimit = 8
-    /// The polling interval of a waiting request.
     private static let interval: Duration = .milliseconds(500)
     private static let pingTimeout: Duration = .seconds(1)
 
@@ -89,7 +88,7 @@ final class StopAdvisor: StopAdvising {
     }
 }
 
-/// The parts of a node that `StopAdvisor` uses.
+/// The node services that `StopAdvisor` uses.
 protocol StopServices: Sendable {
     var host: Host { get }
     var local: LocalNode { get }

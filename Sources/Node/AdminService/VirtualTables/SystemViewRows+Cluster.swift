@@ -122,8 +122,6 @@ extension SystemViewRows {
         }
     }
 
-    // MARK: Streaming
-
     func streamRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
         let (services, metadata) = try source.current()
         let all: [StreamProgress] = services.streams.receiver.progress() + (await services.streams.source.progress())

@@ -103,7 +103,6 @@ struct TombstoneRetention {
 }
 
 extension RingRange {
-    /// Whether the range intersects `tokens`.
     fileprivate func intersectsTokens(_ tokens: ClosedRange<Token>) -> Bool {
         unwrapped.contains { part in
             let last: Token = part.end == .minimum ? .maximum : part.end

@@ -209,8 +209,6 @@ struct SystemViewRows: Sendable {
         }
     }
 
-    // MARK: Tables
-
     private func tableRows(_ view: String) async throws(AdminFailure) -> [NodeStateTables.Row] {
         let tables: [TableDefinition] = StoredTables.all(
             in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema))
@@ -269,7 +267,7 @@ struct SystemViewRows: Sendable {
     }
 }
 
-/// The parts of a node that `SystemViewRows` uses.
+/// The node services that `SystemViewRows` uses.
 protocol SystemViewServices: Sendable {
     var views: NodeViews { get }
     var host: Host { get }

@@ -4,7 +4,7 @@ import Primitives
 
 /// Decides which times the archive of one schedule can restore. A pure value; times are Unix microseconds.
 struct ArchiveHistory {
-    /// The first time that cannot be restored from a base backup. No later time can be either.
+    /// The start of the times that cannot be restored from a base backup. All later times are affected too.
     struct Gap {
         let from: Int64
         let reason: String

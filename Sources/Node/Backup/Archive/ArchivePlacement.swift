@@ -10,7 +10,7 @@ struct ArchivePlacement {
     struct Group: Hashable {
         /// Ascending.
         let nodes: [NodeID]
-        /// This many of them intersect every quorum.
+        /// Any set of this many replicas intersects every quorum.
         let needed: Int
     }
 

@@ -66,7 +66,7 @@ final class ArchiveWriter: @unchecked Sendable {
     }
 
     var status: ArchiveStatus {
-        // A drained node that has uploaded the rest applies no more writes.
+        // A drained node applies no more writes, so it has no lag after its final upload.
         let lag: UInt64 =
             finishedMicroseconds == nil ? context.host.time.monotonicNanoseconds &- archivedNanoseconds : 0
         return ArchiveStatus(

@@ -8,7 +8,8 @@ package struct BackupTotals {
     /// When the last successful backup was started.
     package var lastSuccessMicroseconds: Int64?
     package var failedJobCount: Int = 0
-    /// The ID of the latest expiry. New objects have it in their keys, so no expiry so far can have chosen them.
+    /// The ID of the latest expiry job. The keys of new objects include it, so no expiry that has already started can
+    /// have selected them for deletion.
     var generation: UUID = UUID(high: 0, low: 0)
 }
 
@@ -88,8 +89,6 @@ extension ClusterMetadata {
         let all: [UUID] = discardedBackups.filter { !added.contains($0) } + backups
         discardedBackups = all.suffix(max(backups.count, ClusterMetadata.keptDiscardedCount))
     }
-
-    // MARK: Transitions
 
     mutating func submit(_ request: BackupRequest, id: UUID, driver: NodeID, now: Int64) throws {
         guard try job(id) == nil else { return }

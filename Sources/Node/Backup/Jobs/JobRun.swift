@@ -64,8 +64,6 @@ final class JobRun: Sendable {
         }
     }
 
-    // MARK: The metadata
-
     /// Changes the job and the metadata, and confirms that this node still drives the job.
     ///
     /// - Throws: `CancellationError` if it does not.
@@ -117,8 +115,6 @@ final class JobRun: Sendable {
     private func fields(_ reason: String) -> Logger.Metadata {
         ["job.id": "\(id)", "job.kind": "\(request.kind.rawValue)", "reason": "\(reason)"]
     }
-
-    // MARK: Tasks
 
     /// Runs the job's task on some nodes, and waits until each has finished it or is down.
     ///

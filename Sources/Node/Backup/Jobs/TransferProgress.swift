@@ -1,7 +1,7 @@
 import Environment
 import Synchronization
 
-/// Compares the bytes that have passed the throttle of a task with those that the task expects.
+/// A task's progress: the bytes that have passed its throttle, out of the expected total.
 final class TransferProgress: Sendable {
     private let throttle: ByteThrottle
     private let expectedByteCount: Mutex<Int> = Mutex(0)

@@ -3,7 +3,7 @@ import AntiEntropy
 import Cluster
 import DataModel
 
-/// The number of complete replicas of each token of a keyspace that are needed to have every QUORUM write.
+/// For each token of a keyspace, how many complete replicas a backup needs in order to contain every QUORUM write.
 struct BackupCoverage: Report {
     let keyspace: String
     /// At index `n`, the tokens that need more than `n` replicas.

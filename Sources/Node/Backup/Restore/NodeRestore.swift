@@ -67,8 +67,6 @@ struct NodeRestore {
         ])
     }
 
-    // MARK: SSTables
-
     /// Returns the tokens for which a backed-up replica is complete and has not been loaded yet.
     private func missing(_ tokens: TokenRanges, of table: UUID, in copy: BackupPart.Table, from node: NodeID)
         -> TokenRanges
@@ -92,8 +90,6 @@ struct NodeRestore {
             }
         }
     }
-
-    // MARK: The archive
 
     private func replay(_ archive: ArchivePlan) async throws {
         var neededTokens: [UUID: TokenRanges] = [:]

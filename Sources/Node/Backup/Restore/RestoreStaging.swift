@@ -85,8 +85,6 @@ package final class RestoreStaging: @unchecked Sendable {
         marked = missed
     }
 
-    // MARK: Loading
-
     func ledger(of job: UUID) throws -> Ledger {
         guard metadata.current?.isStaged(job) == true, let found = ledgers.first(where: { $0.job == job }) else {
             throw CancellationError()
@@ -101,8 +99,6 @@ package final class RestoreStaging: @unchecked Sendable {
         _ = try ledger(of: job)
         return try await body()
     }
-
-    // MARK: After the job
 
     /// Discards partly loaded rows, since the other replicas may have purged the tombstones that cover them. An empty
     /// marker file records that this is done, so that a restart does not discard client writes.

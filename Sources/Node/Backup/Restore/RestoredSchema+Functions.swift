@@ -17,7 +17,7 @@ extension RestoredSchema {
             if let existing = live[function: function.signature], existing != function {
                 let problem: String =
                     "The function \(live.name).\(function.signature) differs from the one in the backup"
-                // Aggregates and masks rely on these. The null directive is nil for an aggregate.
+                // Aggregates and masks rely on the return type and null handling. `scalar` is nil for an aggregate.
                 guard existing.returnType == function.returnType,
                     existing.scalar?.isCalledOnNullInput == function.scalar?.isCalledOnNullInput
                 else { throw BackupError.invalid("\(problem). Drop it, or restore into another keyspace with AS.") }

@@ -69,9 +69,9 @@ package struct BackupSchedule {
         backup.belongs(to: name, scope, created: createdMicroseconds)
     }
 
-    /// Returns this schedule's backups that are past their retention. The newest is always kept. With continuous
-    /// archiving, so is the base for the oldest retained time. Backups of a dropped schedule of the same name are kept
-    /// too.
+    /// Returns this schedule's backups that are past their retention. It excludes the newest backup, the backups of a
+    /// dropped schedule with the same name and, with continuous archiving, the base backup for the oldest retained
+    /// time.
     func expired(among backups: [BackupManifest], now: Int64) -> [BackupManifest] {
         guard let retentionMicroseconds else { return [] }
         let own: [BackupManifest] = backups.filter(owns).sorted { $0.epoch < $1.epoch }

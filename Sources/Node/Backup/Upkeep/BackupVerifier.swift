@@ -25,7 +25,7 @@ struct BackupVerifier {
         .flatMap { try $0.get().members }
         let corrupt: Set<String> = Set(findings.map(\.name))
         var problems: [String] = contents.problems + findings.map(\.value.plainText)
-        // Nodes of release 1.10 leave the marks to the driver.
+        // Nodes of release 1.10 do not mark corrupt objects themselves.
         let unmarked: [String] = await repository.markCorrupt(corrupt.sorted()).map { [$0] } ?? []
         var warnings: [String] { manifest.unstreamedWarnings + unmarked + problems }
         for table in contents.catalog.tables {

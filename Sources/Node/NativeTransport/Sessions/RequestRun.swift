@@ -161,8 +161,6 @@ struct RequestRun {
         return reply(try await run.execute(batch, kind), isSkipped: false, isChanged: false)
     }
 
-    // MARK: Helpers
-
     private func options(_ parameters: QueryParameters, _ body: [UInt8]) throws -> RequestContext {
         let span = body.span.bytes
         return RequestContext(

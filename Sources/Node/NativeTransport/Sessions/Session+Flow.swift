@@ -8,7 +8,6 @@ import Query
 
 /// Flushing and flow control of a session.
 extension Session {
-    /// Sends the buffered output.
     func flush() { flush(to: connection) }
 
     @inline(__always)
@@ -50,8 +49,6 @@ extension Session {
         return flow.isPaused || flow.hasUnconsumedBytes || inFlight.count > 0 || !output.isEmpty
             || connection?.unsentByteCount ?? 0 > 0
     }
-
-    // MARK: Backpressure
 
     /// Stops reading from a client that sends faster than it is served, or does not read its responses.
     func pauseIfFull() {
@@ -111,8 +108,6 @@ extension Session {
             resumeIfPossible()
         }
     }
-
-    // MARK: Idleness
 
     func noteActivity() {
         if timers.hasIdleTimeout { timers.noteActivity(at: executor.host.time.monotonicNanoseconds) }

@@ -173,8 +173,6 @@ extension Session: DurabilityWaiter, FastObserver {
                 bodyByteCount: whole.count), whole, isCharged: true)
     }
 
-    // MARK: Responses
-
     private func replyVoid(_ stream: Int16) {
         beginResult(stream)
         output.writeVoidResult()

@@ -22,7 +22,7 @@ extension Session {
         case refused(CQLError)
     }
 
-    /// Chooses the authentication method, and logs the client in immediately if its certificate identifies a role.
+    /// Chooses the authentication method. A client whose certificate identifies a role is logged in immediately.
     func open(_ startup: StartupRequest) -> Opening {
         guard let authenticator = sessions.authenticator, !authenticator.options.methods.isEmpty, let connection else {
             return .ready

@@ -7,7 +7,6 @@ import Query
 
 /// Slow request records and server-pushed events.
 extension Session {
-    /// Records a slow hot path request.
     func noteSlow(_ kind: RequestKind, _ tag: RequestTag, _ duration: UInt64) {
         let shape: String? = executor.shape(slot: tag.slot, number: tag.statement)
         statements.slowRequests?.note(

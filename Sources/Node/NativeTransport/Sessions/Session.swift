@@ -303,7 +303,8 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
             let answer: Answer = await RequestRun(self, header, body, isSampled: isSampled).answer(
                 request, beginningBy: latest)
             inFlight.end(byteCount: body.count)
-            // A cancelled request has had its response, but the flush also resumes a session that waited for its end.
+            // A cancelled request already has its response. Flush anyway, to resume a session that was waiting for the
+            // request to finish.
             if request.recipient.take() == nil { scheduleFlush() } else { finish(header.stream, answer) }
         }
         pauseIfFull()

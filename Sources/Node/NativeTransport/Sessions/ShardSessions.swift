@@ -17,11 +17,9 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
     /// Whether requests must take the general path to be audited. Cached for the hot path, like `slowNanoseconds`.
     private(set) var auditsRequests = false
     private var sessions: [UInt64: Session] = [:]
-    /// The slow request threshold.
     private(set) var slowNanoseconds: UInt64 = .max
     /// Nil if clients are not authenticated.
     let authenticator: Authenticator?
-    /// A pool of reusable forwarded requests.
     var spareRequests: [ForwardedRequest] = []
     private var addresses: [UInt64: SocketAddress] = [:]
     private var next: UInt64 = 1
@@ -122,7 +120,6 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
 
     package var busyCount: Int { sessions.values.count { $0.inFlight.count > 0 } }
 
-    /// Stops reading requests. Those already read still get a response.
     package func pauseAll() {
         for key in sessions.keys.sorted() { sessions[key]?.pausePermanently() }
     }

@@ -29,8 +29,6 @@ package final class AuditSwitch: Sendable {
     /// The current audit log; nil while auditing is disabled.
     package var audit: AuditLog? { current.withLock { $0 } }
 
-    /// Applies the audit options of a configuration.
-    ///
     /// - Throws: an error with a message for the operator if the options cannot be applied. The current audit log then
     ///   stays in use.
     package func configure(_ configuration: NodeConfiguration) async throws {

@@ -5,7 +5,6 @@ package import Query
 
 /// Carries client requests to a node. The node starts it, notifies it of changes and stops it.
 package protocol ClientTransport: Sendable {
-    /// Creates the transport during node startup.
     typealias Factory = @Sendable (NodeConfiguration, Authenticator, Host, NodeLog) -> any ClientTransport
 
     /// One for each shard.

@@ -108,7 +108,6 @@ package final class NodeCertificates: Sendable {
         return found
     }
 
-    /// The expiry times of the certificates in use.
     package var expiries: [CertificateExpiry] { ports.withLock { $0 }.compactMap(NodeCertificates.expiry) }
 
     private static func expiry(of port: Port) -> CertificateExpiry? {

@@ -73,7 +73,6 @@ package struct PortSecurity {
         return settings
     }
 
-    /// Builds the TLS context for outbound internode connections.
     private func outboundSecurity(_ listening: ServerSecurity, _ keys: Keys) async throws -> any TransportSecurity {
         var security = ClientSecurity()
         security.identity = listening.identity

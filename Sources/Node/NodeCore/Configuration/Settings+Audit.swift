@@ -1,4 +1,3 @@
-/// The audit log settings.
 extension Settings {
     package static let auditPrefix = "audit_logging_options."
 

@@ -1,6 +1,5 @@
 import NodeRuntime
 
-/// The general settings of a node.
 extension Settings {
     static let node: [Setting] = [
         .clusterName, .numTokens, .dataCenter, .dataCenterAlias, .rack, .shards, .dataFileDirectories,

@@ -46,8 +46,6 @@ final class ClusterWatch: Sendable {
         self.notifyClients = notifyClients
     }
 
-    // MARK: Inputs
-
     func membersChanged(_ members: [Member]) {
         update { state in
             let before: [Member] = state.members
@@ -75,7 +73,6 @@ final class ClusterWatch: Sendable {
         }
     }
 
-    /// Records that this node has applied a new schema.
     func schemaChanged(_ epoch: UInt64) {
         state.withLock { state in
             guard state.schemaEpoch != epoch else { return }
@@ -128,8 +125,6 @@ final class ClusterWatch: Sendable {
         }
         for event in events { notifyClients(event) }
     }
-
-    // MARK: system.peers
 
     /// Returns the rows of `system.peers`.
     ///

@@ -72,7 +72,6 @@ actor MetadataFollower {
         messages.service.postponeRequests(until: applied)
     }
 
-    /// Applies the next version of the metadata.
     func follow(_ metadata: ClusterMetadata) async {
         await enter()
         defer { leave() }
@@ -162,8 +161,6 @@ actor MetadataFollower {
             }
         }
     }
-
-    // MARK: Retries
 
     private func tryAgainLater(_ services: Services) {
         if isRetrying { return }

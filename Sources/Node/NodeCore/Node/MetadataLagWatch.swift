@@ -2,7 +2,7 @@ import Cluster
 import Coordination
 import Environment
 
-/// Gives `MetadataLag` its heartbeat, and reports a node as not ready while it cannot catch up with the cluster's metadata.
+/// Drives the heartbeat of `MetadataLag`, and reports the node as not ready while its metadata is stale.
 struct MetadataLagWatch: Sendable {
     let lag: MetadataLag
     let metadata: MetadataLog

@@ -20,7 +20,6 @@ extension Node {
         return try await services.ring.end(of: id) == .done
     }
 
-    /// Moves this node to new tokens.
     package func move(to tokens: [Token]) async throws -> Bool {
         let id: UUID = try await services.ring.move(to: tokens)
         return try await services.ring.end(of: id) == .done

@@ -7,7 +7,7 @@ package import Storage
 
 /// Measures this node's data size and gossips it, for `nodetool status`.
 package final class NodeLoad: Sendable {
-    /// The sampling interval. The figure is only informational, so it is gossiped only when it changes by over 1%.
+    /// The sampling interval. The load is only informational, so it is gossiped only when it changes by over 1%.
     private static let interval: Duration = .seconds(5)
 
     private let work: any BackgroundWork

@@ -4,7 +4,7 @@ package import Environment
 package import NodeRuntime
 package import Query
 
-/// What lets operators observe and control a node. It exists before the node starts and is closed after the node stops.
+/// The admin interface of a node. It exists before the node starts and is closed after the node stops.
 package protocol NodeManagement: Sendable {
     /// Nil if the admin port is disabled.
     var address: SocketAddress? { get }
@@ -29,7 +29,6 @@ package protocol NodeManagement: Sendable {
     func schemaChanged(_ change: SchemaChange)
     /// Starts periodic work, which the node cancels when it stops.
     func beginMaintenance(on host: Host) -> any BackgroundWork
-    /// Called when the node starts to shut down.
     func nodeWillStop()
     func close() async
 }

@@ -9,7 +9,7 @@ import Primitives
 import Query
 
 extension NodeStart {
-    /// Gives statements access to the parts of the node other than its data.
+    /// Gives statements access to the node's services other than storage.
     func makeContext(
         _ local: LocalNode, _ membership: ClusterMembership, _ data: DataServices, _ watch: ClusterWatch,
         _ sessions: [any ClientSessions],

@@ -51,7 +51,6 @@ extension NodeStart {
         return ring
     }
 
-    /// Creates the streaming components.
     func makeStreams(
         _ local: LocalNode, _ membership: ClusterMembership, _ data: DataServices, _ engine: StorageEngine, _ repair: NodeRepair
     ) -> NodeStreams {
@@ -171,10 +170,11 @@ actor DecommissionDrain {
     private var wait: (least: Int, endNanoseconds: UInt64) = (.max, 0)
     private var deliveredCount = 0
     private var lowestBatchCount: Int = .max
-    /// When that minimum was reached, in Unix microseconds. Deliveries from files that existed then count as progress.
+    /// When the smallest backlog was reached, in Unix microseconds. Deliveries from files that existed then count as
+    /// progress.
     private var sinceMicroseconds: Int64 = 0
 
-    /// How long to wait without progress, in nanoseconds.
+    /// How long to wait without progress.
     private static let stallTimeoutNanoseconds: UInt64 = 30_000_000_000
     /// The same for the final hints, once new ones are rejected.
     private static let finalTimeoutNanoseconds: UInt64 = 5_000_000_000

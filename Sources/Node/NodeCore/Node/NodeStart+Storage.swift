@@ -17,7 +17,8 @@ extension NodeStart {
     private static let fillingTimeout: Duration = .seconds(2)
     private static let fillingPollInterval: Duration = .milliseconds(20)
 
-    /// Opens storage from one metadata version. Across two, a restored table could be neither staged nor published.
+    /// Opens storage from a single metadata version. With two, a restored table could appear as neither staged nor
+    /// published.
     func openTables(
         _ local: LocalNode, _ membership: ClusterMembership, _ repair: NodeRepair
     ) async throws -> (Schema, StorageEngine, RestoreStaging) {
@@ -158,7 +159,7 @@ extension NodeStart {
     }
 
     /// Keeps clients out while stale rows of regained ranges cannot be discarded: their reads would be served from those rows.
-    /// The follower logs the obstacle and retries; self-healing may be what removes it.
+    /// `MetadataFollower` logs the failure and retries. It may succeed only after self-healing.
     func waitUntilStaleRowsAreGone(_ services: Node.Services) async throws {
         while services.staleRowsWait != nil {
             storage.whenLost { services.healer.begin($0) }

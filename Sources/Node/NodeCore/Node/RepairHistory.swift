@@ -55,9 +55,6 @@ package final class RepairHistory: Sendable {
         self.isKept = !options.repairStrategy.isPreview
     }
 
-    // MARK: The repair
-
-    /// Records the start of the repair.
     package func begin(_ report: RepairReport, _ plan: RepairPlan) {
         guard isKept else { return }
         state.withLock { state in
@@ -79,7 +76,6 @@ package final class RepairHistory: Sendable {
         }
     }
 
-    /// Records the end of the repair.
     package func finish(_ report: RepairReport) async {
         guard isKept else { return }
         // A range is successful only once all its tables are repaired on its current replicas.
@@ -104,9 +100,6 @@ package final class RepairHistory: Sendable {
             RepairHistory.failure, common + [RepairHistory.text(message), RepairHistory.text(failures), id])
     }
 
-    // MARK: Ranges
-
-    /// Records the result of one range.
     package func note(_ range: RepairedRange) async {
         guard isKept else { return }
         let target: RepairTarget = range.target
@@ -147,8 +140,6 @@ package final class RepairHistory: Sendable {
         .timeBased(
             timestamp: UInt64(bitPattern: microseconds &* 10 &+ UUID.unixEpoch), low: host.entropy.next())
     }
-
-    // MARK: Writing
 
     /// Returns false if the write failed.
     @discardableResult

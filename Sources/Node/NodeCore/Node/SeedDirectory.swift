@@ -28,7 +28,6 @@ final class SeedDirectory: Sendable {
     /// The most recently resolved addresses.
     var latest: [SocketAddress] { state.withLock { $0.latest.addresses } }
 
-    /// Resolves all seeds.
     func resolve() async -> SeedAddresses {
         var found = SeedAddresses([])
         for (name, port) in entries {

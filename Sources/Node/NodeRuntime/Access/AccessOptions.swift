@@ -7,7 +7,6 @@ package struct AccessOptions: Sendable, Equatable {
 
     /// The authentication methods in order of preference; empty if authentication is disabled.
     package var methods: [Method] = []
-    /// Whether permissions are enforced.
     package var enforcesPermissions = false
     package var limitsDatacenters = true
     package var limitsNetworks = true

@@ -43,12 +43,10 @@ package final class Authenticator: Sendable {
         self.memory = Mutex(CredentialCache(host.entropy))
     }
 
-    /// Replaces the access rules.
     package func apply(_ rules: AccessRules) { currentRules.withLock { $0 = rules } }
 
     package var rules: AccessRules { currentRules.withLock { $0 } }
 
-    /// The numbers of successful and failed logins.
     package var counts: (succeeded: Int, failed: Int) { attempts.withLock { ($0.successCount, $0.failureCount) } }
 
     // MARK: Passwords
@@ -75,7 +73,7 @@ package final class Authenticator: Sendable {
         let pause: Duration = attempts.withLock {
             $0.end(address.host, succeeded: refusal == nil, now: host.time.monotonicNanoseconds)
         }
-        // The role's own spelling: `name` may be one that is only canonically equivalent.
+        // Return the stored name: `name` may be only canonically equivalent to it in Unicode.
         guard let refusal else { return role?.name ?? name }
         logRefusal(refusal, role?.name, address)
         try? await host.time.sleep(for: pause)
@@ -129,7 +127,7 @@ package final class Authenticator: Sendable {
         let rules: AccessRules = self.rules
         for name in Authenticator.identities(in: certificate) {
             guard let index = rules.identities.index(forKey: name) else { continue }
-            // Strings are equal when they are canonically equivalent; identities only when their bytes are.
+            // Compare bytes, because `String` equality also accepts canonically equivalent Unicode.
             let bound: (key: String, value: String) = rules.identities[index]
             if bound.key.utf8.elementsEqual(name.utf8) { return bound.value }
         }

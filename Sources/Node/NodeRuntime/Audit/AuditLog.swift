@@ -58,8 +58,6 @@ package final class AuditLog: Sendable {
         if case .files(let queue) = sink { await queue.close() }
     }
 
-    // MARK: Requests
-
     /// Records a finished request on the general path, before the response is sent.
     func note(
         _ request: RunningRequest, _ failure: CQLError?, role: String?, keyspace: String?
@@ -90,10 +88,6 @@ package final class AuditLog: Sendable {
         }
     }
 
-    // MARK: Logins and operators
-
-    /// Records a successful or failed login.
-    ///
     /// - Parameter reason: why the login failed.
     package func noteLogin(role: String, address: SocketAddress?, succeeded: Bool, reason: String? = nil) {
         var entry: AuditEntry = makeEntry(
@@ -119,8 +113,6 @@ package final class AuditLog: Sendable {
         writeWithoutWaiting(makeEntry(.jmx, user, address, request.path + (parameters.isEmpty ? "" : "?" + parameters)))
     }
 
-    // MARK: Entries
-
     private func makeEntry(
         _ kind: AuditKind, _ role: String?, _ source: SocketAddress?, _ operation: String
     ) -> AuditEntry {
@@ -145,7 +137,6 @@ package final class AuditLog: Sendable {
 }
 
 extension AuditEntry {
-    /// Marks the entry as a failed request and records the reason.
     fileprivate mutating func fail(_ failure: CQLError, _ statement: AuditedStatement) {
         kind =
             switch failure {

@@ -9,7 +9,7 @@ package struct AuditOptions: Sendable, Equatable {
     package let filter: AuditFilter
     package let directory: String
     let cycle: AuditCycle
-    /// Whether requests block when the queue is full. Otherwise their entries are dropped.
+    /// If false, entries are dropped when the queue is full.
     let blocksWhenFull: Bool
     let queueByteLimit: Int
     /// The limit on the total size of all files.

@@ -82,8 +82,6 @@ final class AuditQueue: Sendable {
         if mustTell { log.error("Dropped audit log entries", metadata: ["dropped": "\(total)"]) }
     }
 
-    // MARK: Writing
-
     private func write() async {
         while let lines = next() {
             var block: [UInt8] = []

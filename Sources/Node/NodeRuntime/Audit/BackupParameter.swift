@@ -10,7 +10,7 @@ package enum BackupParameter: String, Sendable {
     case ifExists = "if_exists"
     case ifNotExists = "if_not_exists"
 
-    /// The query of any request, without what may be credentials for a destination.
+    /// Returns a request's query, masking any value that may contain credentials for a destination.
     static func redactedQuery(of request: HTTPRequest) -> [HTTPRequest.Parameter] {
         guard request.path.hasPrefix("/backups") else { return request.query }
         return request.query.map { parameter in

@@ -13,7 +13,6 @@ import Synchronization
 package final class NodeRepair: Sendable {
     package let watermarks: RepairWatermarks
     package let missed: MissedWrites
-    /// Where repair state is stored.
     package let directory: String
     private let local: NodeID
     private let metadata: MetadataLog

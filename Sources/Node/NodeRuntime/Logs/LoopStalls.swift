@@ -38,7 +38,6 @@ package final class LoopStalls: Sendable {
 
     package init() {}
 
-    /// Starts recording the stalls of all loops.
     package func watch(_ host: Host, _ log: Logger) {
         for loop in host.loops {
             let shard: Int = loop.index

@@ -17,7 +17,6 @@ package struct NodeLog: Sendable {
         self.write = write
     }
 
-    /// Returns a log that discards everything.
     package static func silent(_ time: any TimeSource) -> NodeLog {
         NodeLog(levels: LogLevels(defaultLevel: .critical), time: time) { _ in }
     }

@@ -18,7 +18,7 @@ package struct SlowRequest: Sendable {
     let queuedNanoseconds: UInt64
     /// The work that stalled its shard in the meantime.
     let busyWith: [LoopStalls.Share]
-    /// The number of rows in the result; nil if the result is not of rows.
+    /// Nil unless the result is a set of rows.
     package let rowCount: Int?
 
     /// A readable breakdown of where the time went.

@@ -22,7 +22,7 @@ package struct StatementRun {
     private var isTraceStored: Bool = false
     /// Set when the node knows that its cluster metadata is out of date.
     var staleness: StaleMetadata?
-    /// The number of rows in the result; nil if the result is not of rows.
+    /// Nil unless the result is a set of rows.
     private(set) var rowCount: Int?
 
     init(_ running: RunningRequest, for client: any StatementClient, on executor: ShardExecutor) {

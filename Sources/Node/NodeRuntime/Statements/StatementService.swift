@@ -38,9 +38,7 @@ package final class StatementService: @unchecked Sendable {
     package var audit: AuditLog?
     /// The slow request log; nil until the node starts recording slow requests.
     package private(set) var slowRequests: SlowRequests?
-    /// The slow request threshold.
     package private(set) var slowNanoseconds: UInt64 = .max
-    /// The number of running statements without a session.
     package var sessionlessCount: Int = 0
     /// Incremented while the node drains clients, so that a sessionless statement still logging in does not start.
     package var closingCount: Int = 0
@@ -62,8 +60,6 @@ package final class StatementService: @unchecked Sendable {
         }
         executor.clientServices.bind(services)
     }
-
-    // MARK: Permissions
 
     /// Returns the current permissions of an authenticated role.
     ///
@@ -99,8 +95,6 @@ package final class StatementService: @unchecked Sendable {
         logins[role] = login
         return login
     }
-
-    // MARK: Requests
 
     /// Registers a request, which must then be given to `run`.
     package func arrived(_ kind: RunningRequest.Kind, from client: SocketAddress?) -> RunningRequest {

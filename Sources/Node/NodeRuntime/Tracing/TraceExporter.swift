@@ -14,7 +14,6 @@ import Synchronization
 /// collector.
 package final class TraceExporter: Sendable {
     private static let interval: Duration = .seconds(1)
-    /// The maximum number of queued traces.
     private static let queueLimit = 1_000
     /// The HTTP statuses that OTLP defines as retryable.
     private static let retryableStatuses: Set<Int> = [429, 502, 503, 504]
