@@ -25,9 +25,7 @@ package struct AdminRoutes: Sendable {
         _ node: any NodeAdministration, _ all: [AdminRoute], access: AdminAccess?, roles: AdminRoles? = nil,
         isForProbesOnly: Bool
     ) {
-        var routes: [String: [AdminRoute]] = [:]
-        for route in all { routes[route.path, default: []].append(route) }
-        self.routes = routes
+        self.routes = Dictionary(grouping: all, by: \.path)
         self.node = node
         self.access = access
         self.roles = roles

@@ -205,7 +205,6 @@ final class AdminConnection: ConnectionHandler, @unchecked Sendable {
         }
     }
 
-    private static let lineType = HTTPResponse.lineStreamType
     /// A line is sent at least this often, so that the client can tell that the node is alive.
     private static let lineInterval: Duration = .milliseconds(500)
     /// Progress lines are skipped while a slow reader has more unsent bytes than this.
@@ -215,7 +214,7 @@ final class AdminConnection: ConnectionHandler, @unchecked Sendable {
 
     /// Streams progress until the operation finishes or the client disconnects.
     private func follow(_ operation: Operation) async {
-        loop.execute { [self] in write(HTTPResponse.streamHead(contentType: AdminConnection.lineType), isLast: false) }
+        loop.execute { [self] in write(HTTPResponse.streamHead(contentType: HTTPResponse.lineStreamType), isLast: false) }
         var pause: Duration = .milliseconds(2)
         var silent: Duration = .zero
         while state == .answering {

@@ -7,6 +7,11 @@ import Query
 
 /// Finds the tables that have SSTables.
 enum StoredTables {
+    /// Includes the tables of node-local keyspaces.
+    static func all(in metadata: ClusterMetadata) -> [TableDefinition] {
+        all(in: LiveSchema.withLocalKeyspaces(metadata.schema))
+    }
+
     static func all(in schema: Schema) -> [TableDefinition] {
         schema.sortedKeyspaces.filter { !$0.isVirtual }.flatMap(\.sortedTables).filter {
             !SystemTables.isComputed($0.keyspace, $0.name)

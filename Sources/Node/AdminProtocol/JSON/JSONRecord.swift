@@ -83,9 +83,7 @@ package struct JSONRecord {
     package func reports<Element: Report>(
         _ name: String, of type: Element.Type
     ) throws(MalformedReport) -> [Element] {
-        var reports: [Element] = []
-        for value in try list(name) { reports.append(try Element(json: value)) }
-        return reports
+        try list(name).map { (value) throws(MalformedReport) in try Element(json: value) }
     }
 
     private func wrong(_ name: String, _ kind: String) -> MalformedReport {

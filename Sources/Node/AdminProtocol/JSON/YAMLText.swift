@@ -47,9 +47,8 @@ extension JSONValue {
         let isPlain: Bool = name.utf8.allSatisfy { byte in
             switch byte {
             case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
-                UInt8(ascii: "_"):
+                UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "_"):
                 true
-            case UInt8(ascii: "0")...UInt8(ascii: "9"): true
             default: false
             }
         }

@@ -167,9 +167,7 @@ extension Endpoint {
 
 extension JSONRecord {
     func endpoints(_ name: String) throws(MalformedReport) -> [Endpoint] {
-        var endpoints: [Endpoint] = []
-        for value in try list(name) { endpoints.append(try Endpoint(json: value)) }
-        return endpoints
+        try list(name).map { (value) throws(MalformedReport) in try Endpoint(json: value) }
     }
 
     /// Tokens are strings, because JSON parsers that read all numbers as doubles would round them.

@@ -79,7 +79,7 @@ final class MetricsRoutes: Sendable {
     private func metricsLabels(_ metadata: ClusterMetadata) -> MetricsLabels {
         if let known = labels.withLock({ $0 }), known.epoch == metadata.schema.epoch { return known }
         let newLabels = MetricsLabels(
-            StoredTables.all(in: LiveSchema.withLocalKeyspaces(metadata.schema)), epoch: metadata.schema.epoch)
+            StoredTables.all(in: metadata), epoch: metadata.schema.epoch)
         labels.withLock { $0 = newLabels }
         return newLabels
     }

@@ -51,8 +51,7 @@ struct MembershipRoutes: Sendable {
                     guard let value = Int64(text) else { throw .invalid("\(text) is not a token.") }
                     tokens.append(Token(value))
                 }
-                let newTokens: [Token] = tokens
-                return try self.change("move") { try await $0.move(to: newTokens, id: $1) }
+                return try self.change("move") { [tokens] in try await $0.move(to: tokens, id: $1) }
             },
         ]
     }

@@ -3,11 +3,7 @@ import DataModel
 
 /// Lists and stops long-running operations.
 struct OperationRoutes: Sendable {
-    private let operations: Operations
-
-    init(operations: Operations) {
-        self.operations = operations
-    }
+    let operations: Operations
 
     var routes: [AdminRoute] {
         [

@@ -107,7 +107,7 @@ struct RepairRoutes: Sendable {
         let (services, metadata): (any RepairServices, ClusterMetadata) = try source.current()
         let coordinator: RepairCoordinator = try repairs().coordinator
         let tables: [RepairTable] = try repairTables(request, services.repair.tables(), metadata.schema)
-        var options: RepairOptions = try repairOptions(request, tables, metadata)
+        var options: RepairOptions = try repairOptions(request, metadata)
         options.isClusterWide = isClusterWide
         return try ManualRepair(options, tables, services, coordinator)
     }
@@ -141,9 +141,7 @@ struct RepairRoutes: Sendable {
         return chosen
     }
 
-    private func repairOptions(
-        _ request: HTTPRequest, _ tables: [RepairTable], _ metadata: ClusterMetadata
-    ) throws(AdminFailure) -> RepairOptions {
+    private func repairOptions(_ request: HTTPRequest, _ metadata: ClusterMetadata) throws(AdminFailure) -> RepairOptions {
         var options = RepairOptions(keyspace: request.parameter("keyspace") ?? "")
         options.tables = request.parameters("table") + request.parameters("tables")
         if let text = request.parameter("kind") {

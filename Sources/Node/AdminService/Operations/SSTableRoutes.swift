@@ -24,7 +24,7 @@ struct SSTableRoutes: Sendable {
             .work("/flush") { (request) throws(AdminFailure) in try self.flush(request) },
             .work("/compact") { (request) throws(AdminFailure) in try self.compact(request) },
             .work("/garbagecollect") { (request) throws(AdminFailure) in
-                try self.eachTable("garbagecollect", request) { engine, table, _ in
+                try self.eachTable("garbagecollect", request) { engine, table in
                     try await engine.collectGarbage(table: table.id)
                 }
             },
@@ -34,7 +34,7 @@ struct SSTableRoutes: Sendable {
             .get("/verify/status") { (_) throws(AdminFailure) in try await self.corruptionStatus() },
             .work("/upgradesstables") { (request) throws(AdminFailure) in
                 let all: Bool = request.flag("all")
-                return try self.eachTable("upgradesstables", request) { engine, table, _ in
+                return try self.eachTable("upgradesstables", request) { engine, table in
                     _ = try await engine.rewrite(table: table.id, onlyOlderFormats: !all, as: .upgrade)
                 }
             },
@@ -46,7 +46,7 @@ struct SSTableRoutes: Sendable {
     /// Starts an operation that processes the chosen tables one at a time.
     private func eachTable(
         _ name: String, _ request: HTTPRequest,
-        _ body: @escaping @Sendable (StorageEngine, TableDefinition, Operation) async throws -> Void
+        _ body: @escaping @Sendable (StorageEngine, TableDefinition) async throws -> Void
     ) throws(AdminFailure) -> Operation {
         let engine: StorageEngine = try source.current().services.engine
         let tables: [TableDefinition] = try source.chosenTables(request)
@@ -55,7 +55,7 @@ struct SSTableRoutes: Sendable {
             for table in tables {
                 try operation.checkCancellation()
                 operation.note("\(table.keyspace).\(table.name)")
-                try await body(engine, table, operation)
+                try await body(engine, table)
             }
             return .record(["tables": .integer(tables.count)])
         }
@@ -124,11 +124,11 @@ struct SSTableRoutes: Sendable {
             }
         }
         if let range = try tokens(request) {
-            return try eachTable("compact", request) { engine, table, _ in
+            return try eachTable("compact", request) { engine, table in
                 try await engine.compact(table: table.id, tokens: range)
             }
         }
-        return try eachTable("compact", request) { engine, table, _ in try await engine.compact(table: table.id) }
+        return try eachTable("compact", request) { engine, table in try await engine.compact(table: table.id) }
     }
 
     /// Returns the token range that a request specifies, or nil for all tokens.
@@ -234,8 +234,7 @@ struct SSTableRoutes: Sendable {
             guard let parsed = UUID(text: text) else { throw .invalid("\(text) is not a compaction ID.") }
             id = parsed
         }
-        let (wantedKind, wantedID) = (kind, id)
-        let count: Int = try await withAdminFailure { try await engine.stopCompactions(kind: wantedKind, id: wantedID) }
+        let count: Int = try await withAdminFailure { try await engine.stopCompactions(kind: kind, id: id) }
         return .record(["stopped": .integer(count)])
     }
 }

@@ -74,8 +74,8 @@ struct SnapshotRoutes: Sendable {
         for table in tables where present.contains(where: { $0.name == name && $0.tableID == table.id }) {
             throw .invalid("The snapshot \(name) of \(table.keyspace).\(table.name) already exists.")
         }
-        let (milliseconds, flushes) = (ttlMilliseconds, !request.flag("skip_flush"))
-        return operations.begin("snapshot") { operation in
+        let flushes: Bool = !request.flag("skip_flush")
+        return operations.begin("snapshot") { [ttlMilliseconds] operation in
             // An earlier snapshot of this name may just have been deleted by hand.
             try await links.prune()
             var incomplete: [TableDefinition] = []
@@ -84,7 +84,7 @@ struct SnapshotRoutes: Sendable {
                 operation.note(done: index, of: tables.count, unit: "tables")
                 operation.note("\(table.keyspace).\(table.name)")
                 try await engine.snapshot(
-                    named: name, tables: [table.id], flushes: flushes, ttlMilliseconds: milliseconds)
+                    named: name, tables: [table.id], flushes: flushes, ttlMilliseconds: ttlMilliseconds)
                 if wasIncomplete || !engine.health.incompleteRanges(of: table.id).isEmpty {
                     incomplete.append(table)
                 }

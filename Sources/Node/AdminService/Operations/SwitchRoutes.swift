@@ -36,7 +36,7 @@ struct SwitchRoutes: Sendable {
     var routes: [AdminRoute] {
         clientSwitches + [
             .get("/gossip") { (_) throws(AdminFailure) in
-                .record(["running": .boolean(await self.gossips(try self.source.current().services))])
+                .record(["running": .boolean(try await self.source.current().services.gossip.isGossipRunning())])
             },
             .change("/gossip/enable") { (_) throws(AdminFailure) in try self.serving().gossip.start() },
             .change("/gossip/disable") { (_) throws(AdminFailure) in await (try self.serving()).gossip.stop() },
@@ -65,8 +65,6 @@ struct SwitchRoutes: Sendable {
             },
         ]
     }
-
-    private func gossips(_ services: any SwitchServices) async -> Bool { await services.gossip.isGossipRunning() }
 
     /// Throws once a drain has started.
     private func serving() throws(AdminFailure) -> any SwitchServices {

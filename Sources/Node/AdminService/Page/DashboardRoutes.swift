@@ -119,7 +119,7 @@ struct DashboardRoutes: Sendable {
         let requests: [SlowRequest] = slowRequests.all
         guard !requests.isEmpty else { return [] }
         var names: [UUID: String] = [:]
-        for table in StoredTables.all(in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema)) {
+        for table in StoredTables.all(in: try source.current().metadata) {
             names[table.id] = " of \(table.keyspace).\(table.name)"
         }
         return requests.map { request in
@@ -148,7 +148,7 @@ struct DashboardRoutes: Sendable {
         guard let measure = measures[order] else {
             throw .invalid("by must be one of \(measures.keys.sorted().joined(separator: ", ")), not \(order).")
         }
-        let tables: [TableDefinition] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(metadata.schema))
+        let tables: [TableDefinition] = StoredTables.all(in: metadata)
         let tableIDs: [UUID] = tables.map(\.id)
         let measurements = try await withAdminFailure {
             try await services.engine.tableMetrics(of: tableIDs, withPartitions: false)

@@ -48,9 +48,8 @@ struct AuditRoutes: AdminAuditing {
         } catch {
             throw .invalid(error.description)
         }
-        let changed: NodeConfiguration = next
-        try await withAdminFailure { try await services.audit.configure(changed) }
-        settings.update(changed)
+        try await withAdminFailure { try await services.audit.configure(next) }
+        settings.update(next)
         return auditReport
     }
 

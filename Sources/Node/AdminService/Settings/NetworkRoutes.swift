@@ -28,8 +28,7 @@ struct NetworkRoutes: Sendable {
                     ranges.append(range)
                 }
                 if ranges.isEmpty { throw .invalid("The parameter range is required.") }
-                let known: [AddressRange] = ranges
-                try await self.changeNetworks { (rules) throws(AdminFailure) in rules.set(known, for: name) }
+                try await self.changeNetworks { [ranges] (rules) throws(AdminFailure) in rules.set(ranges, for: name) }
             },
             .change("/networks/drop") { (request) throws(AdminFailure) in
                 let name: String = try NetworkRoutes.networkName(request)

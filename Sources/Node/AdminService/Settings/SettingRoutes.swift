@@ -131,9 +131,8 @@ struct SettingRoutes: Sendable {
             throw .invalid(error.description)
         }
         let before: NodeConfiguration = settings.current
-        let changed: NodeConfiguration = next
-        try await withAdminFailure { try await effect(changed, services) }
-        settings.update(changed)
+        try await withAdminFailure { try await effect(next, services) }
+        settings.update(next)
         for change in changes {
             let previous: String = Settings.named(change.name).map(before.text(of:)) ?? ""
             services.log.notice(

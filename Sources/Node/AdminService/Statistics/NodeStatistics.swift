@@ -90,7 +90,7 @@ struct NodeStatistics: Sendable {
 
     func stages() async throws(AdminFailure) -> [Stage] {
         let (services, metadata) = try source.current()
-        let ids: [UUID] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(metadata.schema)).map(\.id)
+        let ids: [UUID] = StoredTables.all(in: metadata).map(\.id)
         let (tables, work): ([TableStatistics], [ShardWork]) = try await withAdminFailure {
             (
                 try await services.engine.tableMetrics(of: ids, withPartitions: false).statistics,
@@ -159,7 +159,7 @@ struct NodeStatistics: Sendable {
 
     private func compactions() async throws(AdminFailure) -> JSONValue {
         let (services, metadata) = try source.current()
-        let tables: [TableDefinition] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(metadata.schema))
+        let tables: [TableDefinition] = StoredTables.all(in: metadata)
         let measurements: [TableRoutes.TableMeasurements] = try await tableRoutes.measurements(of: tables)
         let running: [CompactionProgress] = try await withAdminFailure { try await services.engine.compactions() }
         let work: [ShardWork] = try await withAdminFailure { try await services.engine.work() }

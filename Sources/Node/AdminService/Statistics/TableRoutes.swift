@@ -52,9 +52,8 @@ final class TableRoutes: Sendable {
     func measurements(of tables: [TableDefinition]) async throws(AdminFailure) -> [TableMeasurements] {
         let engine: StorageEngine = try source.current().services.engine
         let snapshots: [Snapshot] = try await withAdminFailure { try await engine.snapshots() }
-        var snapshotBytes: [UUID: Int] = [:]
-        for snapshot in snapshots { snapshotBytes[snapshot.tableID, default: 0] += snapshot.exclusiveByteCount }
-        let snapshotByteCounts: [UUID: Int] = snapshotBytes
+        var snapshotByteCounts: [UUID: Int] = [:]
+        for snapshot in snapshots { snapshotByteCounts[snapshot.tableID, default: 0] += snapshot.exclusiveByteCount }
         return try await withAdminFailure {
             let pending: [UUID: Int] = try await engine.pendingCompactions()
             let tableIDs: [UUID] = tables.map(\.id)
@@ -72,8 +71,7 @@ final class TableRoutes: Sendable {
     private func tableStatistics(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
         let names: [String] = request.parameters("name")
         let ignores: Bool = request.flag("ignore")
-        var tables: [TableDefinition] = StoredTables.all(
-            in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema))
+        var tables: [TableDefinition] = StoredTables.all(in: try source.current().metadata)
         let count: Int = tables.count
         for name in names {
             guard tables.contains(where: { $0.keyspace == name || "\($0.keyspace).\($0.name)" == name }) else {
@@ -213,8 +211,7 @@ final class TableRoutes: Sendable {
 
     private func rangeKeySample() async throws(AdminFailure) -> JSONValue {
         let engine: StorageEngine = try source.current().services.engine
-        let ids: [UUID] = StoredTables.all(in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema)).map(
-            \.id)
+        let ids: [UUID] = StoredTables.all(in: try source.current().metadata).map(\.id)
         let tokens: [Int64] = try await withAdminFailure { try await engine.boundaryTokens(of: ids) }
         return .record(["tokens": .texts(tokens.map { String($0) })])
     }

@@ -125,8 +125,7 @@ extension SystemViewRows {
     func streamRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
         let (services, metadata) = try source.current()
         let all: [StreamProgress] = services.streams.receiver.progress() + (await services.streams.source.progress())
-        var byOperation: [UUID: [StreamProgress]] = [:]
-        for stream in all { byOperation[stream.id, default: []].append(stream) }
+        let byOperation: [UUID: [StreamProgress]] = Dictionary(grouping: all, by: \.id)
         return byOperation.map { SystemViewRows.row($0.key, $0.value, metadata, now: time.wallMicroseconds) }
     }
 

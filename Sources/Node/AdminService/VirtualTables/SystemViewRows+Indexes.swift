@@ -11,7 +11,7 @@ extension SystemViewRows {
     func indexRows(all: Bool) async throws(AdminFailure) -> [NodeStateTables.Row] {
         let engine: StorageEngine = try source.current().services.engine
         var rows: [NodeStateTables.Row] = []
-        for table in StoredTables.all(in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema)) {
+        for table in StoredTables.all(in: try source.current().metadata) {
             let indexes: [ColumnIndex] = table.indexes
             if indexes.isEmpty || table.isChangeLog { continue }
             let states: [String: IndexState] = try await withAdminFailure {

@@ -18,7 +18,7 @@ extension SystemViewRows {
         let repair: NodeRepair = services.repair
         let ranges: [RangeStatus] = repair.current?.continuous.status() ?? []
         var rows: [NodeStateTables.Row] = []
-        for table in StoredTables.all(in: LiveSchema.withLocalKeyspaces(metadata.schema)) {
+        for table in StoredTables.all(in: metadata) {
             let (purge, replicated): (TombstonePurge, ReplicaRanges) = repair.purge(of: table)
             let isHeld: Bool = repair.watermarks.holds.isHeld(table.id, nowSeconds: now)
             let own: [RangeStatus] = ranges.filter { $0.keyspace == table.keyspace && $0.table == table.name }

@@ -127,8 +127,7 @@ struct SystemViewRows: Sendable {
     }
 
     private func compactionRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
-        let tables: [TableDefinition] = StoredTables.all(
-            in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema))
+        let tables: [TableDefinition] = StoredTables.all(in: try source.current().metadata)
         return try await tableRoutes.measurements(of: tables).map { measurements in
             let statistics: TableStatistics = measurements.statistics
             let name: String = measurements.table.options.compaction["class"] ?? ""
@@ -210,8 +209,7 @@ struct SystemViewRows: Sendable {
     }
 
     private func tableRows(_ view: String) async throws(AdminFailure) -> [NodeStateTables.Row] {
-        let tables: [TableDefinition] = StoredTables.all(
-            in: LiveSchema.withLocalKeyspaces(try source.current().metadata.schema))
+        let tables: [TableDefinition] = StoredTables.all(in: try source.current().metadata)
         let measurements: [TableRoutes.TableMeasurements] = try await tableRoutes.measurements(of: tables)
         let requests: [UUID: TableRequests] =
             view.hasPrefix("coordinator") ? try await statistics.requests(byTable: true).byTable : [:]

@@ -59,10 +59,7 @@ package final class AuditSwitch: Sendable {
     }
 
     private func put(_ next: AuditLog?) async {
-        let last: AuditLog? = current.withLock { current in
-            defer { current = next }
-            return current
-        }
+        let last: AuditLog? = current.withLock { exchange(&$0, with: next) }
         // Each shard reads the current value when it runs, so the later of two concurrent changes wins on all shards.
         for (loop, (service, shard)) in zip(host.loops, zip(statements, sessions)) {
             await loop.value { [self] in

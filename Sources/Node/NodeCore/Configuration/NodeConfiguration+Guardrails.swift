@@ -42,7 +42,7 @@ extension NodeConfiguration {
         self[key].split(separator: ",").map(NodeConfiguration.trimmed).filter { !$0.isEmpty }
     }
 
-    private static func trimmed(_ text: Substring) -> String {
+    static func trimmed(_ text: Substring) -> String {
         String(text.drop(while: \.isWhitespace).reversed().drop(while: \.isWhitespace).reversed())
     }
 

@@ -120,8 +120,7 @@ final class ClusterWatch: Sendable {
     private func update(_ body: (inout State) -> Void) {
         let events: [Event] = state.withLock { state in
             body(&state)
-            defer { state.events = [] }
-            return state.events
+            return exchange(&state.events, with: [])
         }
         for event in events { notifyClients(event) }
     }

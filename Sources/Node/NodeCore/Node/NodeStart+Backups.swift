@@ -37,10 +37,8 @@ extension NodeStart {
 extension NodeConfiguration {
     static func backupDestinations(_ text: String) throws(ConfigurationError) -> [BackupURL] {
         try text.split(separator: ",").map { (entry) throws(ConfigurationError) in
-            let trimmed: String = String(
-                entry.drop(while: \.isWhitespace).reversed().drop(while: \.isWhitespace).reversed())
             do throws(BackupError) {
-                return try BackupURL(trimmed)
+                return try BackupURL(trimmed(entry))
             } catch { throw .permanent("The setting backup_destinations is invalid. \(error)") }
         }
     }

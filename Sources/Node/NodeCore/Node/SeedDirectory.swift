@@ -7,15 +7,11 @@ import Synchronization
 ///
 /// A name that does not resolve is skipped with a warning: the other seeds may suffice, and it may resolve later.
 final class SeedDirectory: Sendable {
-    private struct State {
-        var latest = SeedAddresses([])
-        var unknownNames: [String] = []
-    }
 
     private let entries: [(name: String, port: Int)]
     private let host: Host
     private let log: Logger
-    private let state = Mutex(State())
+    private let resolved: Mutex<SeedAddresses> = Mutex(SeedAddresses([]))
 
     /// - Throws: `ConfigurationError` if an entry is invalid.
     init(_ configuration: NodeConfiguration, _ host: Host, _ log: Logger) throws {
@@ -26,7 +22,7 @@ final class SeedDirectory: Sendable {
     }
 
     /// The most recently resolved addresses.
-    var latest: [SocketAddress] { state.withLock { $0.latest.addresses } }
+    var latest: [SocketAddress] { resolved.withLock { $0.addresses } }
 
     func resolve() async -> SeedAddresses {
         var found = SeedAddresses([])
@@ -43,11 +39,8 @@ final class SeedDirectory: Sendable {
                 found.unresolvedNames.append(name)
             }
         }
-        let hasChanged: Bool = state.withLock { state in
-            defer { (state.latest, state.unknownNames) = (found, found.unresolvedNames) }
-            return state.unknownNames != found.unresolvedNames
-        }
-        if hasChanged, !found.unresolvedNames.isEmpty {
+        let previous: SeedAddresses = resolved.withLock { exchange(&$0, with: found) }
+        if previous.unresolvedNames != found.unresolvedNames, !found.unresolvedNames.isEmpty {
             log.warning(
                 "Cannot resolve some seeds; using the others and retrying these",
                 metadata: ["seeds": "\(found.unresolvedNames.joined(separator: ", "))"])

@@ -53,8 +53,7 @@ final class StorageWatch: Sendable {
     func whenLost(_ act: @escaping @Sendable (QuarantinedSSTable) -> Void) {
         let former: [QuarantinedSSTable] = state.withLock { state in
             state.whenLost = act
-            defer { state.lost = [] }
-            return state.lost
+            return exchange(&state.lost, with: [])
         }
         for file in former { act(file) }
     }

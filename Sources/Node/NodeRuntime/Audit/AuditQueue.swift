@@ -101,12 +101,10 @@ final class AuditQueue: Sendable {
     /// Dequeues all lines. Returns nil if there are none; the next line added then starts a new writer.
     private func next() -> [[UInt8]]? {
         let (lines, ending): ([[UInt8]], [UnsafeContinuation<Void, Never>]) = state.withLock { state in
-            let lines: [[UInt8]] = state.lines
-            state.lines = []
+            let lines: [[UInt8]] = exchange(&state.lines, with: [])
             guard lines.isEmpty else { return (lines, []) }
             state.isWriting = false
-            defer { state.ending = [] }
-            return ([], state.ending)
+            return ([], exchange(&state.ending, with: []))
         }
         for continuation in ending { continuation.resume() }
         return lines.isEmpty ? nil : lines
@@ -137,8 +135,7 @@ final class AuditQueue: Sendable {
         let waiting: [UnsafeContinuation<Void, Never>] = state.withLock { state in
             state.byteCount -= byteCount
             guard state.byteCount < byteLimit || state.isEnding else { return [] }
-            defer { state.waiting = [] }
-            return state.waiting
+            return exchange(&state.waiting, with: [])
         }
         for continuation in waiting { continuation.resume() }
     }
@@ -147,8 +144,7 @@ final class AuditQueue: Sendable {
     func close() async {
         let waiting: [UnsafeContinuation<Void, Never>] = state.withLock { state in
             state.isEnding = true
-            defer { state.waiting = [] }
-            return state.waiting
+            return exchange(&state.waiting, with: [])
         }
         for continuation in waiting { continuation.resume() }
         await withUnsafeContinuation { continuation in

@@ -21,8 +21,6 @@ package final class RecentEvents: Sendable {
 
     private let ring = Mutex(Ring())
 
-    init() {}
-
     package func add(_ microseconds: Int64, level: Logger.Level, label: String, message: String) {
         var message: String = message
         if message.utf8.count > RecentEvents.messageByteCount {

@@ -31,8 +31,7 @@ struct TraceSpans: Sendable {
         let traceID: String = trace.request.parent?.traceID ?? Self.hexString(trace.id.high) + Self.hexString(trace.id.low)
         let coordinatorSpanID: String = makeID()
         let state: String? = trace.request.parent?.state
-        var byNode: [SocketAddress: [TraceEvent]] = [:]
-        for event in trace.events { byNode[event.source, default: []].append(event) }
+        let byNode: [SocketAddress: [TraceEvent]] = Dictionary(grouping: trace.events, by: \.source)
         let query: String = trace.request.parameters.first { $0.0 == "query" }?.1 ?? ""
         let redactedQuery: String = StatementShape.of(query)
         var attributes: [JSONValue] = [
