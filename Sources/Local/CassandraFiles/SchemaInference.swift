@@ -28,10 +28,8 @@ package enum SchemaInference {
             var types: [String: CQLType] = [:]
             for column in headers.flatMap({ $0[keyPath: columnsPath] }) where !column.isEmptyType && !column.isUnused {
                 // Later SSTables may have more fields in a type.
-                guard let known = types[column.name], !column.type.isCompatible(known) else {
-                    types[column.name] = column.type
-                    continue
-                }
+                if let known = types[column.name], !column.type.isCompatible(known) { continue }
+                types[column.name] = column.type
             }
             for (name, type) in types.sorted(by: { $0.key < $1.key }) {
                 guard nextID < HiddenColumn.writtenValues - 1 else { return nil }

@@ -32,11 +32,7 @@ package enum AccessResource: Hashable, Sendable {
     }
 
     /// This resource and all its ancestors, innermost first.
-    package var chain: [AccessResource] {
-        var chain: [AccessResource] = [self]
-        while let next = chain[chain.count - 1].parent { chain.append(next) }
-        return chain
-    }
+    package var chain: [AccessResource] { Array(sequence(first: self, next: \.parent)) }
 
     /// The permissions that apply to this kind of resource.
     package var permissions: PermissionSet {

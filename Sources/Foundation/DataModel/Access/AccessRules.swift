@@ -59,7 +59,7 @@ package struct AccessRules: Hashable, Sendable {
             guard let role = roles[next], found.insert(next).inserted else { continue }
             pending += role.memberOf
         }
-        return found.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) }
+        return found.sorted(by: precedes)
     }
 
     package func isSuperuser(_ name: String) -> Bool {

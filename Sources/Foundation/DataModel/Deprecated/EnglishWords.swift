@@ -45,11 +45,7 @@ enum EnglishWords {
 
         /// Porter's measure: the number of vowel-consonant sequences in the first `count` letters.
         private func measure(_ count: Int) -> Int {
-            var found = 0
-            for index in stride(from: 1, to: count, by: 1) where isConsonant(index) && !isConsonant(index - 1) {
-                found += 1
-            }
-            return found
+            stride(from: 1, to: count, by: 1).count { isConsonant($0) && !isConsonant($0 - 1) }
         }
 
         private func hasVowel(_ count: Int) -> Bool { (0..<count).contains { !isConsonant($0) } }

@@ -22,11 +22,11 @@ public struct KeyspaceDefinition: Hashable, Sendable {
     /// The tables, sorted by name.
     public var sortedTables: [TableDefinition] {
         // Sort the names rather than the definitions, which are large and may number thousands.
-        tables.keys.sorted(by: bytesPrecede).compactMap { tables[$0] }
+        tables.keys.sorted(by: precedes).compactMap { tables[$0] }
     }
 
     public var sortedTypes: [UserDefinedType] {
-        types.keys.sorted(by: bytesPrecede).compactMap { types[$0] }
+        types.keys.sorted(by: precedes).compactMap { types[$0] }
     }
 }
 
@@ -46,11 +46,6 @@ public struct Schema: Hashable, Sendable {
 
     /// The keyspaces, sorted by name.
     public var sortedKeyspaces: [KeyspaceDefinition] {
-        keyspaces.keys.sorted(by: bytesPrecede).compactMap { keyspaces[$0] }
+        keyspaces.keys.sorted(by: precedes).compactMap { keyspaces[$0] }
     }
-}
-
-/// Orders names by their UTF-8 bytes, as everywhere else.
-private func bytesPrecede(_ first: String, _ second: String) -> Bool {
-    first.utf8.lexicographicallyPrecedes(second.utf8)
 }

@@ -5,18 +5,13 @@ import Primitives
 struct SchemaDecoder: ~Escapable {
     private var reader: ByteReader
     /// The types of the keyspace that is being read, by name.
-    private var types: [String: UserDefinedType] = [:]
+    private var types: [String: UserDefinedType]
     /// Limits the size of an expanded type, which nested user-defined types could otherwise make exponential.
     private static let maximumPartCount = 100_000
 
+    /// - Parameter types: the existing types of the keyspace, when decoding one of its elements.
     @_lifetime(copy bytes)
-    init(_ bytes: RawSpan) {
-        self.reader = ByteReader(bytes)
-    }
-
-    /// Creates a decoder for an element of a keyspace that already has these types.
-    @_lifetime(copy bytes)
-    init(_ bytes: RawSpan, types: [String: UserDefinedType]) {
+    init(_ bytes: RawSpan, types: [String: UserDefinedType] = [:]) {
         self.reader = ByteReader(bytes)
         self.types = types
     }

@@ -12,14 +12,12 @@ extension CQLDuration {
     /// Wraps on overflow.
     package func added(to milliseconds: Int64) -> Int64 {
         let moved: Int64 = months == 0 ? milliseconds : CQLDuration.adding(months: Int(months), to: milliseconds)
-        return moved &+ Int64(days) &* CQLDuration.millisecondsPerDay &+ nanoseconds
-            / CQLDuration.nanosecondsPerMillisecond
+        return moved &+ fixedMilliseconds
     }
 
     package func subtracted(from milliseconds: Int64) -> Int64 {
         let moved: Int64 = months == 0 ? milliseconds : CQLDuration.adding(months: -Int(months), to: milliseconds)
-        return moved &- Int64(days) &* CQLDuration.millisecondsPerDay &- nanoseconds
-            / CQLDuration.nanosecondsPerMillisecond
+        return moved &- fixedMilliseconds
     }
 
     /// Rounds a timestamp down to `start` plus a multiple of the duration.

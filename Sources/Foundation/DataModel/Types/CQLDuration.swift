@@ -57,12 +57,11 @@ public struct CQLDuration: Hashable, Sendable, CustomStringConvertible {
 
     /// The format `1y2mo3d4h5m6s7ms8us9ns`, omitting zero components. Empty for a zero duration.
     public var description: String {
-        var text: String = months < 0 || days < 0 || nanoseconds < 0 ? "-" : ""
-        let units: [(UInt64, UInt64, StaticString)] = [
-            (UInt64(months.magnitude) / 12, 1, "y"), (UInt64(months.magnitude) % 12, 1, "mo"),
-            (UInt64(days.magnitude), 1, "d"),
+        var text: String = isNegative ? "-" : ""
+        let units: [(UInt32, StaticString)] = [
+            (months.magnitude / 12, "y"), (months.magnitude % 12, "mo"), (days.magnitude, "d"),
         ]
-        for (count, _, unit) in units where count > 0 { text += "\(count)\(unit)" }
+        for (count, unit) in units where count > 0 { text += "\(count)\(unit)" }
         var rest: UInt64 = nanoseconds.magnitude
         let parts: [(UInt64, StaticString)] = [
             (3_600_000_000_000, "h"), (60_000_000_000, "m"), (1_000_000_000, "s"), (1_000_000, "ms"), (1_000, "us"),

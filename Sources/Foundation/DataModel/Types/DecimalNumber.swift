@@ -126,9 +126,8 @@ enum DecimalText {
         else { return nil }
         let (wideScale, overflows) = Int64(fractionDigits.count).subtractingReportingOverflow(exponent)
         guard !overflows, let scale = Int32(exactly: wideScale) else { return nil }
-        let bits = UInt32(bitPattern: scale)
         let unscaled = BigInteger(isNegative: isNegative, digits: whole + fractionDigits)
-        return [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: bits >> $0) } + unscaled.twosComplement
+        return CQLType.bytes(scale) + unscaled.twosComplement
     }
 
     /// - Parameter value: at least four bytes.

@@ -66,8 +66,7 @@ package struct DecimalValue: Hashable, Sendable {
 
     package func valueBytes() throws(ArithmeticFailure) -> [UInt8] {
         guard let storedScale = Int32(exactly: scale) else { throw ArithmeticFailure(scale > 0 ? "Underflow" : "Overflow") }
-        let bits = UInt32(bitPattern: storedScale)
-        return [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: bits >> $0) } + unscaled.twosComplement
+        return CQLType.bytes(storedScale) + unscaled.twosComplement
     }
 
     package var isZero: Bool { unscaled.isZero }

@@ -90,10 +90,6 @@ private struct JSONParser {
     let text: [UInt8]
     var offset = 0
 
-    init(text: [UInt8]) {
-        self.text = text
-    }
-
     mutating func parseDocument() throws(InvalidValue) -> JSONValue {
         let value = try parseValue(depth: 0)
         skipWhitespace()

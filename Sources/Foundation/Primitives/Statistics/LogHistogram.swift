@@ -76,7 +76,7 @@ public struct LogHistogram: Sendable, Hashable {
         }
         if other.counts.count > counts.count { grow(to: other.counts.count - 1) }
         for bucket in other.counts.indices { counts[bucket] &+= other.counts[bucket] }
-        minimum = count == 0 ? other.minimum : Swift.min(minimum, other.minimum)
+        minimum = Swift.min(minimum, other.minimum)
         maximum = Swift.max(maximum, other.maximum)
         count &+= other.count
         sum &+= other.sum

@@ -5,8 +5,7 @@ package enum Base64 {
 
     package static func encode(_ bytes: [UInt8]) -> String {
         var text: [UInt8] = []
-        var start: Int = 0
-        while start < bytes.count {
+        for start in stride(from: 0, to: bytes.count, by: 3) {
             let group: ArraySlice<UInt8> = bytes[start..<min(start + 3, bytes.count)]
             var bits: UInt32 = 0
             for index in 0..<3 { bits = bits << 8 | UInt32(index < group.count ? group[start + index] : 0) }
@@ -14,7 +13,6 @@ package enum Base64 {
                 text.append(
                     index <= group.count ? alphabet[Int(bits >> UInt32(18 - 6 * index) & 63)] : UInt8(ascii: "="))
             }
-            start += 3
         }
         return String(decoding: text, as: UTF8.self)
     }

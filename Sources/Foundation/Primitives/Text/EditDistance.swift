@@ -5,10 +5,10 @@ package enum EditDistance {
         let a = Array(left.utf8)
         let b = Array(right.utf8)
         var row = Array(0...b.count)
-        for i in 1...max(1, a.count) where !a.isEmpty {
+        for i in stride(from: 1, through: a.count, by: 1) {
             var diagonal: Int = row[0]
             row[0] = i
-            for j in 1...max(1, b.count) where !b.isEmpty {
+            for j in stride(from: 1, through: b.count, by: 1) {
                 let replaced: Int = diagonal + (a[i - 1] == b[j - 1] ? 0 : 1)
                 diagonal = row[j]
                 row[j] = min(replaced, row[j] + 1, row[j - 1] + 1)

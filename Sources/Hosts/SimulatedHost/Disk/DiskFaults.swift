@@ -1,4 +1,5 @@
 import Environment
+import Primitives
 
 /// How long operations take, in virtual time.
 package struct SimulatedLatency: Sendable {
@@ -18,6 +19,13 @@ package struct SimulatedLatency: Sendable {
     }
 
     package static let none = SimulatedLatency(minimum: .zero, maximum: .zero)
+
+    func sampleNanoseconds(using generator: inout SeededGenerator) -> UInt64 {
+        let low: UInt64 = minimum.wholeNanoseconds
+        let high: UInt64 = maximum.wholeNanoseconds
+        let latency: UInt64 = high > low ? low + generator.next(upperBound: high - low) : low
+        return generator.chance(slowProbability) ? latency + slowDuration.wholeNanoseconds : latency
+    }
 }
 
 /// The faults injected into a simulated disk. By default no operation fails.

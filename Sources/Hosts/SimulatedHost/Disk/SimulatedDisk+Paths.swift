@@ -134,7 +134,7 @@ extension SimulatedDisk {
     /// Inverts a bit of a random file under a directory, and returns the file's path.
     @discardableResult
     package func flipRandomBit(under path: String) -> String? {
-        let candidates: [String] = files(under: path).filter { (contents(of: $0) ?? []).isEmpty == false }
+        let candidates: [String] = files(under: path).filter { size(of: $0) > 0 }
         guard !candidates.isEmpty else { return nil }
         let chosen: String = candidates[generator.below(candidates.count)]
         flipRandomBit(in: chosen)

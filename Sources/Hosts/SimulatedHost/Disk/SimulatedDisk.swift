@@ -25,7 +25,7 @@ package final class SimulatedDisk: @unchecked Sendable {
     var generator: SeededGenerator
     /// Cuts the machine's power.
     var stopMachine: () -> Void = {}
-    private var changeSequence: UInt64 = 0
+    private(set) var lastChange: UInt64 = 0
     private var handleNumber = 0
     private unowned let world: SimulatedWorld
 
@@ -50,26 +50,16 @@ package final class SimulatedDisk: @unchecked Sendable {
         if let last = crashAfterOperation, ordinal >= last { return .crashes }
         if faults.failingOperation == ordinal { return .fails }
         guard faults.failureProbability > 0 else { return .proceeds }
-        if let part = faults.failingPathPart, !contains(path, part) { return .proceeds }
+        if let part = faults.failingPathPart, !part.isEmpty, !path.utf8.contains(part.utf8) { return .proceeds }
         return generator.chance(faults.failureProbability) ? .fails : .proceeds
     }
 
-    func latencyNanoseconds() -> UInt64 {
-        let low: UInt64 = faults.latency.minimum.wholeNanoseconds
-        let high: UInt64 = max(low, faults.latency.maximum.wholeNanoseconds)
-        var latency: UInt64 = high > low ? low + generator.next(upperBound: high - low) : low
-        if generator.chance(faults.latency.slowProbability) {
-            latency += faults.latency.slowDuration.wholeNanoseconds
-        }
-        return latency
-    }
+    func latencyNanoseconds() -> UInt64 { faults.latency.sampleNanoseconds(using: &generator) }
 
     func nextChange() -> UInt64 {
-        changeSequence += 1
-        return changeSequence
+        lastChange += 1
+        return lastChange
     }
-
-    var lastChange: UInt64 { changeSequence }
 
     func opened(_ file: StoredFile, at path: String) -> Int {
         handleNumber += 1
@@ -169,14 +159,4 @@ package final class SimulatedDisk: @unchecked Sendable {
             }
         }
     }
-}
-
-private func contains(_ text: String, _ part: String) -> Bool {
-    let text = Array(text.utf8)
-    let part = Array(part.utf8)
-    guard part.count <= text.count else { return false }
-    for start in 0...(text.count - part.count) where text[start..<(start + part.count)].elementsEqual(part) {
-        return true
-    }
-    return false
 }

@@ -117,11 +117,7 @@ package final class SimulatedNetwork: @unchecked Sendable {
     }
 
     func latencyNanoseconds(from source: Int, to target: Int) -> UInt64 {
-        let latency: SimulatedLatency = link(from: source, to: target).latency
-        let low: UInt64 = latency.minimum.wholeNanoseconds
-        let high: UInt64 = max(low, latency.maximum.wholeNanoseconds)
-        let drawn: UInt64 = high > low ? low + generator.next(upperBound: high - low) : low
-        return generator.chance(latency.slowProbability) ? drawn + latency.slowDuration.wholeNanoseconds : drawn
+        link(from: source, to: target).latency.sampleNanoseconds(using: &generator)
     }
 
     func add(_ connection: SimulatedConnection) {

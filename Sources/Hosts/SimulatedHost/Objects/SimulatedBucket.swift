@@ -12,7 +12,7 @@ package final class SimulatedBucket: @unchecked Sendable {
     private var objects: [String: [UInt8]] = [:]
 
     /// The object keys, in ascending byte order.
-    package var keys: [String] { objects.keys.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) } }
+    package var keys: [String] { sortedByBytes(objects.keys) }
 
     package var storedByteCount: Int { objects.values.reduce(0) { $0 + $1.count } }
 

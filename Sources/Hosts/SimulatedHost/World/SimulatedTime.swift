@@ -76,8 +76,6 @@ private final class Sleeper: @unchecked Sendable {
     func wake(finished: Bool) {
         timer?.cancel()
         timer = nil
-        let waiting: UnsafeContinuation<Bool, Never>? = continuation
-        continuation = nil
-        waiting?.resume(returning: finished)
+        continuation.take()?.resume(returning: finished)
     }
 }

@@ -6,20 +6,10 @@ import Primitives
 
 /// TCP connections, each on the event loop of its owner.
 struct SystemNetwork: Network {
-    private let group: MultiThreadedEventLoopGroup
-    private let loops: [SystemLoop]
-    private let threads: BlockingThreadPool
-    private let securing: (any ChannelSecuring)?
-
-    init(
-        group: MultiThreadedEventLoopGroup, loops: [SystemLoop], threads: BlockingThreadPool,
-        securing: (any ChannelSecuring)?
-    ) {
-        self.group = group
-        self.loops = loops
-        self.threads = threads
-        self.securing = securing
-    }
+    let group: MultiThreadedEventLoopGroup
+    let loops: [SystemLoop]
+    let threads: BlockingThreadPool
+    let securing: (any ChannelSecuring)?
 
     func listen(
         at address: Environment.SocketAddress, on requestedLoops: [any Loop], security: (any TransportSecurity)?,
@@ -144,14 +134,14 @@ struct SystemNetwork: Network {
     func prepare(_ security: ServerSecurity) async throws(NetworkError) -> any TransportSecurity {
         guard let securing else { throw .insecure(.unavailable) }
         return try await prepared { () throws(SecurityFault) in
-            try securing.make(security, atSeconds: SystemTime().wallMicroseconds / 1_000_000)
+            try securing.make(security, atSeconds: SystemTime().wallSeconds)
         }
     }
 
     func prepare(_ security: ClientSecurity) async throws(NetworkError) -> any TransportSecurity {
         guard let securing else { throw .insecure(.unavailable) }
         return try await prepared { () throws(SecurityFault) in
-            try securing.make(security, atSeconds: SystemTime().wallMicroseconds / 1_000_000)
+            try securing.make(security, atSeconds: SystemTime().wallSeconds)
         }
     }
 

@@ -39,7 +39,7 @@ package enum CurrentProcess {
 
     /// Writes a line to standard output without buffering, so that a reader sees it immediately.
     package static func print(_ line: String) {
-        var bytes: [UInt8] = Array((line + "\n").utf8)[...].map { $0 }
+        var bytes: [UInt8] = Array((line + "\n").utf8)
         while !bytes.isEmpty {
             let count: Int = write(1, bytes, bytes.count)
             if count <= 0 {

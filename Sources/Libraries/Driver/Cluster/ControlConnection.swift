@@ -87,10 +87,10 @@ struct ControlConnection: Sendable {
         var versions: Set<UUID> = []
         let local = try await connection.query("SELECT schema_version FROM system.local WHERE key = 'local'").rows
         for row in local {
-            versions.formUnion(ControlConnection.optional(row, "schema_version", UUID.self).map { [$0] } ?? [])
+            if let version = ControlConnection.optional(row, "schema_version", UUID.self) { versions.insert(version) }
         }
         for row in try await peers() where ControlConnection.address(row, port: port).map(isAwaited) ?? true {
-            versions.formUnion(ControlConnection.optional(row, "schema_version", UUID.self).map { [$0] } ?? [])
+            if let version = ControlConnection.optional(row, "schema_version", UUID.self) { versions.insert(version) }
         }
         return versions.count <= 1
     }

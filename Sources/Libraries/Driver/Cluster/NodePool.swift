@@ -49,11 +49,6 @@ final class NodePool: Sendable {
     /// The error that explains why there is no connection.
     var failure: any Error { state.withLock(\.lastFailure) ?? ClientError.connectionClosed(nil) }
 
-    /// Makes one attempt to connect, and returns whether a connection is open. `reconnect` retries failures.
-    func connect() async -> Bool {
-        await connectMissing()
-    }
-
     /// The last error, unless a credential source could supply different credentials to the next attempt.
     private var persistentFailure: (any Error)? {
         options.connection.credentialSource == nil ? state.withLock(\.lastFailure) : nil
@@ -93,7 +88,7 @@ final class NodePool: Sendable {
             !Task.isCancelled && state.withLock { !$0.isClosed && $0.reconnectionGeneration == generation }
         }
         guard shouldReconnect() else { return false }
-        _ = await connectMissing()
+        _ = await connect()
         return shouldReconnect() && !isComplete
     }
 
@@ -124,7 +119,8 @@ final class NodePool: Sendable {
         state.withLock { state in state.isClosed || state.connections.allSatisfy { $0?.isOpen == true } }
     }
 
-    private func connectMissing() async -> Bool {
+    /// Tries once to open the missing connections, and returns whether any is open. `reconnect` retries failures.
+    func connect() async -> Bool {
         for index in 0..<max(1, options.connectionsPerNode) {
             let isOpen: Bool = state.withLock { $0.isClosed || $0.connections[index]?.isOpen == true }
             if isOpen { continue }

@@ -73,25 +73,15 @@ extension Double: CQLValue {
     }
 
     public init(cqlBytes: RawSpan, type: CQLType) throws {
-        switch type.kind {
-        case .double:
-            guard let bits = loadBigEndian(cqlBytes, as: UInt64.self) else { break }
-            self = Double(bitPattern: bits)
-            return
-        case .float:
-            guard let bits = loadBigEndian(cqlBytes, as: UInt32.self) else { break }
-            self = Double(Float(bitPattern: bits))
-            return
-        case .decimal:
-            guard let number = type.plainText(of: cqlBytes).flatMap({ Double($0) }) else { break }
-            self = number
-            return
-        default:
-            guard let number = IntegerValue.number(cqlBytes, type) else { break }
-            self = Double(number)
-            return
-        }
-        throw unreadable("Double", type)
+        let number: Double? =
+            switch type.kind {
+            case .double: loadBigEndian(cqlBytes, as: UInt64.self).map { Double(bitPattern: $0) }
+            case .float: loadBigEndian(cqlBytes, as: UInt32.self).map { Double(Float(bitPattern: $0)) }
+            case .decimal: type.plainText(of: cqlBytes).flatMap { Double($0) }
+            default: IntegerValue.number(cqlBytes, type).map { Double($0) }
+            }
+        guard let number else { throw unreadable("Double", type) }
+        self = number
     }
 }
 
