@@ -6,8 +6,8 @@ import Primitives
 /// and sends through it.
 ///
 /// Hot: `channelRead`, `channelReadComplete` and `send` run once per read of a busy connection, regardless of how many
-/// requests the read contains. They allocate nothing in the steady state: NIO reuses its read buffer, and `sendBuffer` is
-/// reused as soon as the kernel has accepted its bytes.
+/// requests the read contains. They allocate nothing in the steady state: NIO reuses its read buffer, and `sendBuffer`
+/// is reused as soon as the kernel has accepted its bytes.
 ///
 /// `Sendable` is unchecked because all mutable state is accessed only on the loop.
 final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Sendable {
