@@ -32,7 +32,7 @@ public struct BlockCacheStatistics: Sendable, Equatable {
 public final class BlockCache {
     private struct Slot {
         var file: UInt64 = 0
-        /// Filter parts have `filterMark` set in the offset, so that they are never mistaken for blocks.
+        /// Filter parts have `filterFlag` set in the offset, so that they are never mistaken for blocks.
         var offset: Int = 0
         var part: CachedPart?
         var frequency: UInt8 = 0
@@ -50,7 +50,7 @@ public final class BlockCache {
         var byteCount = 0
     }
 
-    private static let filterMark: Int = 1 << 62
+    private static let filterFlag: Int = 1 << 62
     /// The per-entry memory overhead.
     private static let overheadByteCount: Int = 160
 
@@ -106,8 +106,8 @@ public final class BlockCache {
     /// Hot: two or three times per point read.
     @inline(__always)
     func find(_ file: UInt64, _ offset: Int) -> Block? {
-        guard let slotIndex = visit(file, offset), let part = slots[slotIndex].part else { return nil }
-        // Only blocks are inserted under offsets without `filterMark`.
+        guard let slotIndex = lookUp(file, offset), let part = slots[slotIndex].part else { return nil }
+        // Only blocks are inserted under offsets without `filterFlag`.
         return unsafeDowncast(part, to: Block.self)
     }
 
@@ -116,7 +116,7 @@ public final class BlockCache {
     /// Hot: once per large SSTable per point read.
     @inline(__always)
     func mayContain(_ ordinal: UInt64, _ file: UInt64, _ offset: Int) -> Bool? {
-        guard let slotIndex = visit(file, offset | BlockCache.filterMark), let part = slots[slotIndex].part else {
+        guard let slotIndex = lookUp(file, offset | BlockCache.filterFlag), let part = slots[slotIndex].part else {
             return nil
         }
         return unsafeDowncast(part, to: PartitionFilter.self).mayContain(ordinal)
@@ -124,7 +124,7 @@ public final class BlockCache {
 
     /// Returns the slot of a cached part and records the hit or miss.
     @inline(__always)
-    private func visit(_ file: UInt64, _ offset: Int) -> Int? {
+    private func lookUp(_ file: UInt64, _ offset: Int) -> Int? {
         guard let slotIndex = indexOf(file, offset) else {
             missCount &+= 1
             return nil
@@ -141,7 +141,7 @@ public final class BlockCache {
 
     /// Adds a filter part that `mayContain` did not find.
     func insert(_ filter: PartitionFilter, _ file: UInt64, _ offset: Int) {
-        insert(part: filter, file, offset | BlockCache.filterMark)
+        insert(part: filter, file, offset | BlockCache.filterFlag)
     }
 
     private func insert(part: CachedPart, _ file: UInt64, _ offset: Int) {
@@ -273,10 +273,10 @@ public final class BlockCache {
             return index
         }
         if slotCount == slotCapacity {
-            let more = UnsafeMutablePointer<Slot>.allocate(capacity: slotCapacity * 2)
-            more.moveInitialize(from: slots, count: slotCount)
+            let grownSlots = UnsafeMutablePointer<Slot>.allocate(capacity: slotCapacity * 2)
+            grownSlots.moveInitialize(from: slots, count: slotCount)
             slots.deallocate()
-            slots = more
+            slots = grownSlots
             slotCapacity *= 2
         }
         (slots + slotCount).initialize(to: Slot())

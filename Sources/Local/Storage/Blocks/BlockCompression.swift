@@ -101,7 +101,7 @@ final class BlockCompressor {
 /// Decompresses stored blocks, reusing the decompression context.
 final class BlockDecompressor {
     /// A buffer larger than this is shrunk when the next smaller block is read.
-    private static let keptByteCount: Int = 1 << 20
+    private static let retainedByteCountLimit: Int = 1 << 20
 
     private var context: OpaquePointer?
     private var packed = UnsafeMutableRawBufferPointer.allocate(byteCount: 64 * 1_024, alignment: 16)
@@ -113,7 +113,7 @@ final class BlockDecompressor {
 
     /// Returns a buffer for a packed block, valid until the next call.
     func buffer(_ byteCount: Int) -> UnsafeMutableRawBufferPointer {
-        if packed.count < byteCount || packed.count > max(byteCount, BlockDecompressor.keptByteCount) {
+        if packed.count < byteCount || packed.count > max(byteCount, BlockDecompressor.retainedByteCountLimit) {
             packed.deallocate()
             packed = UnsafeMutableRawBufferPointer.allocate(byteCount: max(byteCount, 64 * 1_024), alignment: 16)
         }

@@ -143,12 +143,12 @@ enum BlockEnvelope {
             let count = Int(UInt32(bigEndian: start.loadUnaligned(fromByteOffset: stored.count - 8, as: UInt32.self)))
             let kind: UInt8 = stored[stored.count - trailerByteCount]
             payload = UnsafeRawBufferPointer(start: start, count: stored.count - trailerByteCount)
-            guard let known = BlockKind(rawValue: kind & ~packedMark), count <= rawByteCountLimit,
-                known != .lz4 || count <= (payload.count + 1) &* 256
+            guard let blockKind = BlockKind(rawValue: kind & ~packedMark), count <= rawByteCountLimit,
+                blockKind != .lz4 || count <= (payload.count + 1) &* 256
             else {
                 throw BlockCorruption(offset: offset, reason: "the trailer of a block is invalid")
             }
-            self.kind = known
+            self.kind = blockKind
             isPacked = kind & packedMark != 0
             rawByteCount = count
         }

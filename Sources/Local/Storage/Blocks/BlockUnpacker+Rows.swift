@@ -38,11 +38,11 @@ extension BlockUnpacker {
             return true
         }
         guard lengths < lengthsEnd else { return false }
-        let number = Int(lengths.load(as: UInt8.self))
+        let shapeNumber = Int(lengths.load(as: UInt8.self))
         lengths += 1
-        guard number <= shapeCount else { return false }
-        if number == 0 { return unpackUnsplitRow(shared, suffixCount) }
-        let shape: RowShape = shapes[number &- 1]
+        guard shapeNumber <= shapeCount else { return false }
+        if shapeNumber == 0 { return unpackUnsplitRow(shared, suffixCount) }
+        let shape: RowShape = shapes[shapeNumber &- 1]
         var cursor: UnsafeRawPointer = lengths
         var (lengthsByteCount, valuesByteCount): (Int, Int) = (0, 0)
         for _ in 0..<shape.valueCount {
@@ -52,8 +52,8 @@ extension BlockUnpacker {
             guard valuesByteCount <= end - bodies else { return false }
         }
         let bodyCount: Int = shape.fixedByteCount &+ lengthsByteCount &+ valuesByteCount
-        guard beginRow(shared, suffixCount, bodyCount: bodyCount), let change = readTimeDelta() else { return false }
-        time &+= change
+        guard beginRow(shared, suffixCount, bodyCount: bodyCount), let delta = readTimeDelta() else { return false }
+        time &+= delta
         target.storeBytes(of: shape.flags, as: UInt8.self)
         (target + 1).storeBytes(of: time.bigEndian, as: Int64.self)
         target += PackedBlock.rowHeadByteCount
@@ -80,10 +80,10 @@ extension BlockUnpacker {
     /// Unpacks a row without a shape, for which only the timestamp is stored separately.
     @inline(never)
     private mutating func unpackUnsplitRow(_ shared: Int, _ suffixCount: Int) -> Bool {
-        guard let count = readCheckedLength(&lengths, lengthsEnd), count < end - bodies, let change = readTimeDelta(),
+        guard let count = readCheckedLength(&lengths, lengthsEnd), count < end - bodies, let delta = readTimeDelta(),
             beginRow(shared, suffixCount, bodyCount: count &+ PackedBlock.rowHeadByteCount)
         else { return false }
-        time &+= change
+        time &+= delta
         target.copyMemory(from: bodies, byteCount: 1)
         (target + 1).storeBytes(of: time.bigEndian, as: Int64.self)
         bodies += 1
@@ -135,24 +135,24 @@ extension BlockUnpacker {
     /// Unpacks the timestamp, TTL and expiration time of a cell or row marker. The caller has checked the output space.
     @inline(never)
     private mutating func unpackTimes(_ cell: UInt8) -> Bool {
-        var own: Int64 = time
+        var cellTimestamp: Int64 = time
         var cellTTL: UInt32 = 0
         if cell & RowShape.ownTimestamp != 0 {
-            guard let change = readTimeDelta() else { return false }
-            own &+= change
-            target.storeBytes(of: own.bigEndian, as: Int64.self)
+            guard let delta = readTimeDelta() else { return false }
+            cellTimestamp &+= delta
+            target.storeBytes(of: cellTimestamp.bigEndian, as: Int64.self)
             target += 8
         }
         if cell & RowShape.expiring != 0 {
-            guard let change = readTimeDelta() else { return false }
-            ttl = UInt32(truncatingIfNeeded: Int64(ttl) &+ change)
+            guard let delta = readTimeDelta() else { return false }
+            ttl = UInt32(truncatingIfNeeded: Int64(ttl) &+ delta)
             cellTTL = ttl
             target.storeBytes(of: cellTTL.bigEndian, as: UInt32.self)
             target += 4
         }
         if cell & RowShape.deletedOrExpiring != 0 {
-            guard let change = readTimeDelta() else { return false }
-            let seconds: Int64 = PackedBlock.expectedSeconds(timestamp: own, ttl: cellTTL) &+ change
+            guard let delta = readTimeDelta() else { return false }
+            let seconds: Int64 = PackedBlock.expectedSeconds(timestamp: cellTimestamp, ttl: cellTTL) &+ delta
             target.storeBytes(of: seconds.bigEndian, as: Int64.self)
             target += 8
         }

@@ -48,13 +48,13 @@ struct BlockUnpacker {
         else { return nil }
         let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: byteCount, alignment: 16)
         let traits = PackedBlock.Traits(rawValue: start.load(as: UInt8.self))
-        let isWhole: Bool = withUnsafeTemporaryAllocation(of: RowShape.self, capacity: RowShape.limit) { shapes in
+        let isValid: Bool = withUnsafeTemporaryAllocation(of: RowShape.self, capacity: RowShape.limit) { shapes in
             guard var unpacker = BlockUnpacker(traits, segmentCount, cursor, end, shapes, to: memory) else {
                 return false
             }
             return unpacker.run(memory)
         }
-        if isWhole { return memory }
+        if isValid { return memory }
         memory.deallocate()
         return nil
     }
@@ -70,10 +70,10 @@ struct BlockUnpacker {
             let times = readCheckedLength(&cursor, end), let keys = readCheckedLength(&cursor, end)
         else { return nil }
         let ordinals: Int = traits.contains(.explicitTokens) ? segmentCount &* 8 : 0
-        var left: Int = end - cursor
+        var remainingByteCount: Int = end - cursor
         for count in [ordinals, segments, shapesByteCount, lengths, times, keys] {
-            guard count <= left else { return nil }
-            left -= count
+            guard count <= remainingByteCount else { return nil }
+            remainingByteCount -= count
         }
         self.traits = traits
         self.segmentCount = segmentCount
@@ -126,7 +126,7 @@ struct BlockUnpacker {
         guard segments < segmentsEnd else { return nil }
         let head: UInt8 = segments.load(as: UInt8.self)
         segments += 1
-        if head & PackedBlock.hasSameKeyCount == 0 {
+        if head & PackedBlock.sameKeyLengthFlag == 0 {
             guard let count = readCheckedLength(&segments, segmentsEnd), count <= UInt16.max else { return nil }
             keyCount = count
         }

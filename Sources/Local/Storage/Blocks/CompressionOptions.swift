@@ -53,7 +53,7 @@ package struct CompressionOptions {
         guard reader.require(kibibytes > 0, "Invalid negative or null \(name)") else { return }
         reader.require(kibibytes.nonzeroBitCount == 1, "\(name) must be a power of 2")
         map[name] = String(kibibytes)
-        blockByteCount = Int(limit(name, kibibytes, to: 4...256)) * 1_024
+        blockByteCount = Int(clamp(name, kibibytes, to: 4...256)) * 1_024
     }
 
     private mutating func readRatio(_ reader: inout OptionReader) {
@@ -68,9 +68,9 @@ package struct CompressionOptions {
 
     private mutating func readCompressor(_ className: String, _ reader: inout OptionReader) {
         let name: String = String(className.split(separator: ".").last ?? "")
-        let known: Set<String>? = className == Self.prefix + name ? Self.compressors[name] : nil
-        reader.require(known != nil, "Could not create Compression for type \(className)")
-        let unknown: String? = Set(reader.unread.keys).subtracting(known ?? []).min()
+        let knownOptions: Set<String>? = className == Self.prefix + name ? Self.compressors[name] : nil
+        reader.require(knownOptions != nil, "Could not create Compression for type \(className)")
+        let unknownOption: String? = Set(reader.unread.keys).subtracting(knownOptions ?? []).min()
         map.merge(reader.unread) { kept, _ in kept }
         map["class"] = className
         let type: String = reader.text("lz4_compressor_type") ?? "fast"
@@ -89,12 +89,12 @@ package struct CompressionOptions {
             "ZstdCompressor.create() threw an error: java.lang.IllegalArgumentException "
                 + "compression_level=\($0) is invalid"
         }
-        if let unknown { reader.reject("Unknown compression options \(unknown)") }
+        if let unknownOption { reader.reject("Unknown compression options \(unknownOption)") }
         switch name {
         case "NoopCompressor": compression = .none
         case "ZstdCompressor", "ZstdDictionaryCompressor": compression = .zstd(level: zstdLevel ?? 3)
         case "LZ4Compressor" where type == "high":
-            compression = .lz4High(level: limit(lz4Option, lz4Level ?? 9, to: 1...12))  // LZ4HC_CLEVEL_MAX
+            compression = .lz4High(level: clamp(lz4Option, lz4Level ?? 9, to: 1...12))  // LZ4HC_CLEVEL_MAX
         case "LZ4Compressor":
             compression = .lz4
             ignoredOptions[lz4Option] = lz4Level.map { String($0) }
@@ -104,7 +104,7 @@ package struct CompressionOptions {
         }
     }
 
-    private mutating func limit(_ name: String, _ value: Int32, to range: ClosedRange<Int32>) -> Int32 {
+    private mutating func clamp(_ name: String, _ value: Int32, to range: ClosedRange<Int32>) -> Int32 {
         let used: Int32 = min(range.upperBound, max(range.lowerBound, value))
         if used != value { ignoredOptions["\(name) \(value) (\(used) is used)"] = String(value) }
         return used

@@ -14,7 +14,7 @@ struct DictionaryTraining {
     /// The total size of the block fragments in a dictionary.
     private static let contentByteCount: Int = 16 << 10
     /// The dictionary must shrink blocks by at least 1/30.
-    private static let worthwhileShare: Double = 29.0 / 30
+    private static let maximumSizeRatio: Double = 29.0 / 30
 
     private let startByteCount: Int
     private let level: Int32
@@ -30,8 +30,8 @@ struct DictionaryTraining {
     /// Records a block. Returns the dictionary once sampling is done, if it is worthwhile. Do not call after `isFinished`.
     mutating func add(_ block: UnsafeRawBufferPointer) -> [UInt8]? {
         // Spread the samples evenly over the input.
-        let due: Int = startByteCount / DictionaryTraining.sampleCount * samples.count
-        if seenByteCount >= due, block.count <= DictionaryTraining.sampleByteCountLimit {
+        let nextSampleOffset: Int = startByteCount / DictionaryTraining.sampleCount * samples.count
+        if seenByteCount >= nextSampleOffset, block.count <= DictionaryTraining.sampleByteCountLimit {
             samples.append([UInt8](block))
         }
         seenByteCount += block.count
@@ -69,11 +69,11 @@ struct DictionaryTraining {
         }
         guard ZDICT_isError(count) == 0 else { return nil }
         dictionary.removeLast(dictionary.count - count)
-        let (without, with): (Int, Int) = (compress(validationSamples, nil), compress(validationSamples, dictionary))
-        return Double(with) <= Double(without) * DictionaryTraining.worthwhileShare ? dictionary : nil
+        let (without, with): (Int, Int) = (compressedByteCount(validationSamples, nil), compressedByteCount(validationSamples, dictionary))
+        return Double(with) <= Double(without) * DictionaryTraining.maximumSizeRatio ? dictionary : nil
     }
 
-    private func compress(_ blocks: [[UInt8]], _ dictionary: [UInt8]?) -> Int {
+    private func compressedByteCount(_ blocks: [[UInt8]], _ dictionary: [UInt8]?) -> Int {
         let compressor = BlockCompressor(.zstd(level: level))
         if let dictionary, !compressor.begin(with: dictionary) { return .max }
         var writer = ByteWriter(capacity: 64 << 10)

@@ -21,14 +21,14 @@ enum PackedBlock {
 
         init(rawValue: UInt8) { self.rawValue = rawValue }
 
-        init(hasRows: Bool, hasOwnTokens: Bool) {
+        init(hasRows: Bool, hasExplicitTokens: Bool) {
             self = hasRows ? .rows : []
-            if hasOwnTokens { formUnion(.explicitTokens) }
+            if hasExplicitTokens { formUnion(.explicitTokens) }
         }
     }
 
     /// A bit in the segment header, above the flags: the key has the same length as the previous key.
-    static let hasSameKeyCount: UInt8 = 0x40
+    static let sameKeyLengthFlag: UInt8 = 0x40
     /// A bit in the segment header: the segment has one row. Otherwise the row count follows.
     static let hasOneRow: UInt8 = 0x80
     /// Flags and base timestamp of a row.

@@ -29,7 +29,7 @@ final class PackedBlockBuilder: SegmentBuilder {
     private var segments = ByteWriter(capacity: 1_024)
     private var keys = ByteWriter(capacity: 4_096)
     private var rows = RowSplitter()
-    private var whole = ByteWriter(capacity: 16_384)
+    private var output = ByteWriter(capacity: 16_384)
     private var ordinals: [UInt64] = []
     /// Whether some token is not the hash of its key, in which case all tokens must be stored.
     private var hasExplicitTokens = false
@@ -113,7 +113,7 @@ final class PackedBlockBuilder: SegmentBuilder {
         if continuesAfter { openFlags.formUnion(.continuesAfter) }
         var head: UInt8 = openFlags.rawValue
         if openRowCount == 1 { head |= PackedBlock.hasOneRow }
-        if openKeyCount == lastKeyCount { head |= PackedBlock.hasSameKeyCount }
+        if openKeyCount == lastKeyCount { head |= PackedBlock.sameKeyLengthFlag }
         segments.write(head)
         if openKeyCount != lastKeyCount { segments.writeLength(openKeyCount) }
         if openRowCount != 1 { segments.writeLength(openRowCount) }
@@ -126,29 +126,29 @@ final class PackedBlockBuilder: SegmentBuilder {
 
     func finish<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
         endSegment(continuesAfter: false)
-        whole.write(PackedBlock.Traits(hasRows: hasRows, hasOwnTokens: hasExplicitTokens).rawValue)
-        whole.writeLength(expandedByteCount)
-        whole.writeLength(ordinals.count)
+        output.write(PackedBlock.Traits(hasRows: hasRows, hasExplicitTokens: hasExplicitTokens).rawValue)
+        output.writeLength(expandedByteCount)
+        output.writeLength(ordinals.count)
         for count in [segments.count, rows.shapes.count, rows.lengths.count, rows.times.count, keys.count] {
-            whole.writeLength(count)
+            output.writeLength(count)
         }
         if hasExplicitTokens {
-            for ordinal in ordinals { whole.write(ordinal) }
+            for ordinal in ordinals { output.write(ordinal) }
         }
-        segments.withUnsafeBytes { whole.write($0) }
-        rows.shapes.withUnsafeBytes { whole.write($0) }
-        rows.lengths.withUnsafeBytes { whole.write($0) }
-        rows.times.withUnsafeBytes { whole.write($0) }
-        keys.withUnsafeBytes { whole.write($0) }
-        rows.bodies.withUnsafeBytes { whole.write($0) }
-        let result: Result = whole.withUnsafeBytes { body($0) }
+        segments.withUnsafeBytes { output.write($0) }
+        rows.shapes.withUnsafeBytes { output.write($0) }
+        rows.lengths.withUnsafeBytes { output.write($0) }
+        rows.times.withUnsafeBytes { output.write($0) }
+        keys.withUnsafeBytes { output.write($0) }
+        rows.bodies.withUnsafeBytes { output.write($0) }
+        let result: Result = output.withUnsafeBytes { body($0) }
         removeAll()
         return result
     }
 
     private func removeAll() {
         // Shrink the buffers, so that one huge row does not pin memory for the rest of the SSTable.
-        whole.removeAll(keepingAtMost: 1 << 20)
+        output.removeAll(keepingAtMost: 1 << 20)
         keys.removeAll(keepingAtMost: 1 << 20)
         segments.removeAll()
         rows.removeAll()

@@ -22,14 +22,14 @@ struct RowSplitter: ~Copyable {
     /// The shape of the current row.
     private var shape = ByteWriter(capacity: 64)
     /// The flags and shape number of header-only rows. The shape number is 0 until the first such row.
-    private var bare: (flags: UInt8, shape: Int) = (0, 0)
+    private var headerOnly: (flags: UInt8, shape: Int) = (0, 0)
     private var lastTime: Int64 = 0
     private var lastTTL: UInt32 = 0
 
     /// Adds a row encoded by `RowWriter`.
     mutating func add(_ row: UnsafeRawBufferPointer) {
-        if row.count == PackedBlock.rowHeadByteCount, bare.shape > 0, row[0] == bare.flags {
-            lengths.write(UInt8(truncatingIfNeeded: bare.shape))
+        if row.count == PackedBlock.rowHeadByteCount, headerOnly.shape > 0, row[0] == headerOnly.flags {
+            lengths.write(UInt8(truncatingIfNeeded: headerOnly.shape))
             return writeTime(Int64(bigEndian: row.loadUnaligned(fromByteOffset: 1, as: Int64.self)))
         }
         let (lengthCount, timeCount, bodyCount): (Int, Int, Int) = (lengths.count, times.count, bodies.count)
@@ -38,7 +38,7 @@ struct RowSplitter: ~Copyable {
         lengths.write(UInt8(0))
         if split(row), let number = shapeNumber() {
             lengths.overwrite(UInt8(truncatingIfNeeded: number), at: lengthCount)
-            if row.count == PackedBlock.rowHeadByteCount { bare = (row[0], number) }
+            if row.count == PackedBlock.rowHeadByteCount { headerOnly = (row[0], number) }
             return
         }
         lengths.truncate(to: lengthCount + 1)
@@ -166,7 +166,7 @@ struct RowSplitter: ~Copyable {
         shapeEnds.removeAll(keepingCapacity: true)
         shapeEnds.append(0)
         lastShape = 0
-        bare = (0, 0)
+        headerOnly = (0, 0)
         lastTime = 0
         lastTTL = 0
     }

@@ -34,11 +34,11 @@ public final class CommitLog: Sendable {
     ///   - replayed: the result of `LogReplay.run` on the same directory.
     ///   - flushed: the highest position recorded as flushed anywhere. New positions are higher.
     ///   - health: is notified when the commit log fails or runs out of space.
-    ///   - spacePressed: called from any thread with the tables to flush first when the segments exceed their limit.
+    ///   - onSpacePressure: called from any thread with the tables to flush first when the segments exceed their limit.
     package static func open(
         _ options: CommitLogOptions, host: Host, replayed: LogReplay.Outcome, flushed: LogPosition = .start,
         location: LogLocationFile? = nil, health: StorageHealth = StorageHealth(),
-        spacePressed: @escaping @Sendable ([DirtyTable]) -> Void = { _ in }
+        onSpacePressure: @escaping @Sendable ([DirtyTable]) -> Void = { _ in }
     ) async throws(StorageError) -> CommitLog {
         do throws(DiskError) {
             try await host.disk.createDurableDirectory(options.directory)
@@ -47,7 +47,7 @@ public final class CommitLog: Sendable {
         }
         let firstSegment: UInt64 = replayed.lastSegment + 1
         let segments = LogSegments(
-            options, host: host, firstID: firstSegment, location: location, health: health, spacePressed: spacePressed)
+            options, host: host, firstID: firstSegment, location: location, health: health, onSpacePressure: onSpacePressure)
         try await segments.prepareFirst()
         let start: LogPosition = max(replayed.lastPosition, flushed).startOfNextRun
         var shards: [CommitLogShard] = []
@@ -77,11 +77,11 @@ public final class CommitLog: Sendable {
     public var mutationLimit: Int { segments.options.mutationLimit }
 
     /// Whether all mutations are flushed, so that the next start needs no replay.
-    var isFullyFlushed: Bool { segments.readState { !$0.ledger.isDirty } }
+    var isFullyFlushed: Bool { segments.withLock { !$0.ledger.isDirty } }
 
     /// The total size of the segments in use.
     public var byteCount: Int {
-        segments.readState { $0.ledger.segmentCount } * segments.options.segmentByteCount
+        segments.withLock { $0.ledger.segmentCount } * segments.options.segmentByteCount
     }
 
     /// Records that a table's mutations are flushed up to a shard's position. Runs on that shard's event loop.
@@ -91,7 +91,7 @@ public final class CommitLog: Sendable {
 
     /// Removes the segments of earlier processes. Call it after their mutations are flushed.
     package func discardReplayed() async throws(StorageError) {
-        if segments.readState({ $0.listed == nil }) { try await segments.updateLocationFile() }
+        if segments.withLock({ $0.listed == nil }) { try await segments.updateLocationFile() }
         let paths: [String] = replayedPaths.withLock { paths in
             defer { paths = [] }
             return paths
@@ -131,7 +131,7 @@ public final class CommitLog: Sendable {
             defer { tasks = [] }
             return tasks
         }
-        segments.readState { $0.isClosed = true }
+        segments.withLock { $0.isClosed = true }
         segments.work.signal()
         segments.readiness.signal()
         for task in tasks {

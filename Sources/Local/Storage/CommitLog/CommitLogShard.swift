@@ -77,7 +77,7 @@ public final class CommitLogShard: @unchecked Sendable {
         try checkAccepts(mutation.byteCount)
         let table: UUID = try CommitLogShard.table(of: mutation)
         let position: LogPosition = try appendRecord(mutation, checksumMask: 0)
-        noteTable(table, position)
+        markDirty(table, position)
         return position
     }
 
@@ -92,7 +92,7 @@ public final class CommitLogShard: @unchecked Sendable {
         if group.isEmpty { return .start }
         try checkAccepts(group.count)
         let position: LogPosition = try appendRecord(group.span, checksumMask: MutationGroup.checksumMask)
-        for write in writes where write.table.isLogged { noteTable(write.table.id, position) }
+        for write in writes where write.table.isLogged { markDirty(write.table.id, position) }
         return position
     }
 
@@ -131,12 +131,12 @@ public final class CommitLogShard: @unchecked Sendable {
 
     /// Records that a table's mutations are flushed up to `position`.
     public func markFlushed(_ table: UUID, upTo position: LogPosition) {
-        if isPeriodic { noteTables(isLeaving: false) }
+        if isPeriodic { reportDirtyTables(isLeaving: false) }
         segments.markFlushed(DirtyTable(shard: index, table: table), upTo: position)
     }
 
     @inline(__always)
-    private func noteTable(_ table: UUID, _ position: LogPosition) {
+    private func markDirty(_ table: UUID, _ position: LogPosition) {
         if lastTable < tables.count, tables[lastTable].table == table {
             tables[lastTable].last = position
         } else if let index = tables.firstIndex(where: { $0.table == table }) {
@@ -197,18 +197,18 @@ public final class CommitLogShard: @unchecked Sendable {
             }
             let next: LogSegment = try segments.segment(after: current.id, holds: true)
             endChunk()
-            noteTables(isLeaving: true)
+            reportDirtyTables(isLeaving: true)
             segment = next
         }
     }
 
     private func beginChunk(in segment: LogSegment, at offset: Int, extent: Int) {
-        let head = ChunkHeader(
+        let header = ChunkHeader(
             kind: .open, segment: segment.id, trustedFrom: 0, durableBefore: 0, byteCount: extent,
             firstPosition: LogPosition(position.value &+ 1), shard: index, recordCount: 0, extent: extent,
             previousEnd: segment.previousEnd, segmentByteCount: segment.byteCount)
         buffered.removeAll()
-        head.write(to: &buffered)
+        header.write(to: &buffered)
         buffered.write(UInt64(0))
         buffered.withUnsafeBytes { segment.file.store($0, at: offset) }
         chunkOffset = offset + ChunkHeader.byteCount
@@ -227,7 +227,7 @@ public final class CommitLogShard: @unchecked Sendable {
         chunkEnd = 0
     }
 
-    private func noteTables(isLeaving: Bool) {
+    private func reportDirtyTables(isLeaving: Bool) {
         guard let segment else { return }
         segments.note(tables, shard: index, in: segment.id, isLeaving: isLeaving)
         tables.removeAll(keepingCapacity: true)
@@ -238,9 +238,9 @@ public final class CommitLogShard: @unchecked Sendable {
     /// shard's records.
     func prepareForSync() -> SegmentOffset {
         guard let current = segment else { return lastEnd }
-        let isFull: Bool = segments.readState { $0.ledger.isSealed(current.id) }
+        let isFull: Bool = segments.withLock { $0.ledger.isSealed(current.id) }
         if isFull { endChunk() }
-        noteTables(isLeaving: isFull)
+        reportDirtyTables(isLeaving: isFull)
         if isFull { segment = nil }
         return lastEnd
     }
@@ -306,7 +306,7 @@ public final class CommitLogShard: @unchecked Sendable {
     func finish() {
         if isPeriodic {
             endChunk()
-            noteTables(isLeaving: true)
+            reportDirtyTables(isLeaving: true)
             segment = nil
         } else {
             publish()

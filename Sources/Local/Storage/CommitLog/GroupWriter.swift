@@ -112,14 +112,14 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
                 #endif
                 return write()
             }
-            let found: State = state.withLock { state in
-                let found: State = state
-                state = found.isSignaled ? found : State(isRunning: found.haltsWhenDrained)
+            let previous: State = state.withLock { state in
+                let previous: State = state
+                state = previous.isSignaled ? previous : State(isRunning: previous.haltsWhenDrained)
                 state.isSignaled = false
-                return found
+                return previous
             }
-            if found.isSignaled { continue }
-            if found.haltsWhenDrained { suspend(.drained) }
+            if previous.isSignaled { continue }
+            if previous.haltsWhenDrained { suspend(.drained) }
             return
         }
         current = nil
@@ -173,7 +173,7 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
             }
             do throws(StorageError) {
                 let next: LogSegment = try segments.segment(after: current?.segment.id, holds: false)
-                current = (next, segments.readState { $0.trustedFrom })
+                current = (next, segments.withLock { $0.trustedFrom })
             } catch .overloaded {
                 return suspend(.awaitingSegment)
             } catch {
@@ -188,11 +188,11 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
             let outbox: LogOutbox = shard.outbox
             let used: Int = ChunkHeader.byteCount &+ outbox.dequeued.bytes.count
             let extent: Int = shard === group.last ? byteCount &- bytes.count : outbox.dequeued.extent
-            let head = ChunkHeader(
+            let header = ChunkHeader(
                 kind: .exact, segment: segment.id, trustedFrom: trustedFrom, durableBefore: offset, byteCount: used,
                 firstPosition: outbox.dequeued.first, shard: shard.index, recordCount: outbox.dequeued.count,
                 extent: extent, previousEnd: segment.previousEnd, segmentByteCount: segment.byteCount)
-            head.write(to: &bytes)
+            header.write(to: &bytes)
             bytes.write(outbox.dequeued.bytes.unsafeBytes)
             bytes.writeZeros(extent &- used)
             segments.note(outbox.dequeued.tables, shard: shard.index, in: segment.id, isLeaving: false)

@@ -53,7 +53,7 @@ struct LogLedger: Sendable {
     }
 
     mutating func noteDirty(_ table: DirtyTable, upTo position: LogPosition, in segment: UInt64) {
-        if let done = flushed[table], position <= done { return }
+        if let flushedPosition = flushed[table], position <= flushedPosition { return }
         func raise(_ known: inout LogPosition) { known = max(known, position) }
         change(segment) { raise(&$0.dirty[table, default: .start]) }
     }

@@ -54,14 +54,14 @@ final class LogSegments: Sendable {
 
     init(
         _ options: CommitLogOptions, host: Host, firstID: UInt64, location: LogLocationFile?, health: StorageHealth,
-        spacePressed: @escaping @Sendable ([DirtyTable]) -> Void
+        onSpacePressure: @escaping @Sendable ([DirtyTable]) -> Void
     ) {
         self.options = options
         self.host = host
         self.health = health
         self.location = location
         self.state = Mutex(State(trustedFrom: firstID, nextID: firstID))
-        self.onSpacePressure = spacePressed
+        self.onSpacePressure = onSpacePressure
     }
 
     func withState<Result: Sendable>(_ body: (inout State) throws(StorageError) -> Result) throws(StorageError)
@@ -73,7 +73,7 @@ final class LogSegments: Sendable {
         return try outcome.get()
     }
 
-    func readState<Result: Sendable>(_ body: (inout State) -> Result) -> Result {
+    func withLock<Result: Sendable>(_ body: (inout State) -> Result) -> Result {
         state.withLock { body(&$0) }
     }
 
@@ -86,7 +86,7 @@ final class LogSegments: Sendable {
         do throws(StorageError) {
             return try activateSpare(after: full, holds: holds)
         } catch {
-            if let allocationFailure = readState({ $0.allocationFailure }) { health.setWriteRejection(.log, allocationFailure) }
+            if let allocationFailure = withLock({ $0.allocationFailure }) { health.setWriteRejection(.log, allocationFailure) }
             throw error
         }
     }
@@ -120,7 +120,7 @@ final class LogSegments: Sendable {
 
     /// Records a shard's dirty tables in a segment. If `isLeaving`, also releases the shard's hold on the segment.
     func note(_ tables: [(table: UUID, last: LogPosition)], shard: Int, in segment: UInt64, isLeaving: Bool) {
-        readState { state in
+        withLock { state in
             for mark in tables {
                 state.ledger.noteDirty(DirtyTable(shard: shard, table: mark.table), upTo: mark.last, in: segment)
             }
@@ -133,7 +133,7 @@ final class LogSegments: Sendable {
     }
 
     func markFlushed(_ table: DirtyTable, upTo position: LogPosition) {
-        readState { state in
+        withLock { state in
             state.ledger.markFlushed(table, upTo: position)
             LogSegments.collectClean(&state)
             if !state.clean.isEmpty { work.signal() }
@@ -142,7 +142,7 @@ final class LogSegments: Sendable {
 
     /// Abandons the active segment after a failed write, because its contents may be incomplete.
     func abandonActive() {
-        readState { state in
+        withLock { state in
             guard let old = state.active else { return }
             old.seal()
             state.ledger.seal(old.id)
@@ -157,7 +157,7 @@ final class LogSegments: Sendable {
     /// Records a failed sync of a segment. The kernel marks the unwritten pages as clean, so a later sync of the file
     /// proves nothing. Its mutations must be persisted elsewhere.
     func recordFailedSync(_ segment: UInt64) {
-        readState { state in
+        withLock { state in
             state.unsynced.removeAll { $0.id == segment }
             state.syncFailed.append(segment)
         }
@@ -166,7 +166,7 @@ final class LogSegments: Sendable {
 
     /// Requests a flush of the tables that are dirty in segments whose sync failed. Returns whether there are any.
     func requestFlushAfterFailedSync() -> Bool {
-        let tables: [DirtyTable] = readState { state in
+        let tables: [DirtyTable] = withLock { state in
             let dirty: [DirtyTable] = state.syncFailed.flatMap { state.ledger.dirtyTables(in: $0) }
             state.syncFailed.removeAll {
                 state.ledger.dirtyTables(in: $0).isEmpty && state.ledger.isSealedAndReleased($0)
@@ -178,7 +178,7 @@ final class LogSegments: Sendable {
     }
 
     func fail(_ error: StorageError) {
-        readState { if $0.failure == nil { $0.failure = error } }
+        withLock { if $0.failure == nil { $0.failure = error } }
         health.setWriteRejection(.log, error)
         readiness.signal()
     }
@@ -202,7 +202,7 @@ final class LogSegments: Sendable {
             _ = try segment(after: nil, holds: false)
         } catch {
             guard case .outOfSpace = error else { throw error }
-            readState { $0.allocationFailure = error }
+            withLock { $0.allocationFailure = error }
             health.setWriteRejection(.log, error)
             work.signal()
         }
@@ -212,8 +212,8 @@ final class LogSegments: Sendable {
     func maintain() async {
         while true {
             await work.wait()
-            if readState({ $0.isClosed }) { return }
-            if readState({ $0.listed != nil }) {
+            if withLock({ $0.isClosed }) { return }
+            if withLock({ $0.listed != nil }) {
                 do throws(StorageError) {
                     try await updateLocationFile()
                 } catch {
@@ -226,9 +226,9 @@ final class LogSegments: Sendable {
                 await removeSurplus()
                 requestFlushes()
             } catch {
-                readState { $0.allocationFailure = error }
+                withLock { $0.allocationFailure = error }
                 readiness.signal()
-                if case .outOfSpace = error { requestFlushes(isFull: true) }
+                if case .outOfSpace = error { requestFlushes(isDiskFull: true) }
                 // Space may become available at any time, and polling once a second is cheap.
                 do { try await host.time.sleep(for: .seconds(1)) } catch { return }
                 work.signal()
@@ -254,38 +254,38 @@ final class LogSegments: Sendable {
     /// Prepares a spare segment unless there are enough, and returns whether it did. The oldest clean segment is
     /// recycled first, so that file names disappear in order.
     private func prepare() async throws(StorageError) -> Bool {
-        let planned: (id: UInt64, old: LogSegment?)? = readState { state in
+        let planned: (id: UInt64, old: LogSegment?)? = withLock { state in
             guard state.spares.count < spareCount(&state), !state.isClosed else { return nil }
             return (state.nextID, LogSegments.popUnlisted(&state))
         }
         guard let planned else { return false }
         let path: String = options.directory + "/" + LogFormat.segmentName(planned.id)
         let file: any LogFile
-        var left: LogSegment? = planned.old
+        var recycled: LogSegment? = planned.old
         do throws(DiskError) {
             if let old = planned.old {
                 if old.path != path { try await host.disk.rename(old.path, to: path) }
-                left = LogSegment(id: old.id, path: path, file: old.file, byteCount: old.byteCount)
+                recycled = LogSegment(id: old.id, path: path, file: old.file, byteCount: old.byteCount)
                 file = old.file
             } else {
                 let access: LogAccess = options.isPeriodic ? .stored : .durable
                 file = try await host.disk.openLog(path, byteCount: options.segmentByteCount, access: access)
             }
             // Skip this for an idle commit log, to save memory.
-            if options.isPeriodic, readState({ !$0.rollTimesNanoseconds.isEmpty }) { await file.makeReady(0..<file.byteCount) }
+            if options.isPeriodic, withLock({ !$0.rollTimesNanoseconds.isEmpty }) { await file.makeReady(0..<file.byteCount) }
             // The directory entry must be durable before the segment holds any acknowledged write.
             try await host.disk.syncDirectory(options.directory)
         } catch {
-            if let left { readState { $0.clean.insert(left, at: 0) } }
+            if let recycled { withLock { $0.clean.insert(recycled, at: 0) } }
             throw StorageError(error)
         }
-        readState { state in
+        withLock { state in
             state.spares.append(
                 LogSegment(id: planned.id, path: path, file: file, byteCount: options.segmentByteCount))
             state.nextID = planned.id + 1
             state.allocationFailure = nil
         }
-        if readState({ $0.failure == nil }) { health.setWriteRejection(.log, nil) }
+        if withLock({ $0.failure == nil }) { health.setWriteRejection(.log, nil) }
         readiness.signal()
         return true
     }
@@ -301,12 +301,12 @@ final class LogSegments: Sendable {
 
     /// Schedules another check for surplus segments, for when the commit log may have become idle.
     private func scheduleSurplusCheck() {
-        readState { state in
+        withLock { state in
             guard state.clean.count > 1, !state.rollTimesNanoseconds.isEmpty, state.surplusTimer == nil, !state.isClosed else {
                 return
             }
             state.surplusTimer = host.loops[0].schedule(after: .nanoseconds(LogSegments.retentionNanoseconds)) { [self] in
-                readState { $0.surplusTimer = nil }
+                withLock { $0.surplusTimer = nil }
                 work.signal()
             }
         }
@@ -314,7 +314,7 @@ final class LogSegments: Sendable {
 
     private func removeSurplus() async {
         defer { scheduleSurplusCheck() }
-        while let old = readState({ hasSurplus(&$0) ? LogSegments.popUnlisted(&$0) : nil }) {
+        while let old = withLock({ hasSurplus(&$0) ? LogSegments.popUnlisted(&$0) : nil }) {
             await old.file.close()
             // A file that cannot be removed holds only flushed data, and the next start removes it. Each removal is
             // made durable before the next, so that a crash leaves no gap.
@@ -335,7 +335,7 @@ final class LogSegments: Sendable {
     /// - Throws: if the file could not be updated. No listed segment is removed in that case.
     func updateLocationFile() async throws(StorageError) {
         guard let location else { return }
-        let (listed, present): (LogLocation?, LogLocation) = readState { state in
+        let (listed, present): (LogLocation?, LogLocation) = withLock { state in
             let first: UInt64 = state.sealed.first?.id ?? state.active?.id ?? state.nextID
             let last: UInt64 = state.active?.id ?? state.sealed.last?.id ?? first &- 1
             return (
@@ -344,7 +344,7 @@ final class LogSegments: Sendable {
         }
         if present == listed { return }
         try await location.write(present)
-        readState { $0.listed = present }
+        withLock { $0.listed = present }
     }
 
     /// The number of clean segments blocked by an older, barely dirty one that justifies a flush.
@@ -354,21 +354,21 @@ final class LogSegments: Sendable {
 
     /// Requests flushes when the segments exceed the space limit, or too many clean ones are blocked.
     ///
-    /// - Parameter isFull: whether the disk has no space for another segment.
-    private func requestFlushes(isFull: Bool = false) {
-        let oldest: [DirtyTable] = readState { state in
+    /// - Parameter isDiskFull: whether the disk has no space for another segment.
+    private func requestFlushes(isDiskFull: Bool = false) {
+        let oldest: [DirtyTable] = withLock { state in
             let count: Int =
                 state.sealed.count + min(1, state.clean.count) + (state.active == nil ? 0 : 1)
                 + max(0, state.spares.count - 1)
             let isOverLimit: Bool =
                 count * options.segmentByteCount > options.totalByteCount
                 || state.ledger.blockedCleanCount >= LogSegments.blockedCleanLimit
-            guard isOverLimit || isFull else { return [] }
+            guard isOverLimit || isDiskFull else { return [] }
             let (segment, now): (UInt64?, UInt64) = (state.sealed.first?.id, host.time.monotonicNanoseconds)
             let tables: [DirtyTable] = state.ledger.oldestDirtyTables()
             let isAlreadyRequested: Bool =
                 state.lastFlushRequest.segment == segment && tables.allSatisfy(state.lastFlushRequest.tables.contains)
-            if isAlreadyRequested, !isFull, now &- state.lastFlushRequest.nanoseconds < LogSegments.flushRequestIntervalNanoseconds
+            if isAlreadyRequested, !isDiskFull, now &- state.lastFlushRequest.nanoseconds < LogSegments.flushRequestIntervalNanoseconds
             {
                 return []
             }
@@ -379,7 +379,7 @@ final class LogSegments: Sendable {
     }
 
     func close() async {
-        let open: [LogSegment] = readState { state in
+        let open: [LogSegment] = withLock { state in
             state.isClosed = true
             state.surplusTimer.take()?.cancel()
             let all: [LogSegment] =

@@ -15,7 +15,7 @@ final class LogWriter: Sendable {
         var waiting: [UnsafeContinuation<Void, Never>] = []
         var isSyncing = false
         /// Callers waiting for their turn to sync.
-        var syncers: [UnsafeContinuation<Void, Never>] = []
+        var syncWaiters: [UnsafeContinuation<Void, Never>] = []
     }
 
     private let segments: LogSegments
@@ -38,7 +38,7 @@ final class LogWriter: Sendable {
         while !state.withLock({ $0.isStopped }) {
             await pause(.milliseconds(max(1, milliseconds)))
             if hasEnded { continue }
-            do throws(StorageError) { try await syncStores() } catch { failed(error) }
+            do throws(StorageError) { try await syncExclusively() } catch { handleFailure(error) }
         }
     }
 
@@ -51,7 +51,7 @@ final class LogWriter: Sendable {
     ///
     /// - Throws: any failure that occurred meanwhile, even if the commit log recovers from it.
     func flush() async throws(StorageError) {
-        if options.isPeriodic { return try await flushStores() }
+        if options.isPeriodic { return try await flushPeriodic() }
         let initialFailureCount: Int = state.withLock { $0.failureCount }
         while true {
             var isDone = true
@@ -59,7 +59,7 @@ final class LogWriter: Sendable {
                 let isHandedOver: Bool = await shard.loop.value { shard.handOver() }
                 if !isHandedOver || shard.outbox.isBusy { isDone = false }
             }
-            if let failure = segments.readState({ $0.failure }) { throw failure }
+            if let failure = segments.withLock({ $0.failure }) { throw failure }
             if let failure = state.withLock({ $0.failureCount > initialFailureCount ? $0.lastFailure : nil }) {
                 throw failure
             }
@@ -73,12 +73,12 @@ final class LogWriter: Sendable {
 
     /// Syncs immediately, because the sync period may be long. Mutations affected by an earlier failed sync count as
     /// durable only once flushed.
-    private func flushStores() async throws(StorageError) {
-        if let failure = segments.readState({ $0.failure }) { throw failure }
+    private func flushPeriodic() async throws(StorageError) {
+        if let failure = segments.withLock({ $0.failure }) { throw failure }
         do throws(StorageError) {
-            try await syncStores()
+            try await syncExclusively()
         } catch {
-            failed(error)
+            handleFailure(error)
             throw error
         }
         if segments.requestFlushAfterFailedSync() {
@@ -100,7 +100,7 @@ final class LogWriter: Sendable {
         for continuation in waiting { continuation.resume() }
     }
 
-    private var hasEnded: Bool { segments.readState { $0.failure != nil || $0.isClosed } }
+    private var hasEnded: Bool { segments.withLock { $0.failure != nil || $0.isClosed } }
 
     private func superviseGroupWriter() async {
         while true {
@@ -110,7 +110,7 @@ final class LogWriter: Sendable {
                 segments.work.signal()
                 await segments.readiness.wait()
             case .failed(let error):
-                let isFinal: Bool = hasEnded || failed(error)
+                let isFinal: Bool = hasEnded || handleFailure(error)
                 wakeWaiting()
                 if isFinal { groups.abandon() } else { await pause(LogWriter.retryDelay) }
             case .drained: wakeWaiting()
@@ -125,7 +125,7 @@ final class LogWriter: Sendable {
     ///
     /// - Returns: whether the commit log has stopped.
     @discardableResult
-    private func failed(_ error: StorageError) -> Bool {
+    private func handleFailure(_ error: StorageError) -> Bool {
         let isFinal: Bool = options.failurePolicy != .ignore && !LogWriter.isOutOfSpace(error)
         if isFinal { segments.fail(error) }
         segments.health.report(.logFailed(error, isFinal: isFinal))
@@ -154,10 +154,10 @@ final class LogWriter: Sendable {
     }
 
     /// Runs one sync at a time, because the kernel reports a failure to only one of two concurrent syncs.
-    private func syncStores() async throws(StorageError) {
+    private func syncExclusively() async throws(StorageError) {
         await withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
             let isFree: Bool = state.withLock { state in
-                if state.isSyncing { state.syncers.append(continuation) }
+                if state.isSyncing { state.syncWaiters.append(continuation) }
                 defer { state.isSyncing = true }
                 return !state.isSyncing
             }
@@ -165,8 +165,8 @@ final class LogWriter: Sendable {
         }
         defer {
             let next: UnsafeContinuation<Void, Never>? = state.withLock { state in
-                state.isSyncing = !state.syncers.isEmpty
-                return state.syncers.isEmpty ? nil : state.syncers.removeFirst()
+                state.isSyncing = !state.syncWaiters.isEmpty
+                return state.syncWaiters.isEmpty ? nil : state.syncWaiters.removeFirst()
             }
             next?.resume()
         }
@@ -177,18 +177,18 @@ final class LogWriter: Sendable {
     /// Syncs the shards' stored records and writes a sync mark.
     private func syncAll() async throws(StorageError) {
         let before: (toSync: [LogSegment], active: LogSegment?, end: Int, trustedFrom: UInt64) =
-            segments.readState { state in
+            segments.withLock { state in
                 (state.unsynced, state.active, state.active?.end ?? 0, state.trustedFrom)
             }
         // By the time its event loop runs this, a shard has written the header of every chunk that it reserved earlier.
         var ends: [SegmentOffset] = []
         for shard in shards { ends.append(await shard.loop.value { shard.prepareForSync() }) }
         // No shard writes to these segments anymore, so this sync is their last.
-        let left: [UInt64] = segments.readState { state in
+        let finishedIDs: [UInt64] = segments.withLock { state in
             before.toSync.map(\.id).filter { $0 != before.active?.id && state.ledger.isSealedAndReleased($0) }
         }
         // Some segments may have become clean while others were being synced.
-        for segment in before.toSync where segments.readState({ $0.syncedFrom <= segment.id }) {
+        for segment in before.toSync where segments.withLock({ $0.syncedFrom <= segment.id }) {
             do throws(DiskError) {
                 try await segment.file.sync()
             } catch .closed {
@@ -202,21 +202,21 @@ final class LogWriter: Sendable {
                 throw LogWriter.logError(error)
             }
         }
-        segments.readState { state in state.unsynced.removeAll { left.contains($0.id) } }
+        segments.withLock { state in state.unsynced.removeAll { finishedIDs.contains($0.id) } }
         guard let active = before.active else { return }
         let number: UInt64 = state.withLock { state in
             state.markNumber += 1
             return state.markNumber
         }
         let mark = SyncMark(
-            segment: active.id, trustedFrom: max(before.trustedFrom, segments.readState { $0.syncedFrom }),
+            segment: active.id, trustedFrom: max(before.trustedFrom, segments.withLock { $0.syncedFrom }),
             number: number, headersDurableBefore: before.end,
             previousEnd: active.previousEnd, ends: ends)
         var writer = ByteWriter(capacity: SyncMark.slotByteCount)
         mark.write(to: &writer)
         // Prepare the page outside the lock, which the shards also take.
         await active.file.makeReady(mark.slotOffset..<(mark.slotOffset + SyncMark.slotByteCount))
-        segments.readState { state in
+        segments.withLock { state in
             guard !state.isClosed, state.active?.id == active.id || state.sealed.contains(where: { $0.id == active.id })
             else { return }
             writer.withUnsafeBytes { active.file.store($0, at: mark.slotOffset) }

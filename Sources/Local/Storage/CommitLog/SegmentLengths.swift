@@ -49,7 +49,7 @@ struct SegmentLengths {
                 found.append(Finding(segment: entries[index - 1].segment + 1, reason: reason))
             }
             isOrdered = isOrdered || entry.declaredByteCount > 0
-            if let finding = SegmentLengths.finding(entry, nextSays: evidence.end(of: entry.segment)) {
+            if let finding = SegmentLengths.finding(entry, recordedEnd: evidence.end(of: entry.segment)) {
                 found.append(finding)
             } else if entry.byteCount < LogFormat.firstChunkOffset + ChunkHeader.byteCount,
                 location?.lists(entry.segment) == true
@@ -61,7 +61,7 @@ struct SegmentLengths {
         return found
     }
 
-    private static func finding(_ entry: Entry, nextSays end: Int) -> Finding? {
+    private static func finding(_ entry: Entry, recordedEnd end: Int) -> Finding? {
         let expectedByteCount: Int = max(entry.declaredByteCount, entry.end, end)
         guard entry.byteCount < expectedByteCount else { return nil }
         let size: String = entry.declaredByteCount > 0 ? "\(expectedByteCount)" : "at least \(expectedByteCount)"

@@ -35,8 +35,8 @@ package struct CompactionBackpressure: Sendable, Equatable {
         let written: Double = Double(writtenByteCount) * Double(CompactionBackpressure.updatesPerSecond)
         let rate: Double = bytesPerSecond ?? max(written, CompactionBackpressure.minimumBytesPerSecond * 16)
         // Far above the limit, slow down until the depth shrinks. Near the limit, only stop it from growing.
-        let isFar: Bool = depth >= CompactionBackpressure.throttleDepth * 2
-        let factor: Double = depth > lastDepth ? (isFar ? 0.5 : 0.8) : (isFar ? 0.95 : 1)
+        let isFarAboveLimit: Bool = depth >= CompactionBackpressure.throttleDepth * 2
+        let factor: Double = depth > lastDepth ? (isFarAboveLimit ? 0.5 : 0.8) : (isFarAboveLimit ? 0.95 : 1)
         bytesPerSecond = max(CompactionBackpressure.minimumBytesPerSecond, rate * factor)
     }
 }

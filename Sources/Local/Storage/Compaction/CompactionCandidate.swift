@@ -32,9 +32,9 @@ package struct CompactionCandidate: Sendable, Equatable {
         self.statistics = table.statistics
         self.coverage = min(1, max(0x1p-40, file.entry.tokens.width / shard.width))
         self.byteCount = table.byteCount
-        let whole: ClosedRange<Token> = table.statistics.tokens
-        if let seen = table.tokens, seen != whole {
-            byteCount = Int(Double(byteCount) * min(1, seen.width / whole.width))
+        let allTokens: ClosedRange<Token> = table.statistics.tokens
+        if let liveTokens = table.tokens, liveTokens != allTokens {
+            byteCount = Int(Double(byteCount) * min(1, liveTokens.width / allTokens.width))
         }
     }
 

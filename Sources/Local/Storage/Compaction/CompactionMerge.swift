@@ -64,10 +64,10 @@ final class CompactionMerge {
     private var fold = RowFold()
     private var purged = ByteWriter(capacity: 4_096)
     /// The purge limits of the current partition, computed lazily.
-    private var knownLimits: PurgeLimits?
+    private var cachedLimits: PurgeLimits?
     private var allRanges = RangeDeletions()
     /// The sources that contributed to the row returned last.
-    private var used: [MergeSource] = []
+    private var rowSources: [MergeSource] = []
     /// The source that a blocked call waits for.
     private var blocked: MergeSource?
     private(set) var droppedRowCount = 0
@@ -96,7 +96,7 @@ final class CompactionMerge {
     }
 
     var clustering: UnsafeRawBufferPointer {
-        used.first?.cursor.clustering ?? UnsafeRawBufferPointer(start: nil, count: 0)
+        rowSources.first?.cursor.clustering ?? UnsafeRawBufferPointer(start: nil, count: 0)
     }
 
     func load() async throws(StorageError) {
@@ -124,7 +124,7 @@ final class CompactionMerge {
     private func findPartition() throws(StorageError) -> SourceStep {
         for member in members { member.partition = .needsAdvance }
         members.removeAll(keepingCapacity: true)
-        used.removeAll(keepingCapacity: true)
+        rowSources.removeAll(keepingCapacity: true)
         for source in sources where source.partition == .needsAdvance {
             guard try move(source, \.partition, try source.cursor.nextPartition()) else { return .blocked }
             source.token = source.cursor.token
@@ -166,15 +166,15 @@ final class CompactionMerge {
 
     private func mergeHead() throws(StorageError) {
         fullDeletion = .none
-        knownLimits = nil
+        cachedLimits = nil
         if !allRanges.isEmpty { (allRanges, ranges) = (RangeDeletions(), []) }
         if !staticRow.isEmpty { staticRow = [] }
         partitionDeletion = .none
         if members.count == 1, members[0].cursor.hasOnlyRows { return }
         for member in members {
             fullDeletion = fullDeletion.merged(with: member.cursor.partitionDeletion)
-            let more: [RangeDeletion] = member.cursor.rangeDeletions
-            if !more.isEmpty { allRanges.merge(RangeDeletions(sorted: more)) }
+            let sourceRanges: [RangeDeletion] = member.cursor.rangeDeletions
+            if !sourceRanges.isEmpty { allRanges.merge(RangeDeletions(sorted: sourceRanges)) }
         }
         if !fullDeletion.isNone, !isPurgeable(fullDeletion) { partitionDeletion = fullDeletion }
         ranges = allRanges.ranges.filter {
@@ -191,8 +191,8 @@ final class CompactionMerge {
     /// Computed only for partitions with tombstones or expiring data, because it checks every memtable and filter.
     private var limits: PurgeLimits {
         let limits: PurgeLimits =
-            knownLimits ?? (purge.purgeableBefore(token, key), purge.graceStart?(token) ?? purge.graceStartSeconds)
-        knownLimits = limits
+            cachedLimits ?? (purge.purgeableBefore(token, key), purge.graceStart?(token) ?? purge.graceStartSeconds)
+        cachedLimits = limits
         return limits
     }
 
@@ -203,17 +203,17 @@ final class CompactionMerge {
     /// Advances to the partition's next row that is not empty after purging.
     func nextRow() throws(StorageError) -> SourceStep {
         while true {
-            for member in used { member.row = .needsAdvance }
-            used.removeAll(keepingCapacity: true)
+            for member in rowSources { member.row = .needsAdvance }
+            rowSources.removeAll(keepingCapacity: true)
             for member in members where member.row == .needsAdvance {
                 guard try move(member, \.row, try member.cursor.nextRow()) else { return .blocked }
             }
             for member in members where member.row == .ready { joinRow(member) }
-            guard let first = used.first else { return .end }
+            guard let first = rowSources.first else { return .end }
             var shadow: Deletion = fullDeletion
             if !allRanges.isEmpty { shadow = shadow.merged(with: allRanges.covering(first.cursor.clustering)) }
             fold.begin(shadow: shadow)
-            for member in used { try fold.add(member.cursor.row) }
+            for member in rowSources { try fold.add(member.cursor.row) }
             row = try purgedRow(try fold.finish())
             if !row.isEmpty { return .ready }
             droppedRowCount += 1
@@ -221,12 +221,12 @@ final class CompactionMerge {
     }
 
     private func joinRow(_ member: MergeSource) {
-        if let first = used.first {
+        if let first = rowSources.first {
             let order: Int = ByteOrder.compare(member.cursor.clustering, first.cursor.clustering)
             if order > 0 { return }
-            if order < 0 { used.removeAll(keepingCapacity: true) }
+            if order < 0 { rowSources.removeAll(keepingCapacity: true) }
         }
-        used.append(member)
+        rowSources.append(member)
     }
 
     /// Returns a merged row after purging. The result is empty if nothing remains.

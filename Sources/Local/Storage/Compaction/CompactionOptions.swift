@@ -51,21 +51,21 @@ package struct CompactionOptions: Sendable, Equatable {
     /// Returns the SSTables that merit a tombstone compaction, highest droppable tombstone ratio first.
     ///
     /// - Parameter all: every live SSTable, including those that are not eligible.
-    package func tombstonePicks(
+    package func tombstoneCandidates(
         _ files: [CompactionCandidate], among all: [CompactionCandidate], _ context: CompactionContext
     ) -> [CompactionCandidate] {
-        var picks: [(share: Double, file: CompactionCandidate)] = []
+        var picks: [(ratio: Double, file: CompactionCandidate)] = []
         for file in files where file.statistics.tombstoneCount > 0 {
-            guard file.createdSeconds &+ waitSeconds <= context.nowSeconds else { continue }
+            guard file.createdSeconds &+ minimumAgeSeconds <= context.nowSeconds else { continue }
             let start: Int64 = file.graceStart ?? context.grace.start(at: context.nowSeconds)
-            let share: Double = file.statistics.droppableTombstoneRatio(before: start)
-            if share > tombstoneThreshold, shadowsNoOtherSSTable(file, among: all) { picks.append((share, file)) }
+            let ratio: Double = file.statistics.droppableTombstoneRatio(before: start)
+            if ratio > tombstoneThreshold, shadowsNoOtherSSTable(file, among: all) { picks.append((ratio, file)) }
         }
-        return picks.sorted { ($1.share, $0.file.generation) < ($0.share, $1.file.generation) }.map(\.file)
+        return picks.sorted { ($1.ratio, $0.file.generation) < ($0.ratio, $1.file.generation) }.map(\.file)
     }
 
     /// The minimum SSTable age. The default is short when the overlap check guarantees that the SSTable will shrink.
-    private var waitSeconds: Int64 {
+    private var minimumAgeSeconds: Int64 {
         tombstoneIntervalSeconds ?? (isUncheckedTombstoneCompaction ? 86_400 : 600)
     }
 

@@ -45,7 +45,7 @@ package final class CompactionPass {
     private let merge: CompactionMerge
     private let logPosition: UInt64
     private let repairedAtSeconds: Int64
-    private var turn: CompactionTimeSlice
+    private var timeSlice: CompactionTimeSlice
     private var pieceIndex = 0
     /// Whether the merge is positioned on a partition that has not been written yet.
     private var isOnPartition = false
@@ -59,7 +59,7 @@ package final class CompactionPass {
     init(_ run: CompactionRun, _ inputs: [SSTable], _ job: CompactionJob) {
         self.run = run
         self.job = job
-        self.turn = CompactionTimeSlice(time: job.time, throttle: job.throttle)
+        self.timeSlice = CompactionTimeSlice(time: job.time, throttle: job.throttle)
         self.logPosition = inputs.map(\.statistics.logPosition).max() ?? 0
         self.repairedAtSeconds = inputs.map(\.statistics.repairedAtSeconds).min() ?? 0
         let cursors: [any SourceCursor] = inputs.map {
@@ -188,7 +188,7 @@ package final class CompactionPass {
         if writer.needsDrain { try await writer.drain() }
         let written: Int = finishedByteCount + writer.byteCount
         run.note(writtenByteCount: written)
-        try await turn.end(writtenByteCount: written)
+        try await timeSlice.end(writtenByteCount: written)
     }
 }
 

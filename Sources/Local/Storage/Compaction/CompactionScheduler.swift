@@ -25,7 +25,7 @@ package final class CompactionScheduler: @unchecked Sendable {
     private var recheckTimer: (any LoopTimer)?
     /// Whether nothing has been flushed for a while.
     private(set) var isQuiet = false
-    private var quietTimer: (any LoopTimer)?
+    private var idleTimer: (any LoopTimer)?
 
     init(_ shard: ShardStore) {
         self.shard = shard
@@ -60,10 +60,10 @@ package final class CompactionScheduler: @unchecked Sendable {
     func restartIdleTimer() {
         guard !shard.isClosed else { return }
         isQuiet = false
-        quietTimer?.cancel()
-        quietTimer = shard.schedule(after: CompactionScheduler.idleDelay) { [unowned self] shard in
+        idleTimer?.cancel()
+        idleTimer = shard.schedule(after: CompactionScheduler.idleDelay) { [unowned self] shard in
             guard !shard.isClosed else { return }
-            quietTimer = nil
+            idleTimer = nil
             isQuiet = true
             for id in shard.tableIDs {
                 guard let table = shard.table(id),
@@ -143,7 +143,7 @@ package final class CompactionScheduler: @unchecked Sendable {
                 try await shard.maintenance.compactor.compact(
                     generations, of: table, .compaction, yieldsToLockWaiters: true, isAutomatic: true)
             case .clean: try await shard.clean(table.sstables(generations), of: table)
-            case .findCopies: try await table.findDuplicateTexts(among: table.sstables(generations))
+            case .findDuplicateTexts: try await table.findDuplicateTexts(among: table.sstables(generations))
             }
             table.compaction.clearFailure()
         } catch .cancelled {
@@ -173,15 +173,15 @@ package final class CompactionScheduler: @unchecked Sendable {
     /// The pending compactions of the queued tables.
     var backlog: CompactionBacklog {
         compactionQueue.reduce(into: CompactionBacklog()) { sum, table in
-            let own: CompactionBacklog = table.backlog
-            sum.compactionCount += own.compactionCount
-            sum.fileCount += own.fileCount
-            sum.byteCount += own.byteCount
+            let tableBacklog: CompactionBacklog = table.backlog
+            sum.compactionCount += tableBacklog.compactionCount
+            sum.fileCount += tableBacklog.fileCount
+            sum.byteCount += tableBacklog.byteCount
         }
     }
 
     func cancelTimers() {
-        for timer in [recheckTimer, quietTimer] { timer?.cancel() }
+        for timer in [recheckTimer, idleTimer] { timer?.cancel() }
     }
 
     /// Cancels the running compactions of all tables and empties the queue.
@@ -194,7 +194,7 @@ package final class CompactionScheduler: @unchecked Sendable {
 
     /// Waits until the compactions started by this scheduler have finished.
     func waitUntilStopped() async {
-        for merger in runningCompactions.values { await merger.work.wait() }
+        for compaction in runningCompactions.values { await compaction.work.wait() }
     }
 }
 
@@ -216,7 +216,7 @@ struct CompactionRequest {
         /// The SSTable may contain partitions that the node does not own.
         case clean
         /// The SSTables may contain copies of the same texts; see `DuplicateTextDetector`.
-        case findCopies
+        case findDuplicateTexts
     }
 
     let table: TableStore

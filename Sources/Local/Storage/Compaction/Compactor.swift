@@ -91,9 +91,9 @@ final class Compactor: @unchecked Sendable {
         try await space.checkFreeSpace(for: compaction, upTo: pass.nextPieceEnd, of: running)
         while let part = try await pass.next() {
             let output: LiveSSTable? = try await open(part, of: compaction)
-            let isWhole: Bool = part.isLast && compaction.doneEnd == nil
+            let isOnlyPiece: Bool = part.isLast && compaction.doneEnd == nil
             if let output {
-                await shard.maintenance.indexBuilder.index([output], of: table, mergedFrom: isWhole ? compaction.inputs : [])
+                await shard.maintenance.indexBuilder.index([output], of: table, mergedFrom: isOnlyPiece ? compaction.inputs : [])
             }
             if running.isCancelled {
                 await shard.directory.discard(output.map { [$0] } ?? [], of: table)
@@ -163,8 +163,8 @@ final class Compactor: @unchecked Sendable {
             await shard.directory.discard(added, of: table)
             throw error
         }
-        let present: [LiveSSTable] = compaction.inputs
-        let removed: [UInt64] = present.map(\.generation)
+        let inputs: [LiveSSTable] = compaction.inputs
+        let removed: [UInt64] = inputs.map(\.generation)
         do throws(StorageError) {
             try await shard.directory.editManifest {
                 $0.replace(removed, with: (added + rest).map(\.entry), in: table.id)
@@ -176,14 +176,14 @@ final class Compactor: @unchecked Sendable {
                 await file.table.close()
                 shard.directory.addStray(file.generation)
             }
-            shard.directory.release(rest.filter { file in !present.contains { $0.table === file.table } })
+            shard.directory.release(rest.filter { file in !inputs.contains { $0.table === file.table } })
             throw error
         }
         table.replaceSSTables(removing: removed, adding: added + rest)
-        let left: Set<UInt64> = Set(rest.map(\.generation))
-        shard.directory.retire(present.filter { !left.contains($0.generation) })
+        let remainingGenerations: Set<UInt64> = Set(rest.map(\.generation))
+        shard.directory.retire(inputs.filter { !remainingGenerations.contains($0.generation) })
         shard.directory.release(
-            present.filter { file in left.contains(file.generation) && !rest.contains { $0.table === file.table } })
+            inputs.filter { file in remainingGenerations.contains(file.generation) && !rest.contains { $0.table === file.table } })
         compaction.inputs = rest
         compaction.doneEnd = part.end
     }

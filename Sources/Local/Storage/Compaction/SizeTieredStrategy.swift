@@ -75,7 +75,7 @@ package struct SizeTieredStrategy: CompactionStrategy, Equatable {
         let plans: [CompactionPlan] = sizePlans(files)
         let picked: Set<UInt64> = Set(plans.flatMap(\.generations))
         let rest: [CompactionCandidate] = files.filter { !picked.contains($0.generation) }
-        return plans + common.tombstonePicks(rest, among: files, context).map { CompactionPlan([$0], .tombstones) }
+        return plans + common.tombstoneCandidates(rest, among: files, context).map { CompactionPlan([$0], .tombstones) }
     }
 
     /// Returns the compactions of similarly sized SSTables.

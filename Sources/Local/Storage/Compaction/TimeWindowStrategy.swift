@@ -52,12 +52,12 @@ package struct TimeWindowStrategy: CompactionStrategy, Equatable {
         var plans: [CompactionPlan] = []
         var picked: Set<UInt64> = []
         for (index, entry) in windows.sorted(by: { $0.key > $1.key }).enumerated() {
-            let found: [CompactionPlan] = index == 0 ? sizes.sizePlans(entry.value) : pastWindowPlans(entry.value)
-            plans += found
-            for plan in found { picked.formUnion(plan.generations) }
+            let windowPlans: [CompactionPlan] = index == 0 ? sizes.sizePlans(entry.value) : pastWindowPlans(entry.value)
+            plans += windowPlans
+            for plan in windowPlans { picked.formUnion(plan.generations) }
         }
         let rest: [CompactionCandidate] = files.filter { !picked.contains($0.generation) }
-        return plans + common.tombstonePicks(rest, among: files, context).map { CompactionPlan([$0], .tombstones) }
+        return plans + common.tombstoneCandidates(rest, among: files, context).map { CompactionPlan([$0], .tombstones) }
     }
 
     /// Returns the compactions for a past window: one for each set of overlapping SSTables.

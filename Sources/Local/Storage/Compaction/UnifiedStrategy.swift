@@ -72,7 +72,7 @@ package struct UnifiedStrategy: CompactionStrategy, Equatable {
         // Deepest overlap first, because it hurts reads most. Ties go to the smallest compaction.
         plans.sort { ($1.depth, $0.byteCount, $0.generations[0]) < ($0.depth, $1.byteCount, $1.generations[0]) }
         let rest: [CompactionCandidate] = files.filter { !picked.contains($0.generation) }
-        return plans + common.tombstonePicks(rest, among: files, context).map { CompactionPlan([$0], .tombstones) }
+        return plans + common.tombstoneCandidates(rest, among: files, context).map { CompactionPlan([$0], .tombstones) }
     }
 
     /// Picks enough of the smallest overlapping SSTables to reduce the overlap to `quietDepth`.

@@ -154,13 +154,13 @@ final class DeadPartition {
         return index
     }
 
-    /// Binary search for the first range whose start satisfies `isLate`, which must be monotonic.
-    private func firstIndex(where isLate: ([UInt8]) -> Bool) -> Int {
+    /// Binary search for the first range whose start satisfies `predicate`, which must be monotonic.
+    private func firstIndex(where predicate: ([UInt8]) -> Bool) -> Int {
         var low = 0
         var high: Int = ranges.count
         while low < high {
             let middle: Int = (low + high) / 2
-            if isLate(ranges[middle].start) { high = middle } else { low = middle + 1 }
+            if predicate(ranges[middle].start) { high = middle } else { low = middle + 1 }
         }
         return low
     }

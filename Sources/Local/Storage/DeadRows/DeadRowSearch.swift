@@ -62,14 +62,14 @@ extension TableStore {
                 scan.skip(to: skippedRows.bound)
                 continue
             }
-            guard let found = try DeadRowHashes(cursor, now: now, scratch: &scratch) else {
+            guard let hashes = try DeadRowHashes(cursor, now: now, scratch: &scratch) else {
                 publish(scan)
                 return nil
             }
             // The boundary is after the row.
-            if found.sum.isEdge, scan.isReversed { publish(scan) }
-            scan.addRow(cursor.clustering, found)
-            if found.sum.isEdge, !scan.isReversed { publish(scan) }
+            if hashes.sum.isEdge, scan.isReversed { publish(scan) }
+            scan.addRow(cursor.clustering, hashes)
+            if hashes.sum.isEdge, !scan.isReversed { publish(scan) }
         }
     }
 

@@ -24,13 +24,13 @@ final class DeadRows {
     private var partitions: [Token: DeadPartition] = [:]
     private var requestCount: UInt64 = 0
     /// The scan in progress.
-    private var walk: TombstoneScan?
+    private var scan: TombstoneScan?
     private(set) var pendingOrigins: [ScanOrigin] = []
     private(set) var isSearching = false
     /// Reads that are waiting for the scan.
     private var waiting: [UnsafeContinuation<Void, Never>] = []
     /// Whether the next row deletion should be recorded as a position to scan.
-    private var wantsDeletion = false
+    private var samplesNextDeletion = false
     /// The memtable's deletion count at the last sample.
     private var sampledDeletionCount = 0
 
@@ -75,7 +75,7 @@ final class DeadRows {
         if count < sampledDeletionCount { sampledDeletionCount = 0 }
         guard count - sampledDeletionCount >= DeadRows.sampledDeletions else { return }
         sampledDeletionCount = count
-        wantsDeletion = true
+        samplesNextDeletion = true
         isWatching = true
     }
 
@@ -90,26 +90,26 @@ final class DeadRows {
             var reader = try MutationReader(mutation)
             let token: Token = reader.token
             let partition: DeadPartition? = reader.key.withUnsafeBytes { self.partition(token, $0) }
-            let walk: TombstoneScan? = self.walk?.token == token ? self.walk : nil
-            if partition == nil, walk == nil, !wantsDeletion { return false }
+            let scan: TombstoneScan? = self.scan?.token == token ? self.scan : nil
+            if partition == nil, scan == nil, !samplesNextDeletion { return false }
             let key = reader.key
-            var coversMany: Bool = !reader.partitionDeletion.isNone
-            var isFound = false
+            var hasRangeOrPartitionDeletion: Bool = !reader.partitionDeletion.isNone
+            var didEnqueueScan = false
             while let row = try reader.nextRow() {
                 row.clustering.withUnsafeBytes { partition?.wrote($0) }
-                walk?.wrote([UInt8](copying: row.clustering))
-                if wantsDeletion, try RowReader(row.body).deletion.isNone == false {
-                    wantsDeletion = false
-                    isFound = enqueueScan(
+                scan?.wrote([UInt8](copying: row.clustering))
+                if samplesNextDeletion, try RowReader(row.body).deletion.isNone == false {
+                    samplesNextDeletion = false
+                    didEnqueueScan = enqueueScan(
                         ScanOrigin(
                             token: token, key: [UInt8](copying: key), clustering: [UInt8](copying: row.clustering)))
                 }
             }
-            if try reader.nextRange() != nil { coversMany = true }
+            if try reader.nextRange() != nil { hasRangeOrPartitionDeletion = true }
             // A partition or range deletion changes the hashes of the dead rows that it covers.
-            if coversMany { invalidate(partition, walk) }
+            if hasRangeOrPartitionDeletion { invalidate(partition, scan) }
             updateIsWatching()
-            return isFound
+            return didEnqueueScan
         } catch {
             // An applied mutation should always decode. If it does not, clear the cache to stay correct.
             invalidate()
@@ -117,21 +117,21 @@ final class DeadRows {
         }
     }
 
-    private func invalidate(_ partition: DeadPartition?, _ walk: TombstoneScan?) {
+    private func invalidate(_ partition: DeadPartition?, _ scan: TombstoneScan?) {
         partition?.removeAll()
-        walk?.isInvalidated = true
+        scan?.isInvalidated = true
     }
 
     /// Clears the cache and invalidates the running scan, after rows were added or removed outside the write path.
     func invalidate() {
         for partition in partitions.values { partition.removeAll() }
         partitions.removeAll()
-        walk?.isInvalidated = true
+        scan?.isInvalidated = true
         updateIsWatching()
     }
 
     private func updateIsWatching() {
-        isWatching = !partitions.isEmpty || walk != nil || wantsDeletion
+        isWatching = !partitions.isEmpty || scan != nil || samplesNextDeletion
     }
 
     // MARK: Scans
@@ -149,16 +149,16 @@ final class DeadRows {
     }
 
     /// Registers the scan that is notified of writes from now on. Pass nil when it has finished.
-    func watch(for walk: TombstoneScan?) {
-        self.walk = walk
+    func watch(for scan: TombstoneScan?) {
+        self.scan = scan
         updateIsWatching()
     }
 
     /// Adds a range found by a scan.
     func add(_ deadRange: DeadRange, _ token: Token, _ key: [UInt8]) {
-        let known: DeadPartition? = key.withUnsafeBytes { self.partition(token, $0) }
-        let partition: DeadPartition = known ?? DeadPartition(key: key)
-        if known == nil {
+        let existing: DeadPartition? = key.withUnsafeBytes { self.partition(token, $0) }
+        let partition: DeadPartition = existing ?? DeadPartition(key: key)
+        if existing == nil {
             partitions[token]?.removeAll()
             partitions[token] = partition
             requestCount &+= 1

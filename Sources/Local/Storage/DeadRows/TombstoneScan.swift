@@ -61,11 +61,11 @@ final class TombstoneScan {
         return isReversed ? order >= 0 : order <= 0
     }
 
-    func addRow(_ clustering: UnsafeRawBufferPointer, _ found: DeadRowHashes) {
-        hashes.add(found)
+    func addRow(_ clustering: UnsafeRawBufferPointer, _ rowHashes: DeadRowHashes) {
+        hashes.add(rowHashes)
         newest = [UInt8](clustering)
         if isEmpty { oldest = newest }
-        if isEmpty || !isReversed { edgeLevel = found.sum.edgeLevel }
+        if isEmpty || !isReversed { edgeLevel = rowHashes.sum.edgeLevel }
         isEmpty = false
     }
 

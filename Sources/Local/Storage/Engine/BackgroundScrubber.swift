@@ -76,7 +76,7 @@ final class BackgroundScrubber: @unchecked Sendable {
     private var now: Int64 { shard.host.time.wallMicroseconds }
 
     /// The oldest SSTable that this cycle has not finished, and the total bytes still to read.
-    private var left: (next: (table: TableStore, file: LiveSSTable)?, byteCount: Int) {
+    private var remaining: (next: (table: TableStore, file: LiveSSTable)?, byteCount: Int) {
         var next: (table: TableStore, file: LiveSSTable)?
         var byteCount = 0
         for table in shard.tableIDs.compactMap({ shard.table($0) }) {
@@ -88,7 +88,7 @@ final class BackgroundScrubber: @unchecked Sendable {
         return (next, byteCount)
     }
 
-    var leftByteCount: Int { left.byteCount }
+    var leftByteCount: Int { remaining.byteCount }
 
     /// Waits until the next read is due, and performs it.
     private func step() async throws(StorageError) {
@@ -100,7 +100,7 @@ final class BackgroundScrubber: @unchecked Sendable {
             return
         }
         // Look up the SSTable only now, because holding a reference keeps it on disk.
-        guard let next = left.next else {
+        guard let next = remaining.next else {
             cycle.end(at: now)
             for id in shard.tableIDs {
                 if let table = shard.table(id) { shard.maintenance.corruption.examineAgain(table) }
@@ -121,7 +121,7 @@ final class BackgroundScrubber: @unchecked Sendable {
         } catch {
             // The SSTable was compacted meanwhile, or has vanished, which the next attempt to open it will report.
             guard case .notFound = error else { throw StorageError(error) }
-            return pass(generation, file.byteCount - start)
+            return finishSSTable(generation, file.byteCount - start)
         }
         let outcome: (end: Int?, corruption: StorageError?)
         do throws(StorageError) {
@@ -141,11 +141,11 @@ final class BackgroundScrubber: @unchecked Sendable {
             cycle.offset = end
             cycle.noteRead(end - start, at: now)
         } else {
-            pass(generation, file.byteCount - start)
+            finishSSTable(generation, file.byteCount - start)
         }
     }
 
-    private func pass(_ generation: UInt64, _ byteCount: Int) {
+    private func finishSSTable(_ generation: UInt64, _ byteCount: Int) {
         (cycle.generation, cycle.offset) = (generation + 1, 0)
         cycle.noteRead(byteCount, at: now)
     }
@@ -222,18 +222,18 @@ extension StorageEngine {
 
     /// Returns the combined scrubbing progress of all shards.
     package func scrubProgress() async throws(StorageError) -> ScrubProgress {
-        let parts: [ScrubProgress] = try await fromEachShard("look at the patrol") { (shard: ShardStore) in
+        let perShard: [ScrubProgress] = try await fromEachShard("look at the patrol") { (shard: ShardStore) in
             shard.maintenance.corruption.scrubber?.report ?? ScrubProgress()
         }
         var sum = ScrubProgress()
-        for part in parts {
+        for part in perShard {
             sum.windowSeconds = part.windowSeconds
             sum.doneByteCount += part.doneByteCount
             sum.byteCount += part.byteCount
             sum.corruptionCount += part.corruptionCount
         }
-        let since: [Int64] = parts.compactMap(\.readSinceMicroseconds)
-        if since.count == parts.count { sum.readSinceMicroseconds = since.min() }
+        let since: [Int64] = perShard.compactMap(\.readSinceMicroseconds)
+        if since.count == perShard.count { sum.readSinceMicroseconds = since.min() }
         return sum
     }
 }

@@ -53,12 +53,12 @@ final class CorruptionHandler: @unchecked Sendable {
     ///
     /// This is modeled as a missing SSTable: a zero-byte placeholder stays in the manifest until the tables are healed.
     func recordCommitLogLoss(of tables: [TableStore], _ reason: StorageError) async throws(StorageError) {
-        let lacking: [TableStore] = tables.filter { table in
+        let unmarkedTables: [TableStore] = tables.filter { table in
             !(shard.directory.manifest.table(table.id)?.files.contains {
                 $0.byteCount == 0 && $0.tokens == shard.tokens && $0.gainedSeconds == nil
             } ?? false)
         }
-        let entries: [(table: TableStore, file: ShardManifest.File)] = lacking.map { table in
+        let entries: [(table: TableStore, file: ShardManifest.File)] = unmarkedTables.map { table in
             let generation: UInt64 = shard.directory.allocateGeneration()
             return (table, ShardManifest.File(generation: generation, byteCount: 0, tokens: shard.tokens))
         }
@@ -150,7 +150,7 @@ final class CorruptionHandler: @unchecked Sendable {
                 while !shard.isClosed, table.rangeState.corruptSSTables[generation] != nil {
                     do throws(StorageError) {
                         let lost: TokenRanges = try await examine(generation, of: table)
-                        if lost.isEmpty, let file = described(generation, of: table),
+                        if lost.isEmpty, let file = quarantinedSSTable(generation, of: table),
                             try await TableHealer(table, in: shard).rewriteCorrupt(generation, without: lost) != nil
                         {
                             shard.health.report(.sstableRewritten(file))
@@ -166,12 +166,12 @@ final class CorruptionHandler: @unchecked Sendable {
     }
 
     private func reportCorruption(_ generation: UInt64, of table: TableStore) {
-        guard let file = described(generation, of: table) else { return }
+        guard let file = quarantinedSSTable(generation, of: table) else { return }
         shard.health.quarantine(file)
         if let lost = file.lost, !lost.isEmpty { shard.health.report(.tokensLost(file)) }
     }
 
-    func described(_ generation: UInt64, of table: TableStore) -> QuarantinedSSTable? {
+    func quarantinedSSTable(_ generation: UInt64, of table: TableStore) -> QuarantinedSSTable? {
         guard let file = table.rangeState.corruptSSTables[generation] else { return nil }
         return QuarantinedSSTable(
             path: file.path, table: table.id, name: table.displayName, shard: shard.index, generation: generation,
@@ -256,21 +256,21 @@ final class CorruptionHandler: @unchecked Sendable {
         }
         guard let file else { return all }
         // Another task may have recovered it first, or the table may have been truncated.
-        guard !shard.isClosed, let now = table.rangeState.corruptSSTables[generation], !now.isReadable,
+        guard !shard.isClosed, let current = table.rangeState.corruptSSTables[generation], !current.isReadable,
             shard.table(table.id) === table
         else {
             await file.table.close()
             return lost
         }
-        guard now.entry.discarded.isEmpty else {
+        guard current.entry.discarded.isEmpty else {
             do throws(StorageError) {
-                if now.isTainted { try await keepTaint(of: now, in: table) }
+                if current.isTainted { try await keepTaint(of: current, in: table) }
             } catch {
                 await file.table.close()
                 throw error
             }
             try await DeferredCleanup(table: table, shard: shard)
-                .finish(LiveSSTable(file.table, entry: now.entry), lost: lost)
+                .finish(LiveSSTable(file.table, entry: current.entry), lost: lost)
             return TokenRanges.none
         }
         table.rangeState.corruptSSTables[generation]?.isReadable = true

@@ -43,7 +43,7 @@ struct CutoffRewrite {
         let source: any SourceCursor = file.table.makeCursor(
             ReadCommand(partitions: .all), cache: nil, avoiding: unreadable)
         let cursor = ReadCursor(sources: [source], isReversed: false)
-        var ahead: ArraySlice<HealingProof.Cutoff> = cutoffs[...]
+        var remainingCutoffs: ArraySlice<HealingProof.Cutoff> = cutoffs[...]
         var shadow: Deletion = .none
         var scratch = ByteWriter(capacity: 256)
         var isInPartition = false
@@ -58,9 +58,9 @@ struct CutoffRewrite {
             case .partition:
                 if isInPartition { writer.endPartition() }
                 isInPartition = false
-                ahead = ahead.drop { $0.tokens.upperBound < cursor.token }
+                remainingCutoffs = remainingCutoffs.drop { $0.tokens.upperBound < cursor.token }
                 shadow = .none
-                if let cutoff = ahead.first, cutoff.tokens.contains(cursor.token) {
+                if let cutoff = remainingCutoffs.first, cutoff.tokens.contains(cursor.token) {
                     shadow = Deletion(timestamp: cutoff.timestamp, localSeconds: 0)
                 }
                 if !cursor.partitionDeletion.isNone || !cursor.rangeDeletions.isEmpty { beginPartition() }

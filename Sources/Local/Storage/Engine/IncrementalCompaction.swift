@@ -18,9 +18,9 @@ struct IncrementalCompaction {
         init(_ tokens: ClosedRange<Token>, of inputs: [LiveSSTable], _ sizes: [UInt64: Int], _ shared: Set<UInt64>) {
             var (share, freed): (Double, Int) = (0, 0)
             for file in inputs where file.entry.tokens.overlaps(tokens) {
-                let own: ClosedRange<Token> = file.entry.tokens
-                share += Double(sizes[file.generation] ?? file.byteCount) * own.clamped(to: tokens).width / own.width
-                if tokens.contains(own.upperBound), !shared.contains(file.generation) { freed += file.byteCount }
+                let inputTokens: ClosedRange<Token> = file.entry.tokens
+                share += Double(sizes[file.generation] ?? file.byteCount) * inputTokens.clamped(to: tokens).width / inputTokens.width
+                if tokens.contains(inputTokens.upperBound), !shared.contains(file.generation) { freed += file.byteCount }
             }
             (end, byteCount, freedByteCount) = (tokens.upperBound, Int(share), freed)
         }
@@ -51,10 +51,10 @@ struct IncrementalCompaction {
         let width: Double = TokenRanges(inputs.map(\.entry.tokens)).runs.reduce(0) { $0 + $1.width }
         let density: Double = Double(byteCount) / max(0x1p-40, width / shard.tokens.width)
         // Do not split if an input is corrupt: one with a corrupt tail cannot be reopened after each piece.
-        let isWhole: Bool = inputs.allSatisfy {
+        let areInputsIntact: Bool = inputs.allSatisfy {
             $0.table.toleratedCorruption == nil && table.rangeState.corruptSSTables[$0.generation] == nil
         }
-        let count: Int = isWhole ? table.compaction.strategy.pieceCount(density: density, table.compactionContext) : 1
+        let count: Int = areInputsIntact ? table.compaction.strategy.pieceCount(density: density, table.compactionContext) : 1
         let ends: [Token] = IncrementalCompaction.ends(of: count, in: shard.tokens, within: span)
         let starts: [Token] = [first] + ends.dropLast().map { Token(ordinal: $0.ordinal + 1) }
         let shared: [LiveSSTable] = inputs.filter { (file: LiveSSTable) in
@@ -125,10 +125,10 @@ struct IncrementalCompaction {
     /// The peak disk space that the compaction needs. Outputs exist before their inputs are deleted, and an input is
     /// deleted only when all its pieces are done.
     var neededByteCount: Int {
-        var (peak, present): (Int, Int) = (0, 0)
+        var (peak, used): (Int, Int) = (0, 0)
         for piece in pieces {
-            peak = max(peak, present + piece.byteCount)
-            present += piece.byteCount - piece.freedByteCount
+            peak = max(peak, used + piece.byteCount)
+            used += piece.byteCount - piece.freedByteCount
         }
         return peak + sharedByteCount
     }

@@ -84,12 +84,12 @@ final class MemtableFlusher: @unchecked Sendable {
         guard !isFlushing, !flushQueue.isEmpty else { return }
         isFlushing = true
         work = shard.host.background.run("flush memtables", on: shard.loop) { [self, shard] in
-            await emptyFlushQueue()
+            await drainFlushQueue()
             withExtendedLifetime(shard) {}
         }
     }
 
-    private func emptyFlushQueue() async {
+    private func drainFlushQueue() async {
         while !flushQueue.isEmpty {
             await flushGate.enter()
             let batch: [(table: TableStore, memtable: FrozenMemtable)] = nextBatch()
@@ -155,11 +155,11 @@ final class MemtableFlusher: @unchecked Sendable {
     /// Returns the oldest memtable, plus those after it that fit within `batchLimit`.
     private func nextBatch() -> [(table: TableStore, memtable: FrozenMemtable)] {
         var byteCount = 0
-        let more = flushQueue.prefix(MemtableFlusher.batchLimit.count).prefix { entry in
+        let batch = flushQueue.prefix(MemtableFlusher.batchLimit.count).prefix { entry in
             byteCount += entry.memtable.byteCount
             return byteCount <= MemtableFlusher.batchLimit.byteCount
         }
-        return more.isEmpty ? Array(flushQueue.prefix(1)) : Array(more)
+        return batch.isEmpty ? Array(flushQueue.prefix(1)) : Array(batch)
     }
 
     /// Records the flushed memtables in the manifest and makes their SSTables visible to reads.

@@ -37,8 +37,8 @@ struct ScrubCycle: Equatable, Sendable {
         // Leave slack for delays from restarts and busy disks.
         let end: Double = Double(startedMicroseconds) + 0.9 * Double(window)
         let pause: Double = (end - Double(readMicroseconds)) * min(1, Double(readByteCount) / Double(leftByteCount))
-        let whole: Double = Double(doneByteCount) + Double(leftByteCount)
-        let minimumPause: Double = Double(window) / 20 * min(1, Double(readByteCount) / whole)
+        let totalByteCount: Double = Double(doneByteCount) + Double(leftByteCount)
+        let minimumPause: Double = Double(window) / 20 * min(1, Double(readByteCount) / totalByteCount)
         return readMicroseconds + Int64(max(pause, minimumPause))
     }
 

@@ -285,11 +285,11 @@ struct ShardFolders {
     private func removeTree(_ path: String) async throws(StorageError) {
         do throws(DiskError) {
             for name in try await disk.list(path) {
-                let below: String = path + "/" + name
-                if try await disk.kind(of: below) == .directory {
-                    for file in try await disk.list(below) { try await disk.remove(below + "/" + file) }
+                let child: String = path + "/" + name
+                if try await disk.kind(of: child) == .directory {
+                    for file in try await disk.list(child) { try await disk.remove(child + "/" + file) }
                 }
-                try await disk.remove(below)
+                try await disk.remove(child)
             }
             try await disk.remove(path)
         } catch {

@@ -37,8 +37,8 @@ extension ShardStore {
     /// Marks those of `files` that may contain unowned tokens as cleanup candidates.
     func addCleanupCandidates(_ files: [LiveSSTable], of table: TableStore) {
         guard let owned = table.rangeState.owned else { return }
-        let mixed: [LiveSSTable] = files.filter { file in file.table.tokens.map { !owned.contains($0) } ?? false }
-        table.rangeState.cleanupCandidates.formUnion(mixed.map(\.generation))
+        let withUnownedRows: [LiveSSTable] = files.filter { file in file.table.tokens.map { !owned.contains($0) } ?? false }
+        table.rangeState.cleanupCandidates.formUnion(withUnownedRows.map(\.generation))
     }
 
     /// Removes all of a table's data for unowned tokens immediately.
@@ -53,11 +53,11 @@ extension ShardStore {
             try await maintenance.flusher.flush(table)
         }
         // If there is nothing to remove, do not wait for compactions.
-        if try await mixed(table.sstables, owned).isEmpty { return table.counters.cleanedCount - before }
+        if try await withUnownedRows(table.sstables, owned).isEmpty { return table.counters.cleanedCount - before }
         await table.compactionLock.lockExclusive()
         defer { table.compactionLock.unlockExclusive() }
         // Keep only the generations, because holding the SSTables would keep each on disk until all are done.
-        let generations: [UInt64] = try await mixed(table.sstables, owned).map(\.generation)
+        let generations: [UInt64] = try await withUnownedRows(table.sstables, owned).map(\.generation)
         for generation in generations {
             try table.checkIsNotHealing(generation)
             try await clean(table.sstables([generation]), of: table)
@@ -68,7 +68,7 @@ extension ShardStore {
     }
 
     /// Returns those of `files` that contain partitions with unowned tokens.
-    private func mixed(_ files: [LiveSSTable], _ owned: TokenRanges) async throws(StorageError) -> [LiveSSTable] {
+    private func withUnownedRows(_ files: [LiveSSTable], _ owned: TokenRanges) async throws(StorageError) -> [LiveSSTable] {
         var found: [LiveSSTable] = []
         for file in files {
             guard let tokens = file.table.tokens else { continue }
@@ -106,10 +106,10 @@ extension ShardStore {
         var covered: TokenRanges?
         while let owned = table.rangeState.owned, owned != covered {
             // Skip corrupt SSTables, which the caller has already preserved.
-            let mixed: [LiveSSTable] = try await mixed(
+            let withUnownedRows: [LiveSSTable] = try await withUnownedRows(
                 files.filter { table.rangeState.corruptSSTables[$0.generation] == nil }, owned)
-            try await backups.keepRecoverable(mixed, of: table, for: .cleanup)
-            if !mixed.isEmpty, !table.hasDroppedForeignRows {
+            try await backups.keepRecoverable(withUnownedRows, of: table, for: .cleanup)
+            if !withUnownedRows.isEmpty, !table.hasDroppedForeignRows {
                 try await directory.renewLossSalts(of: [table])
                 table.hasDroppedForeignRows = table.rangeState.owned == owned
             }
@@ -125,10 +125,10 @@ extension ShardStore {
             let command = ReadCommand(
                 partitions: .range(start: .before(run.lowerBound), end: .after(run.upperBound)), slices: [])
             let cursor: SSTableCursor = file.table.makeCursor(command, cache: cache)
-            looking: while true {
+            lookup: while true {
                 switch try cursor.nextPartition() {
                 case .ready: return true
-                case .end: break looking
+                case .end: break lookup
                 case .blocked: try await cursor.load()
                 }
             }
@@ -140,7 +140,7 @@ extension ShardStore {
 extension TableStore {
     /// Throws if an SSTable cannot be rewritten now because self-healing needs it unchanged.
     fileprivate func checkIsNotHealing(_ generation: UInt64) throws(StorageError) {
-        if let own = rangeState.corruptSSTables[generation] { throw own.reason }
+        if let corruptSSTable = rangeState.corruptSSTables[generation] { throw corruptSSTable.reason }
         guard compaction.held.contains(generation) else { return }
         throw rangeState.corruptSSTables.min { $0.key < $1.key }?.value.reason ?? .cancelled
     }

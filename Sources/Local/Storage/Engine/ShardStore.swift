@@ -186,8 +186,8 @@ public final class ShardStore: @unchecked Sendable {
         if budget.isLimited { try admit(mutation.byteCount) }
         if isClosed || table.isDropped { throw .closed }
         let weight: UInt64 = TableMeters.weight(of: table.counters.writeCount &+ 1)
-        if weight != 0 || sampler != nil { return try measure(mutation, to: table, weight) }
-        return try put(mutation, into: table)
+        if weight != 0 || sampler != nil { return try applySampled(mutation, to: table, weight) }
+        return try logAndApply(mutation, into: table)
     }
 
     /// Logs mutations of this shard's tokens as one record and applies them atomically. Reads and replay see all of
@@ -211,13 +211,13 @@ public final class ShardStore: @unchecked Sendable {
         let start: UInt64 = isMeasured ? host.time.monotonicNanoseconds : 0
         let position: LogPosition = try log.append(group: writes, byteCount: byteCount)
         // Defer the flush check: a flush in between would mark the record as flushed before all of it is in memtables.
-        var grown = 0
-        defer { memoryGrew(by: grown) }
+        var addedByteCount = 0
+        defer { memoryGrew(by: addedByteCount) }
         for (mutation, table) in writes {
             let memtable: Memtable = table.memtable ?? table.makeMemtable()
             let before: Int = memtable.byteCount
             try store(mutation.span.bytes, at: position, in: memtable, of: table)
-            grown += memtable.byteCount - before
+            addedByteCount += memtable.byteCount - before
             if isMeasured {
                 record(mutation.span.bytes, in: table, TableMeters.weight(of: table.counters.writeCount), since: start)
             }
@@ -254,11 +254,11 @@ public final class ShardStore: @unchecked Sendable {
 
     /// Applies a sampled write, which represents `weight` writes in the statistics.
     @inline(never)
-    private func measure(
+    private func applySampled(
         _ mutation: RawSpan, to table: TableStore, _ weight: UInt64
     ) throws(StorageError) -> LogPosition {
         let start: UInt64 = host.time.monotonicNanoseconds
-        let position: LogPosition = try put(mutation, into: table)
+        let position: LogPosition = try logAndApply(mutation, into: table)
         record(mutation, in: table, weight, since: start)
         return position
     }
@@ -270,14 +270,14 @@ public final class ShardStore: @unchecked Sendable {
     }
 
     @inline(__always)
-    private func put(_ mutation: RawSpan, into table: TableStore) throws(StorageError) -> LogPosition {
+    private func logAndApply(_ mutation: RawSpan, into table: TableStore) throws(StorageError) -> LogPosition {
         let memtable: Memtable = table.memtable ?? table.makeMemtable()
         let before: Int = memtable.byteCount
         memtable.prefetch(mutation: mutation)
         let position: LogPosition = table.isLogged ? try log.append(mutation) : .start
         try store(mutation, at: position, in: memtable, of: table)
-        let grown: Int = memtable.byteCount &- before
-        if grown != 0 { memoryGrew(by: grown) }
+        let addedByteCount: Int = memtable.byteCount &- before
+        if addedByteCount != 0 { memoryGrew(by: addedByteCount) }
         return position
     }
 

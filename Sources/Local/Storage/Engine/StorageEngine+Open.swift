@@ -67,13 +67,13 @@ extension StorageEngine {
         recovery.logStartSeconds = origin?.openedSeconds ?? .min
         try await recovery.openFiles()
         for shard in shards { await shard.maintenance.hashSaver.loadHashes() }
-        let (log, notes, wasInterrupted) = try await replay(options, host, recovery, logLoss, health)
+        let (log, messages, wasInterrupted) = try await replay(options, host, recovery, logLoss, health)
         for shard in shards {
             shard.keepsReplayed = recovery.isOutOfSpace
             shard.attach(log.shards[shard.index])
         }
         let engine = StorageEngine(
-            anchors, options: options, host: host, commitLog: log, startupMessages: notes + opened.notes,
+            anchors, options: options, host: host, commitLog: log, startupMessages: messages + opened.messages,
             health: health, origin: origin,
             layoutNumber: layout.number, wasInterrupted: wasInterrupted)
         do throws(StorageError) {
@@ -89,7 +89,7 @@ extension StorageEngine {
         let folders: ShardFolders
         let layout: ShardLayout
         let manifests: [ShardManifest]
-        let notes: [String]
+        let messages: [String]
     }
 
     /// Opens the shard directories, records any losses, and checks that the commit log belongs to them.
@@ -98,15 +98,15 @@ extension StorageEngine {
         _ logLoss: @escaping @Sendable (UUID) -> LogLoss, _ health: StorageHealth
     ) async throws(StorageError) -> OpenedFolders {
         let orphans = OrphanedLog(options, host: host)
-        var note: String?
+        var message: String?
         var folders = ShardFolders(disk: host.disk, dataDirectory: options.dataDirectory, health: health)
         folders.writesRecords = options.writesRecords
         folders.origin = origin
-        folders.willCreate = { () throws(StorageError) in note = try await orphans.moveAside() }
+        folders.willCreate = { () throws(StorageError) in message = try await orphans.moveAside() }
         folders.loss = ShardLoss(options: options, host: host, tables: tables, origin: origin, logLoss: logLoss)
         let (layout, manifests) = try await folders.open(shardCount: host.loops.count)
         try await orphans.requireOwnLog()
-        return OpenedFolders(folders: folders, layout: layout, manifests: manifests, notes: note.map { [$0] } ?? [])
+        return OpenedFolders(folders: folders, layout: layout, manifests: manifests, messages: message.map { [$0] } ?? [])
     }
 
     /// Replaces the tables that were recreated while the node was down, and starts background work.
@@ -122,10 +122,10 @@ extension StorageEngine {
             try await startWork(tables)
             return await reserve.fill()
         }
-        let lacking: [[UUID]] = try await fromEachShard("find dropped tables") { shard in
+        let missingIDs: [[UUID]] = try await fromEachShard("find dropped tables") { shard in
             tables.map(\.id).filter { shard.table($0) == nil }
         }
-        finishReplay(tables.filter { table in lacking.contains { $0.contains(table.id) } })
+        finishReplay(tables.filter { table in missingIDs.contains { $0.contains(table.id) } })
     }
 
     /// Makes a directory's entry durable by syncing its ancestors, as far up as permitted. This runs at every start,
@@ -147,16 +147,16 @@ extension StorageEngine {
     private static func replay(
         _ options: StorageOptions, _ host: Host, _ recovery: Recovery, _ logLoss: @Sendable (UUID) -> LogLoss,
         _ health: StorageHealth
-    ) async throws(StorageError) -> (log: CommitLog, notes: [String], wasInterrupted: Bool) {
+    ) async throws(StorageError) -> (log: CommitLog, messages: [String], wasInterrupted: Bool) {
         let logOptions: CommitLogOptions = options.commitLog
         var lenientOptions: CommitLogOptions = logOptions
         lenientOptions.failurePolicy = .ignore
         let location = LogLocationFile(in: options.dataDirectory, disk: host.disk)
-        var notes: [String] = []
+        var messages: [String] = []
         var known: LogLocation?
         do throws(StorageError) {
             known = try await location.read()
-        } catch { notes.append("cannot determine whether the first or last segments are missing: \(error)") }
+        } catch { messages.append("cannot determine whether the first or last segments are missing: \(error)") }
         let outcome: LogReplay.Outcome = try await LogReplay.run(lenientOptions, host: host, known: known) {
             (batch: LogReplay.Batch) async throws(StorageError) in
             try batch.visit { (position, mutation) throws(StorageError) in
@@ -168,7 +168,7 @@ extension StorageEngine {
             let isRecoverable: Bool = outcome.missingLogError == nil && !recovery.tables.contains { logLoss($0) == .final }
             guard isRecoverable || options.commitFailurePolicy == .ignore else { throw corruption }
             try await recovery.recordCommitLogLoss(of: recovery.tables.filter { logLoss($0) == .healable }, corruption)
-            if isRecoverable { notes.append("the data lost from the commit log will be restored from other replicas") }
+            if isRecoverable { messages.append("the data lost from the commit log will be restored from other replicas") }
         }
         // In periodic mode, a power failure can lose acknowledged writes that other replicas already have.
         if !outcome.corruptions.isEmpty || (known != nil && logOptions.isPeriodic) {
@@ -189,11 +189,11 @@ extension StorageEngine {
             }
         }
         if !recovery.isOutOfSpace { try await log.discardReplayed() }
-        notes += outcome.notices + outcome.corruptions.map { "skipped in the commit log: \($0)" }
+        messages += outcome.notices + outcome.corruptions.map { "skipped in the commit log: \($0)" }
         if recovery.rejectedCount > 0 {
-            notes.append("\(recovery.rejectedCount) records of the commit log were refused when they were written")
+            messages.append("\(recovery.rejectedCount) records of the commit log were refused when they were written")
         }
-        return (log, notes, known != nil)
+        return (log, messages, known != nil)
     }
 
     /// After a start on a full disk, retries flushing the replayed data until there is space, and then discards the old

@@ -15,15 +15,15 @@ extension StorageEngine {
     package func dropOrphans(
         cluster: UUID, schemaEpoch: UInt64
     ) async throws(StorageError) -> (tables: [UUID], isProven: Bool) {
-        let own: DataOrigin? = ownOrigin(of: cluster)
-        guard schemaEpoch >= own?.schemaEpoch ?? 0 else { return ([], false) }
+        let recordedOrigin: DataOrigin? = ownOrigin(of: cluster)
+        guard schemaEpoch >= recordedOrigin?.schemaEpoch ?? 0 else { return ([], false) }
         let orphans: [UUID] = try await orphanTables()
         let name: String = "orphan-\(host.time.wallMicroseconds / 1_000)"
         for id in orphans {
-            if own == nil { try await snapshot(named: name, tables: [id]) }
-            try await drop(id, snapshots: own != nil)
+            if recordedOrigin == nil { try await snapshot(named: name, tables: [id]) }
+            try await drop(id, snapshots: recordedOrigin != nil)
         }
-        return (orphans, own != nil)
+        return (orphans, recordedOrigin != nil)
     }
 
     /// Records that the data directory is this cluster's, and that every shard has a manifest.
@@ -33,11 +33,11 @@ extension StorageEngine {
         }
         let isReplayPending: Bool = try await fromEachShard("look at the replay") { $0.keepsReplayed }.contains(true)
         let generations: [UInt64] = try await fromEachShard("list generations") { $0.directory.manifest.nextGeneration }
-        let own: DataOrigin? = ownOrigin(of: cluster)
+        let recordedOrigin: DataOrigin? = ownOrigin(of: cluster)
         try await record(
             DataOrigin(
-                cluster: cluster, openedSeconds: isReplayPending ? own?.openedSeconds ?? .min : openedSeconds,
-                schemaEpoch: max(schemaEpoch, own?.schemaEpoch ?? 0), layout: layoutNumber, nextGenerations: generations
+                cluster: cluster, openedSeconds: isReplayPending ? recordedOrigin?.openedSeconds ?? .min : openedSeconds,
+                schemaEpoch: max(schemaEpoch, recordedOrigin?.schemaEpoch ?? 0), layout: layoutNumber, nextGenerations: generations
             ))
     }
 

@@ -21,7 +21,7 @@ public final class StorageEngine: Sendable {
     /// The engine's health, readable at any time from any thread.
     package let health: StorageHealth
     /// Tables whose final snapshot has been taken but whose drop has not finished.
-    private let halfDropped = Mutex<Set<UUID>>([])
+    private let dropsInProgress = Mutex<Set<UUID>>([])
     /// The maximum number of snapshot links created per second; 0 for no limit.
     private let linksPerSecond = Atomic<Int>(0)
     /// The origin recorded in the data directory.
@@ -69,7 +69,7 @@ public final class StorageEngine: Sendable {
         try await onEachShard("create a table") { (shard) throws(StorageError) in
             try await shard.create(definition, isLogged: isLogged)
         }
-        halfDropped.withLock { _ = $0.remove(definition.id) }
+        dropsInProgress.withLock { _ = $0.remove(definition.id) }
     }
 
     /// Updates the definition of a table. A definition with a later incarnation replaces the table.
@@ -80,7 +80,7 @@ public final class StorageEngine: Sendable {
             guard shard.table(definition.id) != nil || definition.incarnation > 0 else { return }
             try await shard.create(definition, isLogged: shard.table(definition.id)?.isLogged ?? true)
         }
-        halfDropped.withLock { _ = $0.remove(definition.id) }
+        dropsInProgress.withLock { _ = $0.remove(definition.id) }
     }
 
     private func snapshotPredecessor(of definition: TableDefinition) async throws(StorageError) {
@@ -91,9 +91,9 @@ public final class StorageEngine: Sendable {
 
     private func prepareDrop(_ id: UUID, snapshots: Bool) async throws(StorageError) {
         await reserve.release()
-        guard snapshots, !halfDropped.withLock({ $0.contains(id) }) else { return }
+        guard snapshots, !dropsInProgress.withLock({ $0.contains(id) }) else { return }
         try await snapshotBefore("dropped", id)
-        halfDropped.withLock { _ = $0.insert(id) }
+        dropsInProgress.withLock { _ = $0.insert(id) }
     }
 
     /// Sets whether manifests may use the additions of format 5.
@@ -121,7 +121,7 @@ public final class StorageEngine: Sendable {
             guard let table = shard.table(id) else { return }
             try await shard.truncate(table, isDropped: true)
         }
-        halfDropped.withLock { _ = $0.remove(id) }
+        dropsInProgress.withLock { _ = $0.remove(id) }
     }
 
     /// Removes all data of a table that was written before this call.

@@ -67,7 +67,7 @@ package enum StorageEvent: Sendable, Equatable {
 /// The health of an engine. It forwards events to the engine's owner, and can be queried from any thread.
 package final class StorageHealth: Sendable {
     /// A component that can reject writes.
-    enum Part: Hashable, Sendable {
+    enum Component: Hashable, Sendable {
         case log
         case shard(Int)
     }
@@ -75,7 +75,7 @@ package final class StorageHealth: Sendable {
     private struct State: Sendable {
         var counts: [StorageEvent.Kind: Int] = [:]
         /// The current reasons for rejecting writes, in order of occurrence.
-        var rejections: [(part: Part, reason: StorageError)] = []
+        var rejections: [(component: Component, reason: StorageError)] = []
         var quarantined: [QuarantinedSSTable] = []
         var healedCount = 0
     }
@@ -140,15 +140,15 @@ package final class StorageHealth: Sendable {
     }
 
     /// Records why a component rejects writes. A nil reason means that it accepts them again.
-    func setWriteRejection(_ part: Part, _ reason: StorageError?) {
+    func setWriteRejection(_ component: Component, _ reason: StorageError?) {
         let change: StorageEvent? = state.withLock { state in
             let wasRejecting: Bool = !state.rejections.isEmpty
-            let isKnown: Bool = state.rejections.contains { $0.part == part }
+            let isKnown: Bool = state.rejections.contains { $0.component == component }
             if let reason {
-                if !isKnown { state.rejections.append((part, reason)) }
+                if !isKnown { state.rejections.append((component, reason)) }
                 return wasRejecting ? nil : .writesRejected(reason)
             }
-            if isKnown { state.rejections.removeAll { $0.part == part } }
+            if isKnown { state.rejections.removeAll { $0.component == component } }
             return wasRejecting && state.rejections.isEmpty ? .writesAccepted : nil
         }
         if let change { report(change) }

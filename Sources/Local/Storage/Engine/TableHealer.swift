@@ -11,7 +11,7 @@ struct TableHealer {
     private static var attemptLimit: Int { 4 }
 
     /// The contents of a rewritten SSTable.
-    struct Written {
+    struct RewriteCounts {
         var partitionCount = 0
         var rowCount = 0
     }
@@ -162,7 +162,7 @@ struct TableHealer {
     @discardableResult
     func rewriteCorrupt(
         _ generation: UInt64, without lost: TokenRanges
-    ) async throws(StorageError) -> Written? {
+    ) async throws(StorageError) -> RewriteCounts? {
         guard shard.isOpen else { throw .overloaded }
         guard let corruptSSTable = table.rangeState.corruptSSTables[generation] else { return nil }
         if !corruptSSTable.isReadable { try await shard.backups.keepRecoverable(unopened: corruptSSTable, of: table) }
@@ -186,18 +186,18 @@ struct TableHealer {
     @discardableResult
     private func rewrite(
         _ generation: UInt64, without lost: TokenRanges
-    ) async throws(StorageError) -> Written? {
+    ) async throws(StorageError) -> RewriteCounts? {
         await table.compactionLock.lockExclusive()
         defer { table.compactionLock.unlockExclusive() }
         guard !table.compaction.isBlocked, !shard.isClosed else { throw .cancelled }
         return try await table.change(lost.runs) { () throws(StorageError) in
-            var written = Written()
+            var written = RewriteCounts()
             if !table.sstables([generation]).isEmpty {
                 let avoided: TokenRanges? = lost.isEmpty ? nil : lost
                 let isDone: Bool = try await shard.maintenance.compactor.compact(
                     [generation], of: table, .scrub, avoiding: avoided
                 ) { result in
-                    written = Written(partitionCount: result.partitionCount, rowCount: result.rowCount)
+                    written = RewriteCounts(partitionCount: result.partitionCount, rowCount: result.rowCount)
                 }
                 guard isDone else { throw .cancelled }
                 return written
@@ -225,7 +225,7 @@ struct TableHealer {
             var attempt = 1
             while true {
                 do throws(StorageError) {
-                    if let found = try await scrub(generation, recover: recover) { outcome.corrupt.append(found) }
+                    if let finding = try await scrub(generation, recover: recover) { outcome.corrupt.append(finding) }
                     break
                 } catch {
                     // Retry, to handle corruption that appeared during the rewrite.
@@ -245,27 +245,27 @@ struct TableHealer {
         try await checkForCorruption(in: generation)
         try await shard.maintenance.corruption.forgetLoss(ifReturned: generation, of: table)
         let lost: TokenRanges = try await shard.maintenance.corruption.examine(generation, of: table)
-        guard let corruptSSTable = shard.maintenance.corruption.described(generation, of: table) else {
+        guard let corruptSSTable = shard.maintenance.corruption.quarantinedSSTable(generation, of: table) else {
             // Self-healing rewrites the SSTables that it holds, if necessary.
             if !table.compaction.held.contains(generation) { try await rewrite(generation, without: lost) }
             return nil
         }
-        var found = ScrubOutcome.Finding(
+        var finding = ScrubOutcome.Finding(
             file: corruptSSTable, outcome: lost.isEmpty ? .nothingLost : try await recover(corruptSSTable))
-        switch found.outcome {
-        case .healed, .pending, .accepted: return found
+        switch finding.outcome {
+        case .healed, .pending, .accepted: return finding
         case .nothingLost, .lost, .lostWithDeletions: break
         }
         // The SSTable may have reappeared during the attempt to heal it.
         try await shard.maintenance.corruption.forgetLoss(ifReturned: generation, of: table)
-        if let now = table.rangeState.corruptSSTables[generation], now.lost != lost {
+        if let current = table.rangeState.corruptSSTables[generation], current.lost != lost {
             return try await scrub(generation, recover: recover)
         }
-        if found.outcome == .lost, mayResurrect(lost, hiddenBy: generation) { found.outcome = .lostWithDeletions }
-        let written: Written? = try await rewriteCorrupt(generation, without: lost)
-        found.savedPartitionCount = written?.partitionCount ?? 0
-        found.savedRowCount = written?.rowCount ?? 0
-        return found
+        if finding.outcome == .lost, mayResurrect(lost, hiddenBy: generation) { finding.outcome = .lostWithDeletions }
+        let written: RewriteCounts? = try await rewriteCorrupt(generation, without: lost)
+        finding.savedPartitionCount = written?.partitionCount ?? 0
+        finding.savedRowCount = written?.rowCount ?? 0
+        return finding
     }
 
     /// Reads a live SSTable in full and records any corruption.
@@ -292,7 +292,7 @@ struct TableHealer {
 extension StorageEngine {
     /// Restores from other replicas the data lost from a corrupt SSTable, and from all others of its table and shard.
     package func heal(_ file: QuarantinedSSTable, fetch: @escaping HealingFetch) async throws(StorageError) {
-        try await work(on: file) { (shard, table) throws(StorageError) in
+        try await withTable(on: file) { (shard, table) throws(StorageError) in
             if table.rangeState.corruptSSTables[file.generation] != nil {
                 try await TableHealer(table, in: shard).heal(fetch: fetch)
             }
@@ -302,7 +302,7 @@ extension StorageEngine {
     /// Records that rows fetched for the corrupt SSTables of a table and shard come from an incomplete replica. Call it
     /// before they become live, so that healing removes the deleted ones even if the node restarts in between.
     package func noteIncompleteSource(for file: QuarantinedSSTable) async throws(StorageError) {
-        try await work(on: file) { (shard, table) throws(StorageError) in
+        try await withTable(on: file) { (shard, table) throws(StorageError) in
             for generation in table.rangeState.corruptSSTables.keys.sorted() {
                 table.rangeState.corruptSSTables[generation]?.isTainted = true
             }
@@ -331,12 +331,12 @@ extension StorageEngine {
 
     /// Rewrites a corrupt SSTable, permanently accepting its data loss.
     package func acceptLoss(_ file: QuarantinedSSTable) async throws(StorageError) {
-        try await work(on: file) { (shard, table) throws(StorageError) in
+        try await withTable(on: file) { (shard, table) throws(StorageError) in
             try await TableHealer(table, in: shard).acceptLoss(file.generation)
         }
     }
 
-    private func work(
+    private func withTable(
         on file: QuarantinedSSTable,
         _ body: @escaping @Sendable (ShardStore, TableStore) async throws(StorageError) -> Void
     ) async throws(StorageError) {
@@ -353,11 +353,11 @@ extension StorageEngine {
         table id: UUID,
         recover: @escaping @Sendable (QuarantinedSSTable) async throws(StorageError) -> LossOutcome = { _ in .lost }
     ) async throws(StorageError) -> ScrubOutcome {
-        let parts: [ScrubOutcome] = try await fromEachShardAsync("scrub files") { (shard) throws(StorageError) in
+        let perShard: [ScrubOutcome] = try await fromEachShardAsync("scrub files") { (shard) throws(StorageError) in
             guard let table = shard.table(id) else { return ScrubOutcome() }
             return try await TableHealer(table, in: shard).scrub(recover: recover)
         }
-        return parts.reduce(into: ScrubOutcome()) { sum, part in
+        return perShard.reduce(into: ScrubOutcome()) { sum, part in
             sum.fileCount += part.fileCount
             sum.corrupt += part.corrupt
         }

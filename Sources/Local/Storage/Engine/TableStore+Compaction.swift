@@ -31,32 +31,32 @@ extension TableStore {
 
     /// The operations that are worthwhile now, the most useful first. Cached until the set of SSTables changes.
     var compactionRequests: [CompactionRequest] {
-        if let known = compaction.cachedRequests { return known }
+        if let cached = compaction.cachedRequests { return cached }
         var requests: [CompactionRequest] = []
-        let free: [LiveSSTable] = compactable.filter { !compaction.claimed.contains($0.generation) }
+        let unclaimed: [LiveSSTable] = compactable.filter { !compaction.claimed.contains($0.generation) }
         func addRequest(_ kind: CompactionRequest.Kind, _ files: [LiveSSTable]) {
-            let byteCount: Int = kind == .findCopies ? 0 : files.reduce(0) { $0 + $1.byteCount }
+            let byteCount: Int = kind == .findDuplicateTexts ? 0 : files.reduce(0) { $0 + $1.byteCount }
             requests.append(
                 CompactionRequest(table: self, kind: kind, generations: files.map(\.generation), byteCount: byteCount))
         }
         if compaction.strategy.common.isEnabled {
-            let expired: [LiveSSTable] = expiredFiles(among: free)
+            let expired: [LiveSSTable] = expiredFiles(among: unclaimed)
             // The size is 0 because dropping them needs no I/O, however large they are.
             if !expired.isEmpty {
                 requests.append(
                     CompactionRequest(table: self, kind: .drop, generations: expired.map(\.generation), byteCount: 0))
             }
-            for file in free where file.table.toleratedCorruption != nil { addRequest(.rewrite, [file]) }
-            let rest: [LiveSSTable] = free.filter { file in
+            for file in unclaimed where file.table.toleratedCorruption != nil { addRequest(.rewrite, [file]) }
+            let rest: [LiveSSTable] = unclaimed.filter { file in
                 file.table.toleratedCorruption == nil && !expired.contains { $0.generation == file.generation }
             }
             for plan in compaction.strategy.plans(rest.map { candidate($0) }, compactionContext) {
                 addRequest(.compact, rest.filter { plan.generations.contains($0.generation) })
             }
-            if requests.isEmpty, let (kind, files) = textCopiesRequest(among: rest) { addRequest(kind, files) }
+            if requests.isEmpty, let (kind, files) = duplicateTextRequest(among: rest) { addRequest(kind, files) }
         }
         if requests.isEmpty, rangeState.owned != nil {
-            for file in free where rangeState.cleanupCandidates.contains(file.generation) { addRequest(.clean, [file]) }
+            for file in unclaimed where rangeState.cleanupCandidates.contains(file.generation) { addRequest(.clean, [file]) }
         }
         compaction.cachedRequests = requests
         return requests
@@ -65,7 +65,7 @@ extension TableStore {
     /// Returns the work that deduplicates indexed texts, once streams and other compactions have finished. Time-window
     /// tables are skipped: a streamed SSTable spans all windows, and merging them would keep old windows from being
     /// dropped in full.
-    private func textCopiesRequest(among files: [LiveSSTable]) -> (CompactionRequest.Kind, [LiveSSTable])? {
+    private func duplicateTextRequest(among files: [LiveSSTable]) -> (CompactionRequest.Kind, [LiveSSTable])? {
         guard shard.maintenance.scheduler.isQuiet, compaction.claimed.isEmpty,
             !(compaction.strategy is TimeWindowStrategy)
         else {
@@ -75,7 +75,7 @@ extension TableStore {
             let members: [LiveSSTable] = files.filter { group.contains($0.generation) }
             if members.count == group.count { return (.compact, members) }
         }
-        return textIndexes.contains { $0.duplicates.needsCheck(at: files, $0) } ? (.findCopies, files) : nil
+        return textIndexes.contains { $0.duplicates.needsCheck(at: files, $0) } ? (.findDuplicateTexts, files) : nil
     }
 
     private func candidate(_ file: LiveSSTable) -> CompactionCandidate {
@@ -104,22 +104,22 @@ extension TableStore {
                 && statistics.maxLocalDeletionSeconds < purgeStart(of: file.entry.tokens)
         }
         while !expired.isEmpty {
-            let gone: Set<UInt64> = Set(expired.map(\.generation))
-            let droppable: [LiveSSTable] = expired.filter { !mayShadow($0, ifGone: gone) }
+            let dropped: Set<UInt64> = Set(expired.map(\.generation))
+            let droppable: [LiveSSTable] = expired.filter { !mayShadow($0, ignoring: dropped) }
             if droppable.count == expired.count { break }
             expired = droppable
         }
         return expired
     }
 
-    /// Whether an SSTable's tombstones may shadow data elsewhere in the table, ignoring the SSTables in `gone`.
-    private func mayShadow(_ file: LiveSSTable, ifGone gone: Set<UInt64>) -> Bool {
+    /// Whether an SSTable's tombstones may shadow data elsewhere in the table, ignoring the SSTables in `dropped`.
+    private func mayShadow(_ file: LiveSSTable, ignoring dropped: Set<UInt64>) -> Bool {
         if !rangeState.lostFiles.isEmpty { return true }
         let timestamp: Int64 = file.table.statistics.maxTimestamp
         let memtables: [Memtable] = (memtable.map { [$0] } ?? []) + frozen.map(\.memtable)
         if memtables.contains(where: { !$0.isEmpty && $0.statistics.minimumTimestamp <= timestamp }) { return true }
         return sstables.contains { other in
-            !gone.contains(other.generation) && other.entry.tokens.overlaps(file.entry.tokens)
+            !dropped.contains(other.generation) && other.entry.tokens.overlaps(file.entry.tokens)
                 && other.table.statistics.minTimestamp <= timestamp
         }
     }
@@ -128,7 +128,7 @@ extension TableStore {
 
     var backlog: CompactionBacklog {
         var backlog = CompactionBacklog()
-        for request in compactionRequests where request.kind != .clean && request.kind != .findCopies {
+        for request in compactionRequests where request.kind != .clean && request.kind != .findDuplicateTexts {
             backlog.compactionCount += 1
             backlog.fileCount += request.generations.count
             backlog.byteCount += request.byteCount

@@ -54,7 +54,7 @@ extension TableStore {
         let weight: UInt64 = TableMeters.weight(of: counters.readCount)
         do throws(StorageError) {
             if weight == 0 { return try find(target, shard, &scratch) }
-            return try measure(target, weight, shard, &scratch)
+            return try readSampled(target, weight, shard, &scratch)
         } catch {
             // Fall back to the general read path, which can query another replica.
             guard case .corrupt = error else { throw error }
@@ -64,14 +64,14 @@ extension TableStore {
 
     /// Performs a sampled read, which represents `weight` reads in the statistics.
     @inline(never)
-    private func measure(
+    private func readSampled(
         _ target: RowReadTarget, _ weight: UInt64, _ shard: ShardStore, _ scratch: inout ByteWriter
     ) throws(StorageError) -> SingleRowResult {
         let start: UInt64 = shard.host.time.monotonicNanoseconds
-        let answer: SingleRowResult = try find(target, shard, &scratch)
+        let result: SingleRowResult = try find(target, shard, &scratch)
         var rowCount: UInt64 = 0
-        switch answer {
-        case .needsCursor: return answer
+        switch result {
+        case .needsCursor: return result
         case .none: break
         case .row: rowCount = 1
         }
@@ -79,39 +79,39 @@ extension TableStore {
         meters.filesPerRead.record(UInt64(shard.lastFileCount), times: weight)
         meters.rowsPerRead.record(rowCount, times: weight)
         meters.tombstonesPerRead.record(shard.lastShadow.isNone ? 0 : 1, times: weight)
-        return answer
+        return result
     }
 
     private func find(
         _ target: RowReadTarget, _ shard: ShardStore, _ scratch: inout ByteWriter
     ) throws(StorageError) -> SingleRowResult {
-        var found = RowVersions()
-        if let memtable { try found.add(memtable, target, &scratch) }
-        if let older = frozen.first { try found.add(older.memtable, target, &shard.rows.frozen) }
+        var versions = RowVersions()
+        if let memtable { try versions.add(memtable, target, &scratch) }
+        if let older = frozen.first { try versions.add(older.memtable, target, &shard.rows.frozen) }
         var fileCount = 0
-        var hasNewData: Bool = found.hasData
+        var hasNewData: Bool = versions.hasData
         for index in 0..<sstables.count {
             // Test newly found data first: unlike the filters it is in the CPU cache, and it may end the search.
-            if hasNewData, try found.decides(target, against: sstables[index].maximumTimestamp, in: self) { break }
+            if hasNewData, try versions.decides(target, against: sstables[index].maximumTimestamp, in: self) { break }
             hasNewData = false
             let sstable: SSTable = sstables[index].table
             guard sstable.mightContain(target.token, shard.cache) else { continue }
-            if found.hasData, try found.decides(target, against: sstables[index].maximumTimestamp, in: self) {
+            if versions.hasData, try versions.decides(target, against: sstables[index].maximumTimestamp, in: self) {
                 break
             }
             hasNewData = true
-            if fileCount == RowScratch.fileLimit || found.isFull { return needsCursor() }
-            guard try lookUp(into: sstable, target, shard, fileCount, &found) else { return needsCursor() }
+            if fileCount == RowScratch.fileLimit || versions.isFull { return needsCursor() }
+            guard try lookUp(into: sstable, target, shard, fileCount, &versions) else { return needsCursor() }
             fileCount += 1
         }
         shard.lastFileCount = fileCount
-        counters.recordFilterPasses(fileCount, falsePositiveCount: found.falsePositiveCount)
-        shard.lastShadow = found.shadow
-        shard.lastReadPosition = found.position
-        if found.count == 0 { return .none }
-        if found.count == 1, found.shadow.isNone { return .row(found.rows[0]) }
-        shard.rows.fold.begin(shadow: found.shadow)
-        for index in 0..<found.count { try shard.rows.fold.add(found.rows[index]) }
+        counters.recordFilterPasses(fileCount, falsePositiveCount: versions.falsePositiveCount)
+        shard.lastShadow = versions.shadow
+        shard.lastReadPosition = versions.position
+        if versions.count == 0 { return .none }
+        if versions.count == 1, versions.shadow.isNone { return .row(versions.rows[0]) }
+        shard.rows.fold.begin(shadow: versions.shadow)
+        for index in 0..<versions.count { try shard.rows.fold.add(versions.rows[index]) }
         let row: UnsafeRawBufferPointer = try shard.rows.fold.finish()
         return row.isEmpty ? .none : .row(row)
     }
@@ -124,7 +124,7 @@ extension TableStore {
 
     /// Looks up the row in one SSTable. Returns false if a required block is not in memory.
     private func lookUp(
-        into table: SSTable, _ target: RowReadTarget, _ shard: ShardStore, _ index: Int, _ found: inout RowVersions
+        into table: SSTable, _ target: RowReadTarget, _ shard: ShardStore, _ index: Int, _ versions: inout RowVersions
     ) throws(StorageError) -> Bool {
         let outcome: RowLookup.Outcome
         if let clustering = target.clustering {
@@ -138,16 +138,16 @@ extension TableStore {
         switch outcome {
         case .blocked: return false
         case .absent:
-            found.falsePositiveCount &+= 1
+            versions.falsePositiveCount &+= 1
             return true
         case .present: break
         }
-        found.shadow = found.shadow.merged(with: shard.rows.lookups[index].partitionDeletion)
+        versions.shadow = versions.shadow.merged(with: shard.rows.lookups[index].partitionDeletion)
         if target.clustering == nil {
-            found.add(shard.rows.lookups[index].staticRow)
+            versions.add(shard.rows.lookups[index].staticRow)
         } else {
-            found.shadow = found.shadow.merged(with: shard.rows.lookups[index].rangeDeletion)
-            found.add(shard.rows.lookups[index].row)
+            versions.shadow = versions.shadow.merged(with: shard.rows.lookups[index].rangeDeletion)
+            versions.add(shard.rows.lookups[index].row)
         }
         return true
     }

@@ -75,7 +75,7 @@ public final class TableStore: @unchecked Sendable {
         self.isOrphan = isOrphan
         self.shard = shard
         self.compactionLock = CompactionLock { [unowned shard] in shard.maintenance.scheduler.startCompactions() }
-        noteDefinition()
+        applyDefinition()
         renewUnloggedSalt()
     }
 
@@ -95,13 +95,13 @@ public final class TableStore: @unchecked Sendable {
             markChanged()
         }
         self.definition = definition
-        noteDefinition()
+        applyDefinition()
         // A re-added column may have live values again.
         dead.invalidate()
         if before.compaction != definition.options.compaction { shard.maintenance.scheduler.requestCompaction(self) }
     }
 
-    private func noteDefinition() {
+    private func applyDefinition() {
         incarnation = definition.incarnation
         compaction.setStrategy(CompactionStrategies.makeLeniently(definition.options.compaction))
         updateIndexes()
@@ -286,20 +286,20 @@ public final class TableStore: @unchecked Sendable {
         let seconds: Int64 = withPartitions ? shard.host.time.wallSeconds : 0
         let graceStart: Int64 = definition.options.graceStart(at: seconds)
         for sstable in sstables {
-            let numbers: SSTableStatistics = sstable.table.statistics
+            let sstableStatistics: SSTableStatistics = sstable.table.statistics
             result.diskByteCount += sstable.byteCount
-            result.estimatedPartitionCount += Int(clamping: numbers.partitionCount)
-            result.rowCount += Int(clamping: numbers.rowCount)
-            result.tombstoneCount += Int(clamping: numbers.tombstoneCount)
-            result.rawByteCount += numbers.rawByteCount
-            result.cellCount += numbers.cellCount
+            result.estimatedPartitionCount += Int(clamping: sstableStatistics.partitionCount)
+            result.rowCount += Int(clamping: sstableStatistics.rowCount)
+            result.tombstoneCount += Int(clamping: sstableStatistics.tombstoneCount)
+            result.rawByteCount += sstableStatistics.rawByteCount
+            result.cellCount += sstableStatistics.cellCount
             result.largestFileByteCount = max(result.largestFileByteCount, sstable.byteCount)
             result.residentByteCount += sstable.table.residentByteCount
             result.filterByteCount += sstable.table.filterByteCount
             guard withPartitions else { continue }
-            result.partitionByteCounts.add(numbers.partitionByteCounts)
-            result.partitionCellCounts.add(numbers.partitionCellCounts)
-            result.droppableTombstoneCount += numbers.tombstoneDropTimes.count(before: graceStart)
+            result.partitionByteCounts.add(sstableStatistics.partitionByteCounts)
+            result.partitionCellCounts.add(sstableStatistics.partitionCellCounts)
+            result.droppableTombstoneCount += sstableStatistics.tombstoneDropTimes.count(before: graceStart)
         }
         result.estimatedPartitionCount += result.memtablePartitionCount
         result.sstableCount = sstables.count

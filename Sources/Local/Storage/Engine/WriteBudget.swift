@@ -32,10 +32,10 @@ struct WriteBudget {
 
     /// The admitted rate in mutation bytes per second, or nil if it is unlimited.
     var bytesPerSecond: Double? {
-        guard let short = memory.bytesPerSecond(usedByteCount: usedByteCount) else {
+        guard let memoryRate = memory.bytesPerSecond(usedByteCount: usedByteCount) else {
             return compactionBackpressure.bytesPerSecond
         }
-        return min(short, compactionBackpressure.bytesPerSecond ?? .infinity)
+        return min(memoryRate, compactionBackpressure.bytesPerSecond ?? .infinity)
     }
 
     @inline(__always)

@@ -14,7 +14,7 @@ package struct HashTree: Sendable, Equatable {
         package let hash: LeafHash
         package let validity: LeafValidity
         /// False once data in the leaf has changed.
-        fileprivate(set) var isKnown: Bool
+        fileprivate(set) var isValid: Bool
         /// The leaf's index in the last saved tree, or −1 if it is not in it.
         fileprivate var savedIndex: Int32 = -1
 
@@ -22,7 +22,7 @@ package struct HashTree: Sendable, Equatable {
             self.tokens = tokens
             self.hash = hash
             self.validity = validity
-            self.isKnown = true
+            self.isValid = true
         }
     }
 
@@ -41,12 +41,12 @@ package struct HashTree: Sendable, Equatable {
 
     package var isEmpty: Bool { leaves.isEmpty }
     /// The number of valid leaves.
-    package var count: Int { leaves.count(where: \.isKnown) }
+    package var count: Int { leaves.count(where: \.isValid) }
 
     /// Returns the leaf with exactly these tokens, if its hash is valid for the frame.
     package func leaf(_ tokens: ClosedRange<Token>, _ frame: HashFrame) -> Leaf? {
         let index: Int = lowerBoundIndex(of: tokens.lowerBound)
-        guard index < leaves.count, leaves[index].tokens == tokens, leaves[index].isKnown else { return nil }
+        guard index < leaves.count, leaves[index].tokens == tokens, leaves[index].isValid else { return nil }
         return leaves[index].validity.holds(for: frame) ? leaves[index] : nil
     }
 
@@ -76,7 +76,7 @@ package struct HashTree: Sendable, Equatable {
             var leaf: Leaf = leaf
             if old < end, prefersExisting(leaves[old], than: leaf, span) { continue }
             while old < end, leaves[old].tokens.overlaps(leaf.tokens) {
-                if leaves[old].tokens == leaf.tokens, leaves[old].isKnown {
+                if leaves[old].tokens == leaf.tokens, leaves[old].isValid {
                     // The data is unchanged, so the saved leaf stays valid for its frames.
                     leaf.savedIndex = leaves[old].savedIndex
                 } else {
@@ -89,15 +89,15 @@ package struct HashTree: Sendable, Equatable {
         merged += leaves[old..<end]
         leaves.replaceSubrange(start..<end, with: merged)
         guard leaves.count > HashTree.leafLimit else { return }
-        leaves.removeAll { !$0.isKnown }
+        leaves.removeAll { !$0.isValid }
         guard leaves.count > HashTree.leafLimit else { return }
         for leaf in leaves[HashTree.leafLimit...] { markStale(leaf) }
         leaves.removeLast(leaves.count - HashTree.leafLimit)
     }
 
     /// Whether to keep a valid leaf instead of a newly hashed part of it. Otherwise the rest would have to be reread.
-    private func prefersExisting(_ known: Leaf, than part: Leaf, _ span: ClosedRange<Token>) -> Bool {
-        known.isKnown && known.tokens.contains(part.tokens) && !span.contains(known.tokens)
+    private func prefersExisting(_ existing: Leaf, than part: Leaf, _ span: ClosedRange<Token>) -> Bool {
+        existing.isValid && existing.tokens.contains(part.tokens) && !span.contains(existing.tokens)
     }
 
     /// Marks a leaf's saved copy as stale, because changes to it can no longer be tracked.
@@ -106,8 +106,8 @@ package struct HashTree: Sendable, Equatable {
     }
 
     private mutating func invalidate(at index: Int) {
-        guard leaves[index].isKnown else { return }
-        leaves[index].isKnown = false
+        guard leaves[index].isValid else { return }
+        leaves[index].isValid = false
         markStale(leaves[index])
     }
 
@@ -138,8 +138,8 @@ package struct HashTree: Sendable, Equatable {
         write(to: &writer)
         var savedIndex: Int32 = 0
         for index in leaves.indices {
-            leaves[index].savedIndex = leaves[index].isKnown ? savedIndex : -1
-            if leaves[index].isKnown { savedIndex += 1 }
+            leaves[index].savedIndex = leaves[index].isValid ? savedIndex : -1
+            if leaves[index].isValid { savedIndex += 1 }
         }
         stale = StaleLeaves()
         isSaved = true
@@ -184,7 +184,7 @@ extension HashTree {
     /// Appends the valid leaves.
     package func write(to writer: inout ByteWriter) {
         writer.write(UInt32(clamping: count))
-        for leaf in leaves where leaf.isKnown {
+        for leaf in leaves where leaf.isValid {
             writer.write(leaf.tokens.lowerBound.value)
             writer.write(leaf.tokens.upperBound.value)
             writer.write(leaf.hash.low)

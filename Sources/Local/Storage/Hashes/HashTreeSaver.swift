@@ -47,9 +47,9 @@ final class HashTreeSaver: @unchecked Sendable {
             guard let body = try await hashFile(save.number).read() else { return }
             for entry in try HashTreeFile.decode(body) {
                 guard let table = shard.table(entry.table),
-                    let known = save.tables.first(where: { $0.id == entry.table })
+                    let saved = save.tables.first(where: { $0.id == entry.table })
                 else { continue }
-                table.hashCache.tree = entry.tree.restored(without: known.stale)
+                table.hashCache.tree = entry.tree.restored(without: saved.stale)
             }
         } catch {
             // The hashes will be recomputed from the tables.

@@ -35,11 +35,11 @@ extension TableStore {
 
     /// Whether any memtable has data in a token range.
     package func hasUnflushed(_ tokens: ClosedRange<Token>) -> Bool {
-        if let memtable, TableStore.holds(memtable, tokens) { return true }
-        return frozen.contains { TableStore.holds($0.memtable, tokens) }
+        if let memtable, TableStore.hasPartitions(memtable, tokens) { return true }
+        return frozen.contains { TableStore.hasPartitions($0.memtable, tokens) }
     }
 
-    private static func holds(_ memtable: Memtable, _ tokens: ClosedRange<Token>) -> Bool {
+    private static func hasPartitions(_ memtable: Memtable, _ tokens: ClosedRange<Token>) -> Bool {
         let cursor = memtable.makeCursor(ReadCommand(partitions: PartitionRange(tokens), slices: []))
         do throws(StorageError) {
             if case .ready = try cursor.nextPartition() { return true }
@@ -50,8 +50,8 @@ extension TableStore {
     }
 
     /// Returns a cursor over the SSTables only, without memtables.
-    private func fileCursor(_ command: ReadCommand, isLong: Bool) -> ReadCursor {
-        let cache: BlockCache? = isLong ? nil : shard.cache
+    private func fileCursor(_ command: ReadCommand, bypassesCache: Bool) -> ReadCursor {
+        let cache: BlockCache? = bypassesCache ? nil : shard.cache
         let sources: [any SourceCursor] = sstables.filter { $0.canHold(command, shard.cache) }.map {
             $0.table.makeCursor(command, cache: cache)
         }
@@ -70,8 +70,8 @@ extension TableStore {
         var result = HashedLeaves()
         var index = 0
         while index < leaves.count {
-            if mode == .cached, let known = hashCache.tree.leaf(leaves[index], frame) {
-                result.hashes.append(known.hash)
+            if mode == .cached, let cachedLeaf = hashCache.tree.leaf(leaves[index], frame) {
+                result.hashes.append(cachedLeaf.hash)
                 result.knownCount += 1
                 index += 1
                 continue
@@ -81,18 +81,18 @@ extension TableStore {
             while end < leaves.count, mode != .cached || hashCache.tree.leaf(leaves[end], frame) == nil { end += 1 }
             let scan = HashScan(Array(leaves[index..<end]), frame, deadline: deadline)
             let version: UInt64 = hashCache.version
-            let cursor: ReadCursor = fileCursor(scan.command, isLong: end - index > 64)
+            let cursor: ReadCursor = fileCursor(scan.command, bypassesCache: end - index > 64)
             try await scan.run(cursor, time: shard.host.time, throttle: shard.hashThrottle)
             if mode == .verify {
-                result.wrongCount += scan.done.count { leaf in
+                result.wrongCount += scan.hashedLeaves.count { leaf in
                     hashCache.tree.leaf(leaf.tokens, frame).map { $0.hash != leaf.hash } ?? false
                 }
             }
             // The hashes reflect the start of the scan, so cache them only if nothing has changed since.
-            if hashCache.acceptsHashes(of: version) { cacheLeaves(scan.done) }
-            result.hashes += scan.done.map(\.hash)
+            if hashCache.acceptsHashes(of: version) { cacheLeaves(scan.hashedLeaves) }
+            result.hashes += scan.hashedLeaves.map(\.hash)
             result.readByteCount += scan.readByteCount
-            index += scan.done.count
+            index += scan.hashedLeaves.count
         }
         return result
     }
@@ -104,7 +104,7 @@ extension TableStore {
             frozen.isEmpty
                 ? leaves
                 : leaves.filter { leaf in
-                    !frozen.contains { TableStore.holds($0.memtable, leaf.tokens) }
+                    !frozen.contains { TableStore.hasPartitions($0.memtable, leaf.tokens) }
                 })
     }
 }
@@ -128,9 +128,9 @@ private final class HashScan {
     private let deadline: UInt64
     private var hasher: RowHasher
     private var sum = LeafHash.empty
-    private(set) var done: [HashTree.Leaf] = []
+    private(set) var hashedLeaves: [HashTree.Leaf] = []
     private(set) var readByteCount = 0
-    private var isLate = false
+    private var isPastDeadline = false
 
     init(_ leaves: [ClosedRange<Token>], _ frame: HashFrame, deadline: UInt64) {
         self.leaves = leaves
@@ -151,7 +151,7 @@ private final class HashScan {
                 try await cursor.load()
                 continue
             case .end:
-                while done.count < leaves.count { endLeaf() }
+                while hashedLeaves.count < leaves.count { endLeaf() }
                 return try await throttle.spend(readByteCount - throttledByteCount)
             case .partition:
                 guard try begin(cursor) else { return try await throttle.spend(readByteCount - throttledByteCount) }
@@ -166,7 +166,7 @@ private final class HashScan {
             try await throttle.spend(readByteCount - throttledByteCount)
             throttledByteCount = readByteCount
             let now: UInt64 = time.monotonicNanoseconds
-            isLate = now > deadline
+            isPastDeadline = now > deadline
             // A simulated clock does not advance while code runs, so also yield when no time has passed.
             guard now &- startNanoseconds >= HashScan.timeSliceNanoseconds || now == startNanoseconds else { continue }
             await Task.yield()
@@ -176,9 +176,9 @@ private final class HashScan {
 
     /// Starts a partition and advances to its leaf. Returns false if the deadline has passed.
     private func begin(_ cursor: ReadCursor) throws(StorageError) -> Bool {
-        while done.count < leaves.count, leaves[done.count].upperBound < cursor.token { endLeaf() }
-        if isLate, !done.isEmpty { return false }
-        guard done.count < leaves.count, leaves[done.count].contains(cursor.token) else {
+        while hashedLeaves.count < leaves.count, leaves[hashedLeaves.count].upperBound < cursor.token { endLeaf() }
+        if isPastDeadline, !hashedLeaves.isEmpty { return false }
+        guard hashedLeaves.count < leaves.count, leaves[hashedLeaves.count].contains(cursor.token) else {
             cursor.skipPartition()
             return true
         }
@@ -191,7 +191,7 @@ private final class HashScan {
     }
 
     private func endLeaf() {
-        done.append(HashTree.Leaf(tokens: leaves[done.count], hash: sum, validity: hasher.validity))
+        hashedLeaves.append(HashTree.Leaf(tokens: leaves[hashedLeaves.count], hash: sum, validity: hasher.validity))
         sum = .empty
         hasher.beginLeaf()
     }

@@ -27,7 +27,7 @@ extension IndexFileWriter {
             }
             guard pacer.shouldYield() else { continue }
             try await pacer.throttleAndYield()
-            guard sorter.byteCount >= IndexFileWriter.sortedByteCount else { continue }
+            guard sorter.byteCount >= IndexFileWriter.spillByteCount else { continue }
             runs.append(try await write(&sorter, includesCentroids: false, as: runName(runs.count)))
         }
         if runs.isEmpty { return try await write(&sorter, includesCentroids: true, as: name) }
@@ -55,8 +55,8 @@ extension IndexFileWriter {
             if step == .blocked { try await cursor.load() }
             if let value = try index.target.value(of: cursor, at: step) {
                 if dimension == 0 { dimension = value.count / 4 }
-                let every: Int = max(1, vectorCount * value.count / IndexFileWriter.sampleByteCount)
-                if seenCount % every == 0, value.count == dimension * 4, isValid(value) {
+                let sampleInterval: Int = max(1, vectorCount * value.count / IndexFileWriter.sampleByteCount)
+                if seenCount % sampleInterval == 0, value.count == dimension * 4, isValid(value) {
                     VectorMath.append(value, isNormal: index.target.similarity == .cosine, to: &sample)
                 }
                 seenCount += 1

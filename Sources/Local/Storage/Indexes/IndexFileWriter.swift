@@ -5,7 +5,7 @@ import Primitives
 /// Writes the index file for one index and one SSTable.
 struct IndexFileWriter {
     /// The memory that entries may use before they are spilled to a temporary file.
-    static let sortedByteCount = 32 << 20
+    static let spillByteCount = 32 << 20
     /// The number of rows processed between yields to other tasks on the event loop.
     static let rowsPerYield = 128
 
@@ -33,10 +33,10 @@ struct IndexFileWriter {
         if let analyzers = index.target.analyzers { return try await invert(file, analyzers.index) }
         var runs: [SSTable] = []
         do throws(StorageError) {
-            let whole: SSTable =
+            let indexFile: SSTable =
                 index.target.similarity == nil ? try await sort(file, &runs) : try await list(file, &runs)
             await remove(runs)
-            return whole
+            return indexFile
         } catch {
             await remove(runs)
             throw error
@@ -60,7 +60,7 @@ struct IndexFileWriter {
             if work.shouldYield(cursor, at: step) { await Task.yield() }
             guard pacer.shouldYield() else { continue }
             try await pacer.throttleAndYield()
-            guard sorter.byteCount >= IndexFileWriter.sortedByteCount else { continue }
+            guard sorter.byteCount >= IndexFileWriter.spillByteCount else { continue }
             runs.append(try await write(IndexRunCursor(sorter.all()), as: runName(runs.count)))
             sorter = IndexRunSet()
         }

@@ -18,7 +18,7 @@ struct IndexRunMerge {
         for (number, run) in runs.enumerated() where run.count > 0 {
             heads.append(Head(item: run[0], run: number, position: 0))
         }
-        for index in stride(from: heads.count / 2, through: 0, by: -1) { sink(index) }
+        for index in stride(from: heads.count / 2, through: 0, by: -1) { siftDown(index) }
     }
 
     /// The item that `next` will return.
@@ -40,10 +40,10 @@ struct IndexRunMerge {
             heads.swapAt(0, heads.count - 1)
             heads.removeLast()
         }
-        sink(0)
+        siftDown(0)
     }
 
-    private mutating func sink(_ start: Int) {
+    private mutating func siftDown(_ start: Int) {
         var index: Int = start
         while true {
             var smallestIndex: Int = index

@@ -9,9 +9,9 @@ import Primitives
 /// Entries are never inserted in order one by one, so writes are cheap. A lookup costs a few binary searches.
 struct IndexRunSet: ~Copyable {
     /// The number of entries at which the batch is sorted.
-    private static var batchCount: Int { internalLimit(16_384, small: 12) }
+    private static var batchEntryLimit: Int { internalLimit(16_384, small: 12) }
     /// The maximum number of entries in a merged run.
-    private static var mergedCount: Int { internalLimit(32_768, small: 48) }
+    private static var mergedEntryLimit: Int { internalLimit(32_768, small: 48) }
 
     private var batch = IndexEntryBatch()
     private var runs: [IndexRun] = []
@@ -23,7 +23,7 @@ struct IndexRunSet: ~Copyable {
     @inline(__always)
     mutating func add(_ term: UnsafeRawBufferPointer, _ rowKey: UnsafeRawBufferPointer) {
         batch.add(term, rowKey)
-        if batch.count >= IndexRunSet.batchCount || batch.isLong { sort() }
+        if batch.count >= IndexRunSet.batchEntryLimit || batch.isLong { sort() }
     }
 
     mutating func add(_ term: [UInt8], _ rowKey: [UInt8]) {
@@ -45,7 +45,7 @@ struct IndexRunSet: ~Copyable {
             return false
         }
         let (before, count): (Int, Int) = (runs[index - 1].count, runs[index].count)
-        return before < 2 * count && before + count <= IndexRunSet.mergedCount
+        return before < 2 * count && before + count <= IndexRunSet.mergedEntryLimit
     }
 
     private mutating func merge(_ index: Int) {

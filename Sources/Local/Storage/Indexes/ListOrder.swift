@@ -5,18 +5,18 @@ struct ListOrder: Sequence, IteratorProtocol {
     /// - Parameter distances: must not contain NaN.
     init(_ distances: [Float]) {
         heap = distances.enumerated().map { ($1, Int32($0)) }
-        for index in (0..<(heap.count / 2)).reversed() { sink(index) }
+        for index in (0..<(heap.count / 2)).reversed() { siftDown(index) }
     }
 
     mutating func next() -> Int? {
         guard let first = heap.first else { return nil }
         heap.swapAt(0, heap.count - 1)
         heap.removeLast()
-        sink(0)
+        siftDown(0)
         return Int(first.list)
     }
 
-    private mutating func sink(_ start: Int) {
+    private mutating func siftDown(_ start: Int) {
         var index: Int = start
         while 2 * index + 1 < heap.count {
             var child: Int = 2 * index + 1

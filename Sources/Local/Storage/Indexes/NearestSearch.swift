@@ -37,7 +37,7 @@ struct NearestSearch {
     private let cache: BlockCache
     private let view: IndexView
     private let queryVector: QueryVector
-    private var found: NearestNeighbors
+    private var neighbors: NearestNeighbors
     private let resultLimit: Int
     private let entryLimit: Int
     private var seenCount = 0
@@ -64,7 +64,7 @@ struct NearestSearch {
         let hasDuplicates: Bool = !view.vectors.isEmpty || view.files.count > 1 || !view.rows.isEmpty
         self.resultLimit = max(1, min(command.rowKeyLimit, NearestSearch.maximumCandidateCount))
         let keptCount: Int = resultLimit + (hasDuplicates ? resultLimit / 4 : 0)
-        self.found = NearestNeighbors(
+        self.neighbors = NearestNeighbors(
             limit: max(NearestSearch.minimumCandidateCount, keptCount), in: slice, hasDuplicates: hasDuplicates)
         self.entryLimit = command.entryLimit
     }
@@ -75,15 +75,15 @@ struct NearestSearch {
     ) async throws(StorageError) -> IndexResponse {
         var wider: IndexCommand = command
         while var search = NearestSearch(wider, vector, index, table) {
-            if let answer = try await search.run(wanting: max(1, command.rowKeyLimit)) { return answer }
+            if let answer = try await search.run(resultCount: max(1, command.rowKeyLimit)) { return answer }
             guard search.resultLimit < maximumCandidateCount else { break }
-            wider.rowKeyLimit = 4 * search.found.limit
+            wider.rowKeyLimit = 4 * search.neighbors.limit
         }
         return .tooMany
     }
 
     /// Returns nil if too few of the candidates are current.
-    private mutating func run(wanting count: Int) async throws(StorageError) -> IndexResponse? {
+    private mutating func run(resultCount count: Int) async throws(StorageError) -> IndexResponse? {
         for (generation, entries, _) in view.files {
             try await search(.file(entries), try await index.lists(of: generation, entries, cache))
         }
@@ -92,8 +92,8 @@ struct NearestSearch {
             await search(vectors)
         }
         guard try await searchRows() else { return .notReady }
-        let entries: [NeighborCandidate] = try found.nearest()
-        guard found.hasDuplicates else { return answer(entries, count, isCut: found.isTruncated) }
+        let entries: [NeighborCandidate] = try neighbors.nearest()
+        guard neighbors.hasDuplicates else { return answer(entries, count, isTruncated: neighbors.isTruncated) }
         var current: [NeighborCandidate] = []
         for (number, entry) in entries.enumerated() {
             if number % NearestSearch.rowsPerYield == NearestSearch.rowsPerYield - 1 { await Task.yield() }
@@ -106,16 +106,16 @@ struct NearestSearch {
             let isLast: Bool = number == entries.count - 1
             let bound: Float = entry.distance + (isLast ? allowance(at: entry.distance) : 0)
             if current.count >= count, current[count - 1].distance <= bound {
-                return answer(current, count, isCut: found.isTruncated || !isLast)
+                return answer(current, count, isTruncated: neighbors.isTruncated || !isLast)
             }
         }
-        return found.isTruncated ? nil : answer(current, count, isCut: false)
+        return neighbors.isTruncated ? nil : answer(current, count, isTruncated: false)
     }
 
     /// Returns the `count` nearest row keys, in ring order.
-    private func answer(_ nearest: [NeighborCandidate], _ count: Int, isCut: Bool) -> IndexResponse {
+    private func answer(_ nearest: [NeighborCandidate], _ count: Int, isTruncated: Bool) -> IndexResponse {
         let rowKeys: [(bytes: [UInt8], rowKey: IndexedRowKey)] = nearest.prefix(count).map { ($0.rowKey.bytes, $0.rowKey) }
-        let isComplete: Bool = !isCut && nearest.count <= count
+        let isComplete: Bool = !isTruncated && nearest.count <= count
         return .rowKeys(
             rowKeys.sorted { ByteOrder.precedes($0.bytes, $1.bytes) }.map(\.rowKey),
             isComplete: isComplete, horizon: isComplete ? .infinity : horizon(at: nearest.prefix(count).last?.distance))
@@ -168,9 +168,9 @@ struct NearestSearch {
 
     /// Counts examined vectors and yields periodically.
     private mutating func count(_ vectorCount: Int) async {
-        let turns: Int = seenCount / NearestSearch.vectorsPerYield
+        let yieldCount: Int = seenCount / NearestSearch.vectorsPerYield
         seenCount += vectorCount
-        if seenCount / NearestSearch.vectorsPerYield > turns { await Task.yield() }
+        if seenCount / NearestSearch.vectorsPerYield > yieldCount { await Task.yield() }
     }
 
     private mutating func search(_ vectors: VectorBatch) async {
@@ -178,8 +178,8 @@ struct NearestSearch {
         let query: QueryVector = self.queryVector
         for chunk in vectors.unclustered {
             let distances: [Float] = query.distances(to: chunk.numbers)
-            for (index, distance) in distances.enumerated() where found.accepts(distance) {
-                _ = chunk.rowKeys[index].withUnsafeBytes { found.add(distance, $0) }
+            for (index, distance) in distances.enumerated() where neighbors.accepts(distance) {
+                _ = chunk.rowKeys[index].withUnsafeBytes { neighbors.add(distance, $0) }
             }
             await count(chunk.rowKeys.count)
         }
@@ -210,38 +210,38 @@ struct NearestSearch {
             minimumRejectedDistance = .infinity
             var isNearer: Bool = false
             if searched.insert(list).inserted {
-                let difference: QueryResidual = queryVector.residual(lists.centroid(list))
+                let residual: QueryResidual = queryVector.residual(lists.centroid(list))
                 switch source {
-                case .file(let entries): isNearer = try await search(entries, list, difference)
-                case .memory(let cluster): isNearer = await search(cluster.groups[list], difference)
+                case .file(let entries): isNearer = try await search(entries, list, residual)
+                case .memory(let cluster): isNearer = await search(cluster.groups[list], residual)
                 }
             }
             idleCount = isNearer ? 0 : idleCount + 1
             let isRemote: Bool =
-                minimumRejectedDistance.isFinite && minimumRejectedDistance > found.bound * NearestSearch.remote.factor
+                minimumRejectedDistance.isFinite && minimumRejectedDistance > neighbors.bound * NearestSearch.remote.factor
                 && distances[list] > remoteCentroidDistance
             remoteCount = isRemote && !isNearer && queryVector.similarity != .dotProduct ? remoteCount + 1 : 0
             let weightedIdleCount: Int = idleCount + remoteCount * (NearestSearch.remote.weight - 1)
             // In unclustered data, neighbors are spread over many lists. The later the last hit, the longer the
             // expected gaps.
-            if weightedIdleCount >= max(idleLimit, (number + 1 - idleCount) / 2), found.isFull {
-                found.isTruncated = true
+            if weightedIdleCount >= max(idleLimit, (number + 1 - idleCount) / 2), neighbors.isFull {
+                neighbors.isTruncated = true
                 return
             }
         }
     }
 
     /// Returns whether the list contained a vector that is among the nearest so far.
-    private mutating func search(_ groups: [[UInt8]], _ difference: QueryResidual) async -> Bool {
+    private mutating func search(_ groups: [[UInt8]], _ residual: QueryResidual) async -> Bool {
         var isNearer: Bool = false
         for bytes in groups {
-            if bytes.withUnsafeBytes({ VectorGroup($0).map { search($0, difference) } }) == true { isNearer = true }
+            if bytes.withUnsafeBytes({ VectorGroup($0).map { search($0, residual) } }) == true { isNearer = true }
             await count(bytes.count / queryVector.numbers.count)
         }
         return isNearer
     }
 
-    private mutating func search(_ entries: SSTable, _ list: Int, _ difference: QueryResidual)
+    private mutating func search(_ entries: SSTable, _ list: Int, _ residual: QueryResidual)
         async throws(StorageError) -> Bool
     {
         let term = IndexTerms.one(VectorEntries.term(ofList: list))
@@ -261,30 +261,30 @@ struct NearestSearch {
                 guard let group = VectorGroup(value), group.dimension == queryVector.numbers.count else {
                     throw .corrupt(file: entries.path, offset: 0, reason: "a group of vectors is malformed")
                 }
-                if search(group, difference) { isNearer = true }
+                if search(group, residual) { isNearer = true }
                 await count(group.count)
             }
         }
     }
 
     /// Hot: runs over all vectors of the probed lists.
-    private mutating func search(_ group: VectorGroup, _ difference: QueryResidual) -> Bool {
+    private mutating func search(_ group: VectorGroup, _ residual: QueryResidual) -> Bool {
         var nearer: [(index: Int, distance: Float)] = []
         if group.form == .quantized {
-            minimumRejectedDistance = min(minimumRejectedDistance, difference.append(group, within: found.bound, to: &nearer))
+            minimumRejectedDistance = min(minimumRejectedDistance, residual.append(group, within: neighbors.bound, to: &nearer))
         } else {
             for index in 0..<group.count {
                 let distance: Float = group.numbers(index).map { queryVector.distance(to: $0) } ?? .infinity
-                if distance <= found.bound { nearer.append((index, distance)) }
+                if distance <= neighbors.bound { nearer.append((index, distance)) }
             }
         }
-        if nearer.count < group.count { found.isTruncated = true }
+        if nearer.count < group.count { neighbors.isTruncated = true }
         if nearer.isEmpty { return false }
         if group.form == .quantized { largestStep = nearer.reduce(largestStep) { max($0, group.scale($1.index).step) } }
         var isNearer = false
         var next = 0
         group.visitRowKeys(nearer.map(\.index)) { _, rowKey in
-            if found.add(nearer[next].distance, rowKey) { isNearer = true }
+            if neighbors.add(nearer[next].distance, rowKey) { isNearer = true }
             next += 1
         }
         return isNearer
@@ -302,8 +302,8 @@ struct NearestSearch {
             if step == .blocked { try await cursor.load() }
             rowCount += 1
             if rowCount > entryLimit { return false }
-            if let distance = try distance(of: cursor, at: step, &numbers), found.accepts(distance) {
-                _ = index.target.rowKey(of: cursor).withUnsafeBytes { found.add(distance, $0) }
+            if let distance = try distance(of: cursor, at: step, &numbers), neighbors.accepts(distance) {
+                _ = index.target.rowKey(of: cursor).withUnsafeBytes { neighbors.add(distance, $0) }
             }
             await count(1)
         }

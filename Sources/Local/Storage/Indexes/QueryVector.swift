@@ -16,10 +16,10 @@ struct QueryVector {
     @inline(__always)
     func distance(to other: UnsafeRawPointer) -> Float {
         let distance: Float = numbers.withUnsafeBufferPointer { numbers in
-            guard let own = numbers.baseAddress else { return 0 }
+            guard let start = numbers.baseAddress else { return 0 }
             return similarity == .dotProduct
-                ? unsafe -VectorMath.dotProduct(own, other, numbers.count)
-                : unsafe VectorMath.squaredDistance(own, other, numbers.count)
+                ? unsafe -VectorMath.dotProduct(start, other, numbers.count)
+                : unsafe VectorMath.squaredDistance(start, other, numbers.count)
         }
         return distance.isNaN ? .infinity : distance
     }
@@ -52,7 +52,7 @@ struct QueryVector {
 
 /// The quantized residual of a query vector from a list's centroid.
 struct QueryResidual {
-    private let isProduct: Bool
+    private let isDotProduct: Bool
     /// The distance to the centroid.
     private let base: Float
     private let step: Float
@@ -62,7 +62,7 @@ struct QueryResidual {
     private let allowance: Float
 
     fileprivate init(_ query: QueryVector, _ centroid: [Float]) {
-        self.isProduct = query.similarity == .dotProduct
+        self.isDotProduct = query.similarity == .dotProduct
         self.base = centroid.withUnsafeBytes { centroid in
             centroid.baseAddress.map { query.distance(to: $0) } ?? 0
         }
@@ -72,7 +72,7 @@ struct QueryResidual {
             ? 0.72 * query.numbers.reduce(0) { $0 + $1 * $1 }.squareRoot() : Float(query.numbers.count) / 6
         // Limit the range so that the sum of products cannot overflow.
         let most = Float(min(32_767, Int(Int32.max) / (127 * max(1, query.numbers.count))))
-        (steps, step) = VectorMath.quantize(query.numbers, less: isProduct ? nil : centroid, most: most)
+        (steps, step) = VectorMath.quantize(query.numbers, less: isDotProduct ? nil : centroid, most: most)
     }
 
     /// Appends the vectors of a quantized group whose approximate distance is at most `bound`, and returns the smallest
@@ -81,7 +81,7 @@ struct QueryResidual {
     /// Hot: runs over all vectors that a search examines.
     func append(_ group: VectorGroup, within bound: Float, to near: inout [(index: Int, distance: Float)]) -> Float {
         var minimum: Float = .infinity
-        let (isProduct, base, step, allowance): (Bool, Float, Float, Float) = (isProduct, base, step, allowance)
+        let (isDotProduct, base, step, allowance): (Bool, Float, Float, Float) = (isDotProduct, base, step, allowance)
         withUnsafeTemporaryAllocation(of: Int32.self, capacity: 256) { (buffer: UnsafeMutableBufferPointer<Int32>) in
             for first in stride(from: 0, to: group.count, by: 256) {
                 guard let vectors = group.steps(first) else { return }
@@ -91,14 +91,14 @@ struct QueryResidual {
                     let scale: (step: Float, squaredLength: Float) = group.scale(first &+ offset)
                     let product: Float = unsafe Float(sums[offset]) * step * scale.step
                     let distance: Float =
-                        isProduct
+                        isDotProduct
                         ? base - product - allowance * scale.step
                         : base + scale.squaredLength - 2 * product - allowance * scale.step * scale.step
                     if distance > bound {
                         minimum = distance < minimum ? distance : minimum
                         continue
                     }
-                    near.append((first + offset, distance.isNaN ? .infinity : isProduct ? distance : max(0, distance)))
+                    near.append((first + offset, distance.isNaN ? .infinity : isDotProduct ? distance : max(0, distance)))
                 }
             }
         }

@@ -60,7 +60,7 @@ final class TableIndex {
 
     /// Returns an index file's vector lists, which are cached after the first read.
     func lists(of generation: UInt64, _ file: SSTable, _ cache: BlockCache) async throws(StorageError) -> VectorLists {
-        if files[generation] === file, let known = lists[generation] { return known }
+        if files[generation] === file, let cached = lists[generation] { return cached }
         let term = IndexTerms.one(VectorEntries.centroidsTerm)
         let cursor = ReadCursor(
             sources: [file.makeCursor(ReadCommand(partitions: term.partitions), cache: cache)], isReversed: false)
@@ -91,7 +91,7 @@ final class TableIndex {
     func summaries(
         of generation: UInt64, _ file: SSTable, _ cache: BlockCache
     ) async throws(StorageError) -> [SegmentSummary] {
-        if files[generation] === file, let known = summaries[generation] { return known }
+        if files[generation] === file, let cached = summaries[generation] { return cached }
         let read: [SegmentSummary] = try await FileSegment.summaries(of: file, cache)
         if files[generation] === file { summaries[generation] = read }
         return read

@@ -7,11 +7,11 @@ extension TableStore {
     func updateIndexes() {
         let defined: [ColumnIndex] = definition.indexes
         if defined.isEmpty, indexes.isEmpty { return }
-        let known: [TableIndex] = indexes
+        let previous: [TableIndex] = indexes
         indexes = defined.map { column in
             // A new field can change the version of the terms, and with it the ID. The index is then rebuilt.
             let target: IndexTarget = IndexTarget(column.index, on: column.column, of: definition)
-            guard let index = known.first(where: { $0.id == target.id }) else {
+            guard let index = previous.first(where: { $0.id == target.id }) else {
                 if let reason = target.analyzerFailure {
                     shard.health.report(.analyzerUnusable(table: displayName, index: column.index.name, reason: reason))
                 }
@@ -22,13 +22,13 @@ extension TableStore {
             return index
         }
         memtable?.indexes.updateTargets(of: indexes)
-        for index in known where !indexes.contains(where: { $0 === index }) {
+        for index in previous where !indexes.contains(where: { $0 === index }) {
             shard.directory.retire(index.remove(Array(index.files.keys)))
         }
         // The current memtable has no entries for a new index.
-        let isNew: Bool = indexes.contains { index in !known.contains { $0 === index } }
-        if isNew, memtable != nil, shard.hasLog { shard.maintenance.flusher.requestFlush(self) }
-        if isNew { shard.maintenance.indexBuilder.requestIndexing(self) }
+        let hasNewIndex: Bool = indexes.contains { index in !previous.contains { $0 === index } }
+        if hasNewIndex, memtable != nil, shard.hasLog { shard.maintenance.flusher.requestFlush(self) }
+        if hasNewIndex { shard.maintenance.indexBuilder.requestIndexing(self) }
     }
 
     /// Returns a snapshot of an index's entries, with cursors over the rows that are not indexed yet.
@@ -88,9 +88,9 @@ extension TableStore {
     func discardFile(of index: TableIndex, after error: StorageError) throws(StorageError) {
         guard case .corrupt(let path, _, _) = error, IndexFileName.isFile(path) else { throw error }
         // Another search may have found it first.
-        guard let broken = index.files.first(where: { $0.value.path == path }) else { return }
+        guard let corruptFile = index.files.first(where: { $0.value.path == path }) else { return }
         shard.health.report(.indexFailed(table: displayName, index: index.definition.name, error))
-        shard.directory.retire(index.remove([broken.key]), isReplaced: true)
+        shard.directory.retire(index.remove([corruptFile.key]), isReplaced: true)
         shard.maintenance.indexBuilder.requestIndexing(self)
     }
 }
@@ -161,8 +161,8 @@ struct IndexTermSearch {
             if case .one(let term) = terms, !entries.mightContain(IndexTerms.token(of: term), cache) { continue }
             sources.append(entries.makeCursor(read, cache: cache))
         }
-        var isOne = false
-        if case .one = terms { isOne = true }
+        var isSingleTerm = false
+        if case .one = terms { isSingleTerm = true }
         let cursor = ReadCursor(sources: sources, isReversed: false)
         var stepCount = 0
         var rowKeyCount = 0
@@ -175,8 +175,8 @@ struct IndexTermSearch {
                 found.add([UInt8](cursor.clustering))
                 rowKeyCount += 1
                 // The row keys of a single term are sorted.
-                if isOne, rowKeyCount > found.limit { return true }
-                if !isOne, rowKeyCount > command.entryLimit { return false }
+                if isSingleTerm, rowKeyCount > found.limit { return true }
+                if !isSingleTerm, rowKeyCount > command.entryLimit { return false }
             }
             stepCount += 1
             if stepCount % IndexTermSearch.stepsPerYield == 0, await !yieldWithinDeadline() { return false }

@@ -143,9 +143,9 @@ struct VectorLists: Sendable {
                 members[nearest(sample, point, centroids, dimension, count)].append(point)
                 if index % pointsPerYield == 0 { await Task.yield() }
             }
-            for (index, own) in members.enumerated() where !own.isEmpty {
+            for (index, clusterPoints) in members.enumerated() where !clusterPoints.isEmpty {
                 centroids.replaceSubrange(
-                    (index * dimension)..<((index + 1) * dimension), with: mean(sample, own, dimension))
+                    (index * dimension)..<((index + 1) * dimension), with: mean(sample, clusterPoints, dimension))
                 await Task.yield()
             }
         }

@@ -71,7 +71,7 @@ package struct ManifestFile: Sendable {
         } catch {
             // The copy is unusable and is rewritten below.
         }
-        do throws(DiskError) { try await replace(copyPath, with: stored(body)) } catch {
+        do throws(DiskError) { try await replace(copyPath, with: framed(body)) } catch {
             // The next write recreates it if there is disk space.
         }
     }
@@ -118,7 +118,7 @@ package struct ManifestFile: Sendable {
 
     /// Replaces the contents durably. If this throws, either the old or the new contents are durable.
     package func write(_ body: [UInt8]) async throws(StorageError) {
-        let bytes: [UInt8] = stored(body)
+        let bytes: [UInt8] = framed(body)
         do throws(DiskError) {
             if hasCopy { try await replace(copyPath, with: bytes) }
             try await replace(path, with: bytes)
@@ -127,7 +127,7 @@ package struct ManifestFile: Sendable {
         }
     }
 
-    private func stored(_ body: [UInt8]) -> [UInt8] {
+    private func framed(_ body: [UInt8]) -> [UInt8] {
         var writer = ByteWriter(capacity: body.count + ManifestFile.overheadByteCount)
         writer.write(magic)
         writer.write(ManifestFile.version)

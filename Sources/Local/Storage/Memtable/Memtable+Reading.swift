@@ -54,14 +54,14 @@ extension Memtable {
 
     /// Returns the newest partition or range tombstone that covers a row.
     public func shadow(of partition: MemtablePartition, _ clustering: UnsafeRawBufferPointer) -> Deletion {
-        guard let rest = partition.extras else { return .none }
-        guard rest.rangesNumber > 0 else { return rest.deletion }
-        return rest.deletion.merged(with: ranges[rest.rangesNumber - 1].covering(clustering))
+        guard let extras = partition.extras else { return .none }
+        guard extras.rangesNumber > 0 else { return extras.deletion }
+        return extras.deletion.merged(with: ranges[extras.rangesNumber - 1].covering(clustering))
     }
 
     public func rangeDeletions(of partition: MemtablePartition) -> RangeDeletions {
-        guard let rest = partition.extras, rest.rangesNumber > 0 else { return RangeDeletions() }
-        return ranges[rest.rangesNumber - 1]
+        guard let extras = partition.extras, extras.rangesNumber > 0 else { return RangeDeletions() }
+        return ranges[extras.rangesNumber - 1]
     }
 
     @inline(__always)

@@ -49,7 +49,7 @@ public final class Memtable: @unchecked Sendable {
     private let freesDeletedRows: Bool
     /// Whether a row has been freed that way. New large rows then reuse freed blocks.
     private var hasFreedRows: Bool = false
-    private static var freedByteCount: Int { internalLimit(256, small: 20) }
+    private static var minimumFreedRowByteCount: Int { internalLimit(256, small: 20) }
 
     public init(table: UUID) {
         (self.table, freesDeletedRows) = (table, false)
@@ -84,7 +84,7 @@ public final class Memtable: @unchecked Sendable {
                 var counted: MemtableStatistics = statistics
                 try counted.count(mutation)
                 statistics = counted
-                note(position)
+                recordPosition(position)
                 try write(mutation, position)
                 if !indexes.isEmpty {
                     try indexes.add(mutation, &indexScratch)
@@ -106,7 +106,7 @@ public final class Memtable: @unchecked Sendable {
         if !statistics.countPlainRow(mutation.body) {
             guard indexes.isEmpty, try statistics.countOtherRow(mutation.body) else { return false }
         }
-        note(position)
+        recordPosition(position)
         let partition: MemtablePartition = partitionForWriting(mutation.token, mutation.key)
         partition.note(position)
         if mutation.clustering.isEmpty, partition.rowCount == 1, let only = partition.rows,
@@ -124,7 +124,7 @@ public final class Memtable: @unchecked Sendable {
     }
 
     @inline(__always)
-    private func note(_ position: LogPosition) {
+    private func recordPosition(_ position: LogPosition) {
         if firstPosition == nil { firstPosition = position }
         if position > lastPosition { lastPosition = position }
     }
@@ -135,9 +135,9 @@ public final class Memtable: @unchecked Sendable {
         let partition: MemtablePartition = mutation.key.withUnsafeBytes { partitionForWriting(token, $0) }
         partition.note(position)
         if !mutation.partitionDeletion.isNone {
-            let rest: PartitionExtras = extrasForWriting(partition)
-            rest.deletion = rest.deletion.merged(with: mutation.partitionDeletion)
-            if freesDeletedRows { try freeOnlyRow(of: partition, under: rest.deletion) }
+            let extras: PartitionExtras = extrasForWriting(partition)
+            extras.deletion = extras.deletion.merged(with: mutation.partitionDeletion)
+            if freesDeletedRows { try freeOnlyRow(of: partition, under: extras.deletion) }
         }
         if !mutation.staticRow.isEmpty {
             let slot: UnsafeMutableRawPointer = extrasForWriting(partition).staticSlot
@@ -168,12 +168,12 @@ public final class Memtable: @unchecked Sendable {
 
     @inline(__always)
     private func partitionForWriting(_ token: Token, _ bytes: UnsafeRawBufferPointer) -> MemtablePartition {
-        hashIndex.find(token.ordinal, bytes) ?? partitionOfTree(token, bytes)
+        hashIndex.find(token.ordinal, bytes) ?? findOrInsertInTree(token, bytes)
     }
 
     /// Finds or inserts a partition in the tree, and adds it to the hash index.
     @inline(never)
-    private func partitionOfTree(_ token: Token, _ bytes: UnsafeRawBufferPointer) -> MemtablePartition {
+    private func findOrInsertInTree(_ token: Token, _ bytes: UnsafeRawBufferPointer) -> MemtablePartition {
         let key = TreeKey(ordinal: token.ordinal, bytes)
         let root: UnsafeMutableRawPointer =
             self.root ?? TreeNode.make(level: 0, capacity: ArenaTree.smallestCapacity, arena: &arena).address
@@ -195,19 +195,19 @@ public final class Memtable: @unchecked Sendable {
     }
 
     private func extrasForWriting(_ partition: MemtablePartition) -> PartitionExtras {
-        if let rest = partition.extras { return rest }
-        let rest = PartitionExtras.make(arena: &arena)
-        partition.extras = rest
-        return rest
+        if let extras = partition.extras { return extras }
+        let extras = PartitionExtras.make(arena: &arena)
+        partition.extras = extras
+        return extras
     }
 
     private func insert(_ range: RangeDeletion, into partition: MemtablePartition) {
-        let rest: PartitionExtras = extrasForWriting(partition)
-        if rest.rangesNumber == 0 {
+        let extras: PartitionExtras = extrasForWriting(partition)
+        if extras.rangesNumber == 0 {
             ranges.append(RangeDeletions())
-            rest.rangesNumber = ranges.count
+            extras.rangesNumber = ranges.count
         }
-        rangesByteCount += ranges[rest.rangesNumber - 1].insert(range)
+        rangesByteCount += ranges[extras.rangesNumber - 1].insert(range)
     }
 
     // MARK: Rows
@@ -219,7 +219,7 @@ public final class Memtable: @unchecked Sendable {
         if partition.rowCount < 2 {
             guard let only = partition.rows else {
                 let row: MemtableRow =
-                    hasFreedRows && body.count >= Memtable.freedByteCount
+                    hasFreedRows && body.count >= Memtable.minimumFreedRowByteCount
                     ? makeReplaceableRow(clustering, body)
                     : MemtableRow.make(key: clustering, body: body, arena: &arena)
                 partition.rows = row.address
@@ -272,7 +272,7 @@ public final class Memtable: @unchecked Sendable {
     private func freeOnlyRow(of partition: MemtablePartition, under deletion: Deletion) throws(DecodingError) {
         guard firstCursor == nil, indexes.isEmpty, partition.rowCount == 1, let only = partition.rows else { return }
         let version: RowVersion = MemtableRow(only).newest
-        guard version.older == nil, version.byteCount >= Memtable.freedByteCount else { return }
+        guard version.older == nil, version.byteCount >= Memtable.minimumFreedRowByteCount else { return }
         let body: UnsafeRawBufferPointer = version.body
         defer { scratch.removeAll(keepingAtMost: 64 << 10) }
         if try RowMerge.apply(deletion, to: body.bytes, writer: &scratch) { return }

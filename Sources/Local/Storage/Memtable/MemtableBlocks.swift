@@ -78,11 +78,11 @@ struct PartitionExtras {
     }
 
     static func make(arena: inout Arena) -> PartitionExtras {
-        let rest = PartitionExtras(arena.allocate(byteCount))
-        rest.deletion = .none
-        unsafe rest.staticSlot.storeBytes(of: nil, as: UnsafeMutableRawPointer?.self)
-        rest.rangesNumber = 0
-        return rest
+        let extras = PartitionExtras(arena.allocate(byteCount))
+        extras.deletion = .none
+        unsafe extras.staticSlot.storeBytes(of: nil, as: UnsafeMutableRawPointer?.self)
+        extras.rangesNumber = 0
+        return extras
     }
 
     var deletion: Deletion {

@@ -20,7 +20,7 @@ package final class MemtableCursor: SourceCursor {
     private let memtable: Memtable
     private let command: ReadCommand
     private let isReversed: Bool
-    private let wholeTokens: (after: Token, before: Token)?
+    private let fullySelectedTokens: (after: Token, before: Token)?
     /// The current partition. Nil before the first and after the last.
     private var partition: MemtablePartition?
     private var partitionPosition: TreePosition?
@@ -47,7 +47,7 @@ package final class MemtableCursor: SourceCursor {
         self.memtable = memtable
         self.command = command
         self.isReversed = command.isReversed
-        self.wholeTokens = command.fullySelectedTokens
+        self.fullySelectedTokens = command.fullySelectedTokens
         self.nextCursor = memtable.firstCursor
         memtable.firstCursor = .passUnretained(self)
         nextCursor?.takeUnretainedValue().previousCursor = memtable.firstCursor
@@ -108,7 +108,7 @@ package final class MemtableCursor: SourceCursor {
     /// Advances to the next partition in the range and sets `token`.
     private func advance() -> MemtablePartition? {
         guard !isAtEnd, let root = memtable.root else { return nil }
-        if wholeTokens == nil, case .one(let targetToken, let targetKey) = command.partitions {
+        if fullySelectedTokens == nil, case .one(let targetToken, let targetKey) = command.partitions {
             isAtEnd = true
             token = targetToken
             return targetKey.withUnsafeBytes { memtable.find(targetToken, $0) }
@@ -124,15 +124,15 @@ package final class MemtableCursor: SourceCursor {
         // Partitions are laid out in write order, not token order.
         let leaf = TreeNode(position.leaf)
         if position.index &+ 1 < leaf.count { unsafe martlet_prefetch(leaf.items[position.index &+ 1]) }
-        if let wholeTokens, token < wholeTokens.before { return next }
+        if let fullySelectedTokens, token < fullySelectedTokens.before { return next }
         return command.partitions.end.isBefore(token, next.key) ? nil : next
     }
 
     package var lane: PartitionLane {
-        guard let wholeTokens, token > wholeTokens.after, let partitionPosition,
+        guard let fullySelectedTokens, token > fullySelectedTokens.after, let partitionPosition,
             partitionChangeCount == memtable.treeChangeCount
         else { return PartitionLane(closedAt: token) }
-        return PartitionLane(partitionPosition, before: wholeTokens.before)
+        return PartitionLane(partitionPosition, before: fullySelectedTokens.before)
     }
 
     package func follow(_ lane: PartitionLane) {
@@ -172,8 +172,8 @@ package final class MemtableCursor: SourceCursor {
     }
 
     private func selectedRangeDeletions(of partition: MemtablePartition) -> [RangeDeletion] {
-        guard let rest = partition.extras, rest.rangesNumber > 0 else { return [] }
-        let all: RangeDeletions = memtable.ranges[rest.rangesNumber - 1]
+        guard let extras = partition.extras, extras.rangesNumber > 0 else { return [] }
+        let all: RangeDeletions = memtable.ranges[extras.rangesNumber - 1]
         if slices.count == 1, slices[0] == .everything { return all.ranges }
         var selected: [RangeDeletion] = []
         for slice in slices {

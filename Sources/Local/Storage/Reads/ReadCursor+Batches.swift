@@ -35,12 +35,12 @@ extension ReadCursor {
         if stagedSources == nil, !waitsForTombstoneScan, isInPartition { _ = try addRowsOfPartition(to: batch) }
     }
 
-    private enum Rest { case unknown, ended }
+    private enum PartitionState { case unknown, ended }
 
-    private func addRowsOfPartition(to batch: RowBatch) throws(StorageError) -> Rest {
+    private func addRowsOfPartition(to batch: RowBatch) throws(StorageError) -> PartitionState {
         guard try advanceRows() else { return .unknown }
         findFirstRow()
-        guard let first = onRow.first else { return .ended }
+        guard let first = rowSources.first else { return .ended }
         addRows(of: first, to: batch)
         return .unknown
     }

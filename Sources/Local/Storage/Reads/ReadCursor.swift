@@ -61,7 +61,7 @@ public final class ReadCursor {
     private(set) var active = SourceIndices()
     private(set) var isInPartition = false
     private var isRowCurrent = false
-    private var deadRowCount = 0
+    private var shadowedRowCount = 0
     /// The known ranges of dead rows. Nil unless the cursor reads all sources of the table.
     private let dead: DeadRows?
     /// The known dead rows of the current partition, looked up on demand.
@@ -235,8 +235,8 @@ public final class ReadCursor {
         for index in active.all {
             let cursor: any SourceCursor = cursors[index]
             partitionDeletion = partitionDeletion.merged(with: cursor.partitionDeletion)
-            let more: [RangeDeletion] = cursor.rangeDeletions
-            if !more.isEmpty { ranges.merge(RangeDeletions(sorted: more)) }
+            let sourceRanges: [RangeDeletion] = cursor.rangeDeletions
+            if !sourceRanges.isEmpty { ranges.merge(RangeDeletions(sorted: sourceRanges)) }
         }
         staticMerge.begin(shadow: partitionDeletion)
         for index in active.all { try staticMerge.add(cursors[index].staticRow) }
@@ -283,16 +283,16 @@ public final class ReadCursor {
 
     /// Marks the sources of the current row, which `mergeNextRow` found, for advancing.
     private func consumeRow() {
-        for index in onRow.all { sources[index].row = .needsAdvance }
+        for index in rowSources.all { sources[index].row = .needsAdvance }
     }
 
     /// Indices of the sources that have the current row.
-    private(set) var onRow = SourceIndices()
+    private(set) var rowSources = SourceIndices()
 
     /// Merges the next row. Returns false if it is fully shadowed or the partition has ended.
     private func mergeNextRow() throws(StorageError) -> Bool {
         findFirstRow()
-        guard let first = onRow.first else {
+        guard let first = rowSources.first else {
             leavePartition()
             return false
         }
@@ -300,31 +300,31 @@ public final class ReadCursor {
         isRowCurrent = true
         var shadow: Deletion = partitionDeletion
         if !ranges.isEmpty { shadow = shadow.merged(with: ranges.covering(clustering)) }
-        if onRow.count == 1, shadow.isNone {
+        if rowSources.count == 1, shadow.isNone {
             row = sources[first].body
             return true
         }
         rowMerge.begin(shadow: shadow)
-        for index in onRow.all { try rowMerge.add(sources[index].body) }
+        for index in rowSources.all { try rowMerge.add(sources[index].body) }
         row = try rowMerge.finish()
         if !row.isEmpty {
-            deadRowCount = 0
+            shadowedRowCount = 0
             return true
         }
-        deadRowCount &+= 1
-        if deadRowCount == ReadCursor.deadRowLimit { skipShadowedRows() }
+        shadowedRowCount &+= 1
+        if shadowedRowCount == ReadCursor.shadowedRowLimit { skipShadowedRows() }
         return false
     }
 
     /// The number of consecutive shadowed rows after which seeking is worthwhile.
-    private static var deadRowLimit: Int { internalLimit(16, small: 2) }
+    private static var shadowedRowLimit: Int { internalLimit(16, small: 2) }
 
     /// Makes each source of the current row skip the rows under a covering tombstone, if the source has no data newer
     /// than that tombstone.
     private func skipShadowedRows() {
-        deadRowCount = 0
+        shadowedRowCount = 0
         let range: RangeDeletion? = ranges.range(covering: clustering)
-        for index in onRow.all {
+        for index in rowSources.all {
             let cursor: any SourceCursor = cursors[index]
             let newest: Int64 = cursor.maximumTimestamp
             if !partitionDeletion.isNone, partitionDeletion.timestamp >= newest {
@@ -390,18 +390,18 @@ public final class ReadCursor {
     }
 
     func findFirstRow() {
-        onRow.removeAll()
+        rowSources.removeAll()
         for index in active.all where sources[index].row == .reached {
-            guard let first = onRow.first else {
-                onRow.append(index)
+            guard let first = rowSources.first else {
+                rowSources.append(index)
                 continue
             }
             let order: Int = ByteOrder.compare(sources[index].clustering, sources[first].clustering)
             if order == 0 {
-                onRow.append(index)
+                rowSources.append(index)
             } else if (order < 0) != isReversed {
-                onRow.removeAll()
-                onRow.append(index)
+                rowSources.removeAll()
+                rowSources.append(index)
             }
         }
     }

@@ -10,7 +10,7 @@ struct RowFold: ~Copyable {
     private var second = ByteWriter.unallocated()
     private var isFirstNext = true
     private var shadow: Deletion = .none
-    private var isShadowed = false
+    private var isShadowApplied = false
     private var current = UnsafeRawBufferPointer(start: nil, count: 0)
 
     init() {}
@@ -18,7 +18,7 @@ struct RowFold: ~Copyable {
     /// Starts a new row.
     mutating func begin(shadow: Deletion) {
         self.shadow = shadow
-        isShadowed = false
+        isShadowApplied = false
         current = UnsafeRawBufferPointer(start: nil, count: 0)
     }
 
@@ -27,7 +27,7 @@ struct RowFold: ~Copyable {
         if version.isEmpty { return }
         if current.isEmpty {
             current = version
-            isShadowed = shadow.isNone
+            isShadowApplied = shadow.isNone
             return
         }
         let left = unsafe RawSpan(_unsafeBytes: current)
@@ -48,7 +48,7 @@ struct RowFold: ~Copyable {
 
     /// Returns the surviving data, which may be empty. Valid until the next fold, and only while the versions are.
     mutating func finish() throws(StorageError) -> UnsafeRawBufferPointer {
-        if current.isEmpty || isShadowed { return current }
+        if current.isEmpty || isShadowApplied { return current }
         let row = unsafe RawSpan(_unsafeBytes: current)
         do throws(DecodingError) {
             if isFirstNext {
@@ -73,6 +73,6 @@ struct RowFold: ~Copyable {
             current = second.withUnsafeBytes { $0 }
         }
         isFirstNext.toggle()
-        isShadowed = true
+        isShadowApplied = true
     }
 }

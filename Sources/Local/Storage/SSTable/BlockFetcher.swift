@@ -22,8 +22,8 @@ struct BlockFetcher {
     /// only if the blocks that it has already passed are still available.
     private var indexPath: [(offset: Int, block: Block)] = []
     private var readAheadBuffer: [UInt8] = []
-    private var aheadOffset = 0
-    private var readAhead: Int
+    private var readAheadOffset = 0
+    private var readAheadByteCount: Int
     private let decompressor: BlockDecompressor
 
     /// - Parameter isScan: whether consecutive blocks are likely to be read. This is assumed if there is no cache.
@@ -31,7 +31,7 @@ struct BlockFetcher {
         self.table = table
         self.cache = cache
         self.decompressor = cache?.decompressor ?? BlockDecompressor()
-        self.readAhead =
+        self.readAheadByteCount =
             cache == nil ? BlockFetcher.largestReadAhead : (isScan ? BlockFetcher.firstReadAhead : 0)
     }
 
@@ -91,7 +91,7 @@ struct BlockFetcher {
     mutating func load() async throws(StorageError) {
         if let missingPart { return try await load(part: missingPart) }
         guard let location = missing else { return }
-        let count: Int = min(max(location.storedByteCount, readAhead), table.byteCount - location.offset)
+        let count: Int = min(max(location.storedByteCount, readAheadByteCount), table.byteCount - location.offset)
         let bytes: [UInt8] = try await read(count, at: location)
         guard bytes.count >= location.storedByteCount else {
             let corruption = BlockCorruption(offset: location.offset, reason: "the file ends inside a block")
@@ -101,8 +101,8 @@ struct BlockFetcher {
         }
         missing = nil
         readAheadBuffer = bytes
-        aheadOffset = location.offset
-        if readAhead > 0 { readAhead = min(readAhead * 2, BlockFetcher.largestReadAhead) }
+        readAheadOffset = location.offset
+        if readAheadByteCount > 0 { readAheadByteCount = min(readAheadByteCount * 2, BlockFetcher.largestReadAhead) }
         _ = try blockFromReadAhead(location)
     }
 
@@ -123,7 +123,7 @@ struct BlockFetcher {
 
     /// Decodes a block from the read-ahead buffer, if it is there.
     private mutating func blockFromReadAhead(_ location: BlockLocation) throws(StorageError) -> Block? {
-        let start: Int = location.offset &- aheadOffset
+        let start: Int = location.offset &- readAheadOffset
         guard start >= 0, location.storedByteCount > 0, start <= readAheadBuffer.count,
             location.storedByteCount <= readAheadBuffer.count - start
         else { return nil }

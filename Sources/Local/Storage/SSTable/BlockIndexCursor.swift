@@ -65,11 +65,11 @@ struct BlockIndexCursor {
 
     /// Moves sideways at the lowest possible level, then descends along one edge.
     private mutating func move(
-        _ fetcher: inout BlockFetcher, _ neighbour: (Step) -> BlockRowPosition?, _ side: (Block) -> BlockRowPosition?
+        _ fetcher: inout BlockFetcher, _ neighbor: (Step) -> BlockRowPosition?, _ side: (Block) -> BlockRowPosition?
     ) throws(StorageError) -> Movement {
         var level: Int = path.count - 1
         while level >= 0 {
-            if let position = neighbour(path[level]) {
+            if let position = neighbor(path[level]) {
                 if level == Int(tree.height) - 1 {
                     path[level].position = position
                     return .moved(BlockLocation(position.body))

@@ -31,10 +31,10 @@ struct BlockSearch {
         /// Returns nil if the bytes cannot be a trailer.
         @inline(__always)
         init?(_ address: UnsafeRawPointer) {
-            guard let known = BlockKind(rawValue: address.load(as: UInt8.self) & ~BlockEnvelope.packedMark) else {
+            guard let blockKind = BlockKind(rawValue: address.load(as: UInt8.self) & ~BlockEnvelope.packedMark) else {
                 return nil
             }
-            kind = known
+            kind = blockKind
             rawByteCount = Int(UInt32(bigEndian: address.loadUnaligned(fromByteOffset: 1, as: UInt32.self)))
             guard rawByteCount <= BlockEnvelope.rawByteCountLimit else { return nil }
             checksum = UInt32(bigEndian: address.loadUnaligned(fromByteOffset: 5, as: UInt32.self))

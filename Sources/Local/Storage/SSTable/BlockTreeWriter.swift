@@ -99,7 +99,7 @@ final class BlockTreeWriter {
     func beginPartition(
         _ ordinal: UInt64, _ key: [UInt8], flags: SegmentFlags, deletion: Deletion, staticRow: UnsafeRawBufferPointer
     ) {
-        if data.byteCount >= blockByteCount { cut(continues: false) }
+        if data.byteCount >= blockByteCount { finishDataBlock(continues: false) }
         let isTokenNew: Bool = lastOrdinal != ordinal
         self.ordinal = ordinal
         self.key = key
@@ -114,7 +114,7 @@ final class BlockTreeWriter {
 
     func addRow(_ clustering: UnsafeRawBufferPointer, _ body: UnsafeRawBufferPointer) {
         if data.byteCount >= blockByteCount {
-            cut(continues: true)
+            finishDataBlock(continues: true)
             separator = Separator(ordinal: ordinal, key: key, clustering: [UInt8](clustering))
             key.withUnsafeBytes {
                 data.beginSegment(
@@ -131,21 +131,21 @@ final class BlockTreeWriter {
 
     /// Writes the remaining blocks. Returns the root's location and the number of index levels, including the root.
     func finish() -> (root: BlockLocation, height: UInt8) {
-        if !data.isEmpty { cut(continues: false) }
+        if !data.isEmpty { finishDataBlock(continues: false) }
         var level = 0
         while level < levels.count - 1 {
-            if !levels[level].isEmpty { cutIndex(level) }
+            if !levels[level].isEmpty { finishIndexBlock(level) }
             level += 1
         }
         let isTooLarge: Bool = format != .first && levels[level].byteCount > BlockTreeWriter.rootByteCountLimit
         if isTooLarge, levels.count < Int(BlockIndexCursor.heightLimit) {
-            cutIndex(level)
+            finishIndexBlock(level)
             level += 1
         }
         return (levels[level].finish(into: output), UInt8(truncatingIfNeeded: levels.count))
     }
 
-    private func cut(continues: Bool) {
+    private func finishDataBlock(continues: Bool) {
         data.endSegment(continuesAfter: continues)
         // A packed block's in-memory size is already known. Other blocks are stored in their in-memory layout.
         let memoryByteCount: Int = data.byteCount
@@ -158,12 +158,12 @@ final class BlockTreeWriter {
     }
 
     private func add(_ separator: Separator, _ location: BlockLocation, to level: Int) {
-        let isGrowing: Bool = format == .first ? level == 1 : level + 1 == Int(BlockIndexCursor.heightLimit)
-        if levels[level].byteCount >= indexByteCount, !isGrowing { cutIndex(level) }
+        let isTopLevel: Bool = format == .first ? level == 1 : level + 1 == Int(BlockIndexCursor.heightLimit)
+        if levels[level].byteCount >= indexByteCount, !isTopLevel { finishIndexBlock(level) }
         levels[level].add(separator, location)
     }
 
-    private func cutIndex(_ level: Int) {
+    private func finishIndexBlock(_ level: Int) {
         guard let first = levels[level].first else { return }
         if level + 1 == levels.count { levels.append(IndexBuilder()) }
         add(first, levels[level].finish(into: output), to: level + 1)

@@ -28,9 +28,9 @@ struct RebuiltTree: ~Copyable {
         let isTorn: Bool = (previous?.continuesAfter ?? false) != block.continuesBefore
         if isTorn || (hole != nil && (isEveryHoleLoss || block.continuesBefore)) {
             // A trailer-sized location at this offset is not a valid block, so reading it fails.
-            let nothing = BlockLocation(
+            let invalidLocation = BlockLocation(
                 offset: block.location.offset, storedByteCount: BlockEnvelope.trailerByteCount)
-            addLoss(at: hole ?? nothing, before: block)
+            addLoss(at: hole ?? invalidLocation, before: block)
         }
         var separator: Separator = block.first
         let isTokenNew: Bool = previous?.last.ordinal != separator.ordinal && index.last?.ordinal != separator.ordinal

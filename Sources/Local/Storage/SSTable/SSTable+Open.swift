@@ -33,14 +33,14 @@ extension SSTable {
     private static func open(
         path: String, file: any DiskFile, clip: ClosedRange<Token>, of table: UUID?
     ) async throws(StorageError) -> SSTable {
-        let parts: SSTableMetadataReader = try await SSTableMetadataReader(
+        let metadata: SSTableMetadataReader = try await SSTableMetadataReader(
             path: path, file: file, tailByteCount: tailByteCount)
-        let footer: SSTableFooter = parts.footer
+        let footer: SSTableFooter = metadata.footer
         // Without statistics or a Bloom filter, assume that the SSTable may contain anything.
         var toleratedCorruption: StorageError?
         var statistics: SSTableStatistics
         do throws(StorageError) {
-            statistics = try await parts.readStatistics()
+            statistics = try await metadata.readStatistics()
         } catch {
             guard case .corrupt = error, let table else { throw error }
             toleratedCorruption = error
@@ -48,19 +48,19 @@ extension SSTable {
         }
         var filter: StoredFilter = .none
         do throws(StorageError) {
-            filter = try await parts.readFilter()
+            filter = try await metadata.readFilter()
         } catch {
             guard case .corrupt = error, table != nil else { throw error }
             toleratedCorruption = error
         }
-        let rows = BlockTree(root: try await parts.readBlock(footer.dataRoot), height: footer.dataHeight)
+        let rows = BlockTree(root: try await metadata.readBlock(footer.dataRoot), height: footer.dataHeight)
         var deletions: BlockTree?
         if let root = footer.deletionsRoot {
-            deletions = BlockTree(root: try await parts.readBlock(root), height: footer.deletionsHeight)
+            deletions = BlockTree(root: try await metadata.readBlock(root), height: footer.deletionsHeight)
         }
         return SSTable(
             path: path, file: file, format: footer.format, clip: clip, statistics: statistics, rows: rows,
-            deletions: deletions, filter: filter, dictionary: try await parts.readDictionary(), toleratedCorruption: toleratedCorruption)
+            deletions: deletions, filter: filter, dictionary: try await metadata.readDictionary(), toleratedCorruption: toleratedCorruption)
     }
 }
 

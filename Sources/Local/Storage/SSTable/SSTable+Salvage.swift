@@ -18,7 +18,7 @@ extension SSTable {
     ///
     /// - Returns: nil if no rows are found.
     static func salvage(
-        path: String, disk: any Disk, clip: ClosedRange<Token>, of owner: UUID
+        path: String, disk: any Disk, clip: ClosedRange<Token>, of tableID: UUID
     ) async throws(StorageError) -> SalvagedTable? {
         let file: any DiskFile
         do throws(DiskError) {
@@ -27,7 +27,7 @@ extension SSTable {
             throw StorageError(error)
         }
         do throws(StorageError) {
-            if let found = try await salvage(path, file, clip, owner) { return found }
+            if let found = try await salvage(path, file, clip, tableID) { return found }
         } catch {
             await file.close()
             throw error
@@ -37,16 +37,16 @@ extension SSTable {
     }
 
     private static func salvage(
-        _ path: String, _ file: any DiskFile, _ clip: ClosedRange<Token>, _ owner: UUID
+        _ path: String, _ file: any DiskFile, _ clip: ClosedRange<Token>, _ tableID: UUID
     ) async throws(StorageError) -> SalvagedTable? {
-        var scan: SalvageScan = try await find(in: file, of: owner, dictionary: nil)
+        var scan: SalvageScan = try await find(in: file, of: tableID, dictionary: nil)
         // The dictionary follows all blocks that were compressed with it, so those need a second pass.
         if scan.hasUnreadBlocks, let dictionary = scan.dictionary {
-            scan = try await find(in: file, of: owner, dictionary: dictionary)
+            scan = try await find(in: file, of: tableID, dictionary: dictionary)
         }
         guard let trees = scan.makeTrees() else { return nil }
         let statistics: SSTableStatistics =
-            scan.statistics ?? SSTableStatistics(unknownOf: owner, byteCount: file.byteCount)
+            scan.statistics ?? SSTableStatistics(unknownOf: tableID, byteCount: file.byteCount)
         let table = SSTable(
             path: path, file: file,
             format: scan.statistics?.encodingVersion == SSTableStatistics.packedVersion ? .packed : .first,
@@ -57,11 +57,11 @@ extension SSTable {
 
     /// Scans every part of the file before its footer.
     private static func find(
-        in file: any DiskFile, of owner: UUID, dictionary: BlockDictionary?
+        in file: any DiskFile, of tableID: UUID, dictionary: BlockDictionary?
     ) async throws(StorageError) -> SalvageScan {
         let decompressor = BlockDecompressor()
         var scanner = BlockScanner(file)
-        var scan = SalvageScan(owner: owner, dictionary: dictionary)
+        var scan = SalvageScan(tableID: tableID, dictionary: dictionary)
         while let part = try await scanner.next() {
             switch part {
             case .corrupt(let hole): scan.addHole(hole)
@@ -118,7 +118,7 @@ struct FoundBlock {
 
 /// Collects the results of a sequential salvage scan and rebuilds the SSTable's trees from them.
 struct SalvageScan {
-    private let owner: UUID
+    private let tableID: UUID
     private(set) var statistics: SSTableStatistics?
     private(set) var dictionary: BlockDictionary?
     /// Whether any intact block could not be decompressed.
@@ -135,8 +135,8 @@ struct SalvageScan {
     private var foundOrdinals: [UInt64] = []
 
     /// - Parameter dictionary: the SSTable's compression dictionary, if known.
-    init(owner: UUID, dictionary: BlockDictionary?) {
-        self.owner = owner
+    init(tableID: UUID, dictionary: BlockDictionary?) {
+        self.tableID = tableID
         self.dictionary = dictionary
     }
 
@@ -172,7 +172,7 @@ struct SalvageScan {
     private mutating func addOther(_ bytes: UnsafeRawBufferPointer) {
         if let found = BlockDictionary(bytes) {
             dictionary = found
-        } else if let found = SalvageScan.statistics([UInt8](bytes.prefix(64 * 1_024))), found.tableID == owner {
+        } else if let found = SalvageScan.statistics([UInt8](bytes.prefix(64 * 1_024))), found.tableID == tableID {
             statistics = found
         } else {
             // Bloom filter parts are interleaved with the data blocks.

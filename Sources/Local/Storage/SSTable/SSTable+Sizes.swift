@@ -11,8 +11,8 @@ extension SSTable {
         do throws(StorageError) {
             let start: Int = try await offset(before: tokens.lowerBound.ordinal, &fetcher)
             let end: Int = try await offset(after: tokens.upperBound, &fetcher)
-            let whole: Int = try await offset(after: .maximum, &fetcher)
-            return whole > 0 ? Int(Double(byteCount) * min(1, Double(max(0, end - start)) / Double(whole))) : byteCount
+            let dataByteCount: Int = try await offset(after: .maximum, &fetcher)
+            return dataByteCount > 0 ? Int(Double(byteCount) * min(1, Double(max(0, end - start)) / Double(dataByteCount))) : byteCount
         } catch .corrupt {
             // The corruption is reported or skipped when the rows are read.
             return byteCount
@@ -25,13 +25,13 @@ extension SSTable {
 
     /// Returns the end offset of the data blocks that start with a smaller ordinal.
     private func offset(before ordinal: UInt64, _ fetcher: inout BlockFetcher) async throws(StorageError) -> Int {
-        var walk: BlockIndexCursor = BlockIndexCursor(rows)
+        var indexCursor: BlockIndexCursor = BlockIndexCursor(rows)
         let start: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
         while true {
-            switch try walk.seek(ordinal, start, start, &fetcher) {
+            switch try indexCursor.seek(ordinal, start, start, &fetcher) {
             case .blocked: try await fetcher.load()
             case .end: return 0
-            case .moved(let block): return block.offset + (walk.ordinal ?? 0 < ordinal ? block.storedByteCount : 0)
+            case .moved(let block): return block.offset + (indexCursor.ordinal ?? 0 < ordinal ? block.storedByteCount : 0)
             }
         }
     }

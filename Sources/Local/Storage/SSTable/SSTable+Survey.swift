@@ -14,7 +14,7 @@ extension SSTable {
 
     private func findUnreadableTokens(_ tree: BlockTree) async throws(StorageError) -> TokenRanges {
         var fetcher = BlockFetcher(self, cache: nil, isScan: true)
-        var walk = BlockIndexCursor(tree)
+        var indexCursor = BlockIndexCursor(tree)
         let start = UnsafeRawBufferPointer(start: nil, count: 0)
         var isFirst = true
         var lost: [ClosedRange<Token>] = []
@@ -23,7 +23,7 @@ extension SSTable {
         while true {
             do throws(StorageError) {
                 let movement: BlockIndexCursor.Movement =
-                    isFirst ? try walk.seek(0, start, start, &fetcher) : try walk.next(&fetcher)
+                    isFirst ? try indexCursor.seek(0, start, start, &fetcher) : try indexCursor.next(&fetcher)
                 switch movement {
                 case .blocked:
                     try await fetcher.load()
@@ -35,12 +35,12 @@ extension SSTable {
                 }
             } catch {
                 guard case .corrupt = error else { throw error }
-                let first: UInt64 = walk.skipUnreadableBlock()
+                let first: UInt64 = indexCursor.skipUnreadableBlock()
                 corruptionStart = corruptionStart ?? first
                 isFirst = false
                 continue
             }
-            let block: Block? = try await block(at: walk, &fetcher)
+            let block: Block? = try await block(at: indexCursor, &fetcher)
             if let block, let firstLost = corruptionStart {
                 // A partition that continues from a corrupt block is lost entirely.
                 let next: UInt64 = block.ordinal(0)
@@ -48,15 +48,15 @@ extension SSTable {
                 lost.append(SSTable.tokens(firstLost, isPartial || next == firstLost ? next : next - 1))
                 corruptionStart = nil
             } else if block == nil {
-                corruptionStart = corruptionStart ?? walk.ordinal ?? 0
+                corruptionStart = corruptionStart ?? indexCursor.ordinal ?? 0
             }
             await Task.yield()
         }
     }
 
-    /// Returns the data block at the position of `walk`, or nil if it is corrupt.
-    private func block(at walk: BlockIndexCursor, _ fetcher: inout BlockFetcher) async throws(StorageError) -> Block? {
-        guard let location = walk.location else { return nil }
+    /// Returns the data block at the position of `indexCursor`, or nil if it is corrupt.
+    private func block(at indexCursor: BlockIndexCursor, _ fetcher: inout BlockFetcher) async throws(StorageError) -> Block? {
+        guard let location = indexCursor.location else { return nil }
         do throws(StorageError) {
             if let block = try fetcher.block(location) { return block }
             try await fetcher.load()

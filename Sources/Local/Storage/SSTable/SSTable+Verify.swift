@@ -34,12 +34,12 @@ extension SSTable {
 
     private func verifyChecksums(of tree: BlockTree) async throws(StorageError) {
         var fetcher: BlockFetcher = BlockFetcher(self, cache: nil, isScan: false)
-        var walk: BlockIndexCursor = BlockIndexCursor(tree)
+        var indexCursor: BlockIndexCursor = BlockIndexCursor(tree)
         let start: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
         var window: (offset: Int, bytes: [UInt8]) = (0, [])
         var isFirst: Bool = true
         while true {
-            switch isFirst ? try walk.seek(0, start, start, &fetcher) : try walk.next(&fetcher) {
+            switch isFirst ? try indexCursor.seek(0, start, start, &fetcher) : try indexCursor.next(&fetcher) {
             case .end: return
             case .blocked: try await fetcher.load()
             case .moved(let location):
@@ -75,12 +75,12 @@ extension SSTable {
         _ tree: BlockTree, _ check: inout TreeCheck, _ body: (UnsafeRawBufferPointer) throws(StorageError) -> Void
     ) async throws(StorageError) {
         var fetcher = BlockFetcher(self, cache: nil, isScan: true)
-        var walk = BlockIndexCursor(tree)
+        var indexCursor = BlockIndexCursor(tree)
         let start = UnsafeRawBufferPointer(start: nil, count: 0)
         var isFirst = true
         while true {
             let movement: BlockIndexCursor.Movement =
-                isFirst ? try walk.seek(0, start, start, &fetcher) : try walk.next(&fetcher)
+                isFirst ? try indexCursor.seek(0, start, start, &fetcher) : try indexCursor.next(&fetcher)
             switch movement {
             case .end: return
             case .blocked: try await fetcher.load()

@@ -113,7 +113,7 @@ public final class SSTable: Sendable {
     func partMayContain(_ ordinal: UInt64, _ cache: BlockCache) -> Bool? {
         guard let filterParts else { return nil }
         let location: BlockLocation = filterParts[filterParts.index(of: ordinal)]
-        if let answer = cache.mayContain(ordinal, id, location.offset) { return answer }
+        if let isPossible = cache.mayContain(ordinal, id, location.offset) { return isPossible }
         return readCachedPart(location, cache)?.mayContain(ordinal)
     }
 

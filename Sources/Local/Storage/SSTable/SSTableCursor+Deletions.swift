@@ -12,9 +12,9 @@ extension SSTableCursor {
 
     /// Collects the partition tombstone and the range tombstones that intersect the slices. Returns false if blocked.
     func fetchDeletions() throws(StorageError) -> Bool {
-        guard let tree = table.deletions else { throw lostDeletions() }
+        guard let tree = table.deletions else { throw missingDeletionsError() }
         while true {
-            var walk: BlockIndexCursor = deletionsIndexCursor ?? BlockIndexCursor(tree)
+            var deletionsCursor: BlockIndexCursor = deletionsIndexCursor ?? BlockIndexCursor(tree)
             let movement: BlockIndexCursor.Movement
             switch deletionsStage {
             case .done: return true
@@ -25,13 +25,13 @@ extension SSTableCursor {
             case .seek:
                 let start: [UInt8] = slices.first?.start ?? []
                 movement = try start.span.bytes.withUnsafeBytes { (start) throws(StorageError) in
-                    try walk.seek(ordinal, key, start, &fetcher)
+                    try deletionsCursor.seek(ordinal, key, start, &fetcher)
                 }
-            case .advance: movement = try walk.next(&fetcher)
+            case .advance: movement = try deletionsCursor.next(&fetcher)
             }
             switch movement {
             case .blocked: return false
-            case .end: throw lostDeletions()
+            case .end: throw missingDeletionsError()
             case .moved(let location):
                 if case .seek = deletionsStage {
                     deletionsStage = .fetch(isFirst: true)
@@ -39,14 +39,14 @@ extension SSTableCursor {
                     deletionsStage = .fetch(isFirst: false)
                 }
                 deletionsLocation = location
-                deletionsIndexCursor = walk
+                deletionsIndexCursor = deletionsCursor
             }
         }
     }
 
     /// Collects the range tombstones of one block.
     private func collectRangeDeletions(_ block: Block, isFirst: Bool) throws(StorageError) {
-        guard let index = block.find(ordinal, key) else { throw lostDeletions() }
+        guard let index = block.find(ordinal, key) else { throw missingDeletionsError() }
         let segment: BlockSegment = block.segment(index)
         partitionDeletion = segment.deletion
         deletionsStage = .done
@@ -75,7 +75,7 @@ extension SSTableCursor {
         return slice.start.withUnsafeBytes { ByteOrder.compare(end, $0) > 0 }
     }
 
-    private func lostDeletions() -> StorageError {
+    private func missingDeletionsError() -> StorageError {
         .corrupt(file: table.path, offset: deletionsLocation.offset, reason: "the deletions of a partition are missing")
     }
 }

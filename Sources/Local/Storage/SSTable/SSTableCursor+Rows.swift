@@ -37,12 +37,12 @@ extension SSTableCursor {
                 let target: [UInt8] = command.isReversed ? slice.end : slice.start
                 let movement: BlockIndexCursor.Movement =
                     try target.span.bytes.withUnsafeBytes { (target) throws(StorageError) in
-                        try walk.seek(ordinal, key, target, &fetcher)
+                        try indexCursor.seek(ordinal, key, target, &fetcher)
                     }
                 if try !apply(movement, then: .fetchSlice) { return .blocked }
             case .advance:
                 let movement: BlockIndexCursor.Movement =
-                    command.isReversed ? try walk.previous(&fetcher) : try walk.next(&fetcher)
+                    command.isReversed ? try indexCursor.previous(&fetcher) : try indexCursor.next(&fetcher)
                 if try !apply(movement, then: .fetchAdjacent) { return .blocked }
             case .fetchSlice:
                 guard let segment = try fetchSegment() else { return .blocked }
@@ -63,11 +63,11 @@ extension SSTableCursor {
     }
 
     package func addRows(to batch: RowBatch, before bound: RowBound) -> Bool {
-        let isOpen: Bool = !command.isReversed && slices[sliceIndex].isOpenEnded && bound.clustering == nil
+        let isUnbounded: Bool = !command.isReversed && slices[sliceIndex].isOpenEnded && bound.clustering == nil
         while let clustering = batch.copyKey(rows.clustering),
             batch.add(clustering: clustering, body: rows.body, before: bound)
         {
-            if isOpen { rows.addFollowing(to: batch) }
+            if isUnbounded { rows.addFollowing(to: batch) }
             guard command.isReversed ? stepBackwards() : stepForwards() else { return false }
         }
         return true
@@ -95,7 +95,7 @@ extension SSTableCursor {
     private func apply(_ movement: BlockIndexCursor.Movement, then stage: RowStage) throws(StorageError) -> Bool {
         switch movement {
         case .blocked: return false
-        case .end: throw lostPartition()
+        case .end: throw missingPartitionError()
         case .moved(let next):
             hasLeftBlock = true
             location = next
@@ -107,7 +107,7 @@ extension SSTableCursor {
     /// Returns the partition's segment in the block at `location`, or nil if blocked.
     private func fetchSegment() throws(StorageError) -> BlockSegment? {
         guard let next = try fetcher.block(location) else { return nil }
-        guard let index = next.find(ordinal, key) else { throw lostPartition() }
+        guard let index = next.find(ordinal, key) else { throw missingPartitionError() }
         block = next
         segmentIndex = index
         hasLeftBlock = false

@@ -41,17 +41,17 @@ package final class SSTableCursor: SourceCursor {
     let command: ReadCommand
     var fetcher: BlockFetcher
     private var stage: PartitionStage = .seek
-    var walk: BlockIndexCursor
-    /// The data block that `walk` points to.
+    var indexCursor: BlockIndexCursor
+    /// The data block that `indexCursor` points to.
     var location = BlockLocation(offset: 0, storedByteCount: 0)
     /// The block that contains the current row.
     var block: Block?
     var segmentIndex = 0
-    /// Whether `walk` has moved away from `block`.
+    /// Whether `indexCursor` has moved away from `block`.
     var hasLeftBlock = false
     private var isPastStart = false
     private let isOnePartition: Bool
-    private let wholeTokens: (after: Token, before: Token)?
+    private let fullySelectedTokens: (after: Token, before: Token)?
     /// The tokens to skip, along with any corruption in them.
     private let avoided: TokenRanges?
     /// The start and the error of a skipped corrupt range, kept until its end is known.
@@ -82,8 +82,8 @@ package final class SSTableCursor: SourceCursor {
         self.avoided = avoided
         self.table = table
         self.command = command
-        self.wholeTokens = command.fullySelectedTokens
-        self.walk = BlockIndexCursor(table.rows)
+        self.fullySelectedTokens = command.fullySelectedTokens
+        self.indexCursor = BlockIndexCursor(table.rows)
         if case .one(let token, _) = command.partitions {
             self.isOnePartition = true
             self.fetcher = BlockFetcher(table, cache: cache, isScan: false)
@@ -124,10 +124,10 @@ package final class SSTableCursor: SourceCursor {
     }
 
     package var lane: PartitionLane {
-        guard let wholeTokens, token > wholeTokens.after, avoided == nil, let block else {
+        guard let fullySelectedTokens, token > fullySelectedTokens.after, avoided == nil, let block else {
             return PartitionLane(closedAt: token)
         }
-        return PartitionLane(block, from: segmentIndex, before: min(wholeTokens.before, table.clip.upperBound))
+        return PartitionLane(block, from: segmentIndex, before: min(fullySelectedTokens.before, table.clip.upperBound))
     }
 
     /// Errors are ignored here: `nextPartition` encounters them again if the read gets that far.
@@ -135,7 +135,7 @@ package final class SSTableCursor: SourceCursor {
         guard !hasLeftBlock, let left = block, batch.hold(left) else { return }
         stage = .advance
         var next: Block?
-        if let movement = try? walk.next(&fetcher), apply(movement, .first), case .fetch = stage {
+        if let movement = try? indexCursor.next(&fetcher), apply(movement, .first), case .fetch = stage {
             next = try? fetcher.block(location)
         }
         lane.enter(next)
@@ -153,8 +153,8 @@ package final class SSTableCursor: SourceCursor {
     private func skipCorruptBlock(_ reason: StorageError) throws(StorageError) {
         let first: UInt64
         switch stage {
-        case .seek, .advance: first = walk.skipUnreadableBlock()
-        case .fetch: first = walk.ordinal ?? 0
+        case .seek, .advance: first = indexCursor.skipUnreadableBlock()
+        case .fetch: first = indexCursor.ordinal ?? 0
         case .checkFilter, .scan, .skip, .header, .deletions, .ready, .ended: throw reason
         }
         skippedCorruption = skippedCorruption ?? (first, reason)
@@ -183,8 +183,8 @@ package final class SSTableCursor: SourceCursor {
             case .ready: return .ready
             case .ended: return .end
             case .checkFilter(let token):
-                guard let answer = fetcher.mayContain(token.ordinal) else { return .blocked }
-                stage = answer ? .seek : .ended
+                guard let isPossible = fetcher.mayContain(token.ordinal) else { return .blocked }
+                stage = isPossible ? .seek : .ended
             case .seek: if try !seekStart() { return .blocked }
             case .fetch(let entry):
                 guard let next = try fetcher.block(location) else { return .blocked }
@@ -194,7 +194,7 @@ package final class SSTableCursor: SourceCursor {
                 try enter(next, entry)
             case .scan: scan()
             case .advance:
-                switch try walk.next(&fetcher) {
+                switch try indexCursor.next(&fetcher) {
                 case .blocked: return .blocked
                 case .end:
                     stage = .ended
@@ -207,7 +207,7 @@ package final class SSTableCursor: SourceCursor {
                 let end = ClusteringBound.afterEverything
                 let movement: BlockIndexCursor.Movement = try end.span.bytes.withUnsafeBytes {
                     (end) throws(StorageError) in
-                    try walk.seek(ordinal, key, end, &fetcher)
+                    try indexCursor.seek(ordinal, key, end, &fetcher)
                 }
                 if !apply(movement, .afterPartition) { return .blocked }
             case .header: if try !fetchHeader() { return .blocked }
@@ -245,7 +245,7 @@ package final class SSTableCursor: SourceCursor {
         return true
     }
 
-    /// Moves `walk` to the first selected partition, or directly to the selected rows in a single-partition read.
+    /// Moves `indexCursor` to the first selected partition, or directly to the selected rows in a single-partition read.
     private func seekStart() throws(StorageError) -> Bool {
         let start: PartitionPosition = command.partitions.start
         var clustering: [UInt8] = []
@@ -261,7 +261,7 @@ package final class SSTableCursor: SourceCursor {
         let ordinal: UInt64 = token.ordinal
         let movement: BlockIndexCursor.Movement = try key.span.bytes.withUnsafeBytes { (key) throws(StorageError) in
             try clustering.span.bytes.withUnsafeBytes { (clustering) throws(StorageError) in
-                try walk.seek(ordinal, key, clustering, &fetcher)
+                try indexCursor.seek(ordinal, key, clustering, &fetcher)
             }
         }
         return apply(movement, .start)
@@ -273,7 +273,7 @@ package final class SSTableCursor: SourceCursor {
             segmentIndex = 0
             stage = .scan
         case .afterPartition:
-            guard let index = block.find(ordinal, key) else { throw lostPartition() }
+            guard let index = block.find(ordinal, key) else { throw missingPartitionError() }
             segmentIndex = index + 1
             stage = .scan
         case .start:
@@ -285,11 +285,11 @@ package final class SSTableCursor: SourceCursor {
                     return
                 }
                 segmentIndex = index
-                found(block, block.segment(index), start.token)
-            } else if let index = rowsOfFirst(in: block) {
+                enterPartition(block, block.segment(index), start.token)
+            } else if let index = firstPartitionSegment(in: block) {
                 isPastStart = true
                 segmentIndex = index
-                found(block, block.segment(index), start.token)
+                enterPartition(block, block.segment(index), start.token)
             } else {
                 let ordinal: UInt64 = max(start.token, table.clip.lowerBound).ordinal
                 segmentIndex = block.lowerBound(ordinal)
@@ -303,7 +303,7 @@ package final class SSTableCursor: SourceCursor {
     ///
     /// The index points there when the first row has an empty clustering key, because that key is not after the seek
     /// target.
-    private func rowsOfFirst(in block: Block) -> Int? {
+    private func firstPartitionSegment(in block: Block) -> Int? {
         let start: PartitionPosition = command.partitions.start
         guard let key = start.key, !start.isAfter, table.clip.contains(start.token) else { return nil }
         return key.withUnsafeBytes { key in
@@ -324,7 +324,7 @@ package final class SSTableCursor: SourceCursor {
         while segmentIndex < block.segmentCount {
             let segment: BlockSegment = block.segment(segmentIndex)
             let token = Token(ordinal: block.ordinal(segmentIndex))
-            let isWithin: Bool = token < wholeTokens?.before ?? .minimum
+            let isWithin: Bool = token < fullySelectedTokens?.before ?? .minimum
             if token > table.clip.upperBound || !isWithin && command.partitions.end.isBefore(token, segment.key) {
                 stage = .ended
                 return
@@ -335,7 +335,7 @@ package final class SSTableCursor: SourceCursor {
             }
             if !segment.flags.contains(.continuesBefore), isPastStart || isAfterStart(token, segment.key) {
                 isPastStart = true
-                found(block, segment, token)
+                enterPartition(block, segment, token)
                 return
             }
             segmentIndex += 1
@@ -347,7 +347,7 @@ package final class SSTableCursor: SourceCursor {
         token >= table.clip.lowerBound && command.partitions.start.isBefore(token, key)
     }
 
-    private func found(_ block: Block, _ segment: BlockSegment, _ token: Token) {
+    private func enterPartition(_ block: Block, _ segment: BlockSegment, _ token: Token) {
         self.token = token
         key = segment.key
         if keyBlock !== block { keyBlock = block }
@@ -370,16 +370,16 @@ package final class SSTableCursor: SourceCursor {
     /// Fetches the partition's first block for its static row. Returns false if blocked.
     private func fetchHeader() throws(StorageError) -> Bool {
         if headerLocation == nil {
-            var walk = BlockIndexCursor(table.rows)
+            var indexCursor = BlockIndexCursor(table.rows)
             let start = UnsafeRawBufferPointer(start: nil, count: 0)
-            switch try walk.seek(ordinal, key, start, &fetcher) {
+            switch try indexCursor.seek(ordinal, key, start, &fetcher) {
             case .blocked: return false
-            case .end: throw lostPartition()
+            case .end: throw missingPartitionError()
             case .moved(let found): headerLocation = found
             }
         }
         guard let headerLocation, let first = try fetcher.block(headerLocation) else { return false }
-        guard let index = first.find(ordinal, key) else { throw lostPartition() }
+        guard let index = first.find(ordinal, key) else { throw missingPartitionError() }
         staticRow = first.segment(index).staticRow
         staticBlock = first
         let hasDeletions: Bool = first.segment(index).flags.contains(.hasDeletions)
@@ -387,7 +387,7 @@ package final class SSTableCursor: SourceCursor {
         return true
     }
 
-    func lostPartition() -> StorageError {
+    func missingPartitionError() -> StorageError {
         .corrupt(file: table.path, offset: location.offset, reason: "an index leads to a block without the partition")
     }
 }

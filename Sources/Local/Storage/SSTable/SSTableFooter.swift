@@ -61,13 +61,13 @@ struct SSTableFooter: Equatable {
         let minimumByteCount: Int = SSTableFooter.byteCount(.first)
         guard tail.count >= minimumByteCount else { throw corruption("the file is too short for a footer") }
         let last: [UInt8] = tail.suffix(16)
-        let number: UInt32 = last[0..<4].reduce(0) { $0 << 8 | UInt32($1) }
+        let version: UInt32 = last[0..<4].reduce(0) { $0 << 8 | UInt32($1) }
         let magic: UInt64 = last[8..<16].reduce(0) { $0 << 8 | UInt64($1) }
         guard magic == SSTableFooter.magic else { throw corruption("the file does not end like an SSTable") }
         // A newer format's checksum is at the same position, but cannot be verified because the footer's start is
         // unknown.
-        guard let format = SSTableFormat(rawValue: number) else {
-            throw corruption("its version is \(number), and this release reads up to \(SSTableFormat.newest.rawValue)")
+        guard let format = SSTableFormat(rawValue: version) else {
+            throw corruption("its version is \(version), and this release reads up to \(SSTableFormat.newest.rawValue)")
         }
         let byteCount: Int = SSTableFooter.byteCount(format)
         guard tail.count >= byteCount else { throw corruption("the file is too short for a footer") }

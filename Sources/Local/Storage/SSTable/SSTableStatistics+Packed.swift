@@ -10,8 +10,8 @@ extension SSTableStatistics {
         writer.writeUnsignedVint(generation)
         writer.writeUnsignedVint(logPosition)
         writer.writeUnsignedVint(UInt64(level))
-        for moment in [createdSeconds, repairedAtSeconds, minTimestamp, maxTimestamp] { writer.writeVint(moment) }
-        for moment in [minLocalDeletionSeconds, maxLocalDeletionSeconds] { writer.writeVint(moment) }
+        for time in [createdSeconds, repairedAtSeconds, minTimestamp, maxTimestamp] { writer.writeVint(time) }
+        for time in [minLocalDeletionSeconds, maxLocalDeletionSeconds] { writer.writeVint(time) }
         writer.write(UInt8(isAllDeletedOrExpiring ? 1 : 0))
         writeBounds(to: &writer)
         for count in counts { writer.writeUnsignedVint(UInt64(count)) }
@@ -62,8 +62,8 @@ extension SSTableStatistics {
             writer.write(seconds)
             writer.write(try reader.readUnsignedVint())
         }
-        var whole = ByteReader(writer.span)
-        return try TombstoneHistogram(from: &whole)
+        var unpacked = ByteReader(writer.span)
+        return try TombstoneHistogram(from: &unpacked)
     }
 
     /// Writes the number of non-empty buckets, each one's index delta and count, and then the sum, minimum and maximum.
@@ -93,7 +93,7 @@ extension SSTableStatistics {
             writer.write(try reader.readUnsignedVint())
         }
         for _ in 0..<3 { writer.write(try reader.readUnsignedVint()) }
-        var whole = ByteReader(writer.span)
-        return try LogHistogram(from: &whole)
+        var unpacked = ByteReader(writer.span)
+        return try LogHistogram(from: &unpacked)
     }
 }

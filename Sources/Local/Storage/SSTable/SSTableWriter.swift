@@ -117,10 +117,10 @@ package final class SSTableWriter {
             output: output, format: options.format, blockByteCount: options.blockByteCount, hasRows: true)
         self.deletions = BlockTreeWriter(
             output: output, format: options.format, blockByteCount: options.blockByteCount, hasRows: false)
-        let isFirst: Bool = options.format == .first
-        self.filter = isFirst ? nil : FilterWriter(falsePositiveChance: options.filterChance)
+        let isFirstFormat: Bool = options.format == .first
+        self.filter = isFirstFormat ? nil : FilterWriter(falsePositiveChance: options.filterChance)
         self.unpartitionedFilter =
-            isFirst
+            isFirstFormat
             ? PartitionFilter(
                 partitionCount: options.expectedPartitionCount, falsePositiveChance: options.filterChance) : nil
         var statistics = SSTableStatistics(tableID: options.tableID, generation: options.generation)
@@ -128,7 +128,7 @@ package final class SSTableWriter {
         statistics.createdSeconds = options.createdSeconds
         statistics.level = options.level
         statistics.repairedAtSeconds = options.repairedAtSeconds
-        statistics.encodingVersion = isFirst ? SSTableStatistics.currentVersion : SSTableStatistics.packedVersion
+        statistics.encodingVersion = isFirstFormat ? SSTableStatistics.currentVersion : SSTableStatistics.packedVersion
         self.statistics = statistics
     }
 

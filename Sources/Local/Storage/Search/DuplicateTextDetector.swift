@@ -29,7 +29,7 @@ struct DuplicateTextDetector {
     /// Whether enough of `files` is new to justify another check.
     func needsCheck(at files: [LiveSSTable], _ index: TableIndex) -> Bool {
         var (newByteCount, byteCount): (Int, Int) = (0, 0)
-        for file in DuplicateTextDetector.suspects(among: files, index) {
+        for file in DuplicateTextDetector.candidates(among: files, index) {
             byteCount += file.byteCount
             if !examined.contains(file.generation) { newByteCount += file.byteCount }
         }
@@ -40,7 +40,7 @@ struct DuplicateTextDetector {
         among files: [LiveSSTable], _ index: TableIndex, _ shard: ShardStore
     ) async throws(StorageError) -> DuplicateTextDetector {
         var sources: [Source] = []
-        for file in suspects(among: files, index) {
+        for file in candidates(among: files, index) {
             guard let entries = index.files[file.generation] else { continue }
             let summaries: [SegmentSummary] = try await index.summaries(of: file.generation, entries, shard.cache)
             let segments: [FileSegment] = summaries.enumerated().map {
@@ -63,7 +63,7 @@ struct DuplicateTextDetector {
         return detector
     }
 
-    private static func suspects(among files: [LiveSSTable], _ index: TableIndex) -> [LiveSSTable] {
+    private static func candidates(among files: [LiveSSTable], _ index: TableIndex) -> [LiveSSTable] {
         let indexed: [LiveSSTable] = files.filter { index.files[$0.generation] != nil }
         return indexed.filter { (file: LiveSSTable) in indexed.contains { mayShareWrites(file, $0) } }
     }
@@ -79,21 +79,21 @@ struct DuplicateTextDetector {
     private static func group(of source: Source, among others: [Source]) async throws(StorageError) -> Set<UInt64>? {
         let stride: Int = max(1, source.documentCount / sampleCount)
         var group: Set<UInt64> = [source.file.generation]
-        var (documentCount, copyCount, next): (Int, Int, Int) = (source.documentCount, 0, stride / 2)
+        var (documentCount, duplicateCount, next): (Int, Int, Int) = (source.documentCount, 0, stride / 2)
         for segment in source.segments where !others.isEmpty {
             while next < segment.summary.documentCount {
                 let rowKey: IndexedRowKey = try await segment.decodedRowKey(of: next)
                 next += stride
                 for other in others where source.file.entry.tokens.contains(rowKey.token) {
                     guard try await has(other, rowKey) else { continue }
-                    copyCount += stride
+                    duplicateCount += stride
                     if group.insert(other.file.generation).inserted { documentCount += other.documentCount }
                 }
                 await Task.yield()
             }
             next -= segment.summary.documentCount
         }
-        return copyCount > 0 && Double(copyCount) >= minimumRatio * Double(documentCount) ? group : nil
+        return duplicateCount > 0 && Double(duplicateCount) >= minimumRatio * Double(documentCount) ? group : nil
     }
 
     private static func has(_ source: Source, _ rowKey: IndexedRowKey) async throws(StorageError) -> Bool {

@@ -9,7 +9,7 @@ final class FileSegment: TextSegment {
     let isOrdered: Bool = true
     let summary: SegmentSummary
     private let file: SSTable
-    private let number: Int
+    private let segmentNumber: Int
     /// The tokens still served by the table's SSTable. Compaction has moved the others, which are counted in its
     /// output.
     private let visible: ClosedRange<Token>
@@ -18,10 +18,10 @@ final class FileSegment: TextSegment {
     private var lastChunk: (number: Int, chunk: RetainedBytes)?
 
     init(
-        _ file: SSTable, _ number: Int, _ summary: SegmentSummary, within visible: ClosedRange<Token>,
+        _ file: SSTable, _ segmentNumber: Int, _ summary: SegmentSummary, within visible: ClosedRange<Token>,
         _ cache: BlockCache
     ) {
-        (self.file, self.number, self.summary, self.visible, self.cache) = (file, number, summary, visible, cache)
+        (self.file, self.segmentNumber, self.summary, self.visible, self.cache) = (file, segmentNumber, summary, visible, cache)
     }
 
     var corruption: StorageError { FileSegment.corruption(of: file) }
@@ -80,7 +80,7 @@ final class FileSegment: TextSegment {
 
     func postings(of term: [UInt8]) async throws(StorageError) -> RetainedBytes? {
         guard !term.isEmpty else { return nil }
-        return try await FileSegment.value(TextEntries.key(number, term), TextEntries.onlyRow, of: file, cache)
+        return try await FileSegment.value(TextEntries.key(segmentNumber, term), TextEntries.onlyRow, of: file, cache)
     }
 
     func forEachPostings(
@@ -89,7 +89,7 @@ final class FileSegment: TextSegment {
         // No term is empty or longer than this.
         let last: [UInt8] = prefix + repeatElement(0xFF, count: StoredTerm.byteLimit + 2)
         let terms: IndexTerms = .range(
-            start: TextEntries.key(number, prefix.isEmpty ? [0] : prefix), end: TextEntries.key(number, last))
+            start: TextEntries.key(segmentNumber, prefix.isEmpty ? [0] : prefix), end: TextEntries.key(segmentNumber, last))
         let cursor: ReadCursor = ReadCursor(
             sources: [file.makeCursor(ReadCommand(partitions: terms.partitions), cache: cache)], isReversed: false)
         while !budget.isAborted {
@@ -210,7 +210,7 @@ final class FileSegment: TextSegment {
     private func loadChunkTable() async throws(StorageError) -> RetainedBytes {
         if let chunkTable { return chunkTable }
         let chunkCount: Int = (summary.documentCount + summary.documentsPerChunk - 1) / summary.documentsPerChunk
-        guard let table = try await FileSegment.value(TextEntries.key(number), TextEntries.onlyRow, of: file, cache),
+        guard let table = try await FileSegment.value(TextEntries.key(segmentNumber), TextEntries.onlyRow, of: file, cache),
             table.bytes.count == chunkCount * TextEntries.chunkEntryByteCount
         else { throw corruption }
         chunkTable = table
@@ -221,7 +221,7 @@ final class FileSegment: TextSegment {
         if let lastChunk, lastChunk.number == chunkNumber { return lastChunk.chunk }
         guard
             let chunk = try await FileSegment.value(
-                TextEntries.key(number), TextEntries.chunkRow(chunkNumber), of: file, cache)
+                TextEntries.key(segmentNumber), TextEntries.chunkRow(chunkNumber), of: file, cache)
         else { throw corruption }
         lastChunk = (chunkNumber, chunk)
         return chunk

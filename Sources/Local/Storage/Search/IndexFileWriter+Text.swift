@@ -14,7 +14,7 @@ extension IndexFileWriter {
             var summaries: [UInt8] = []
             var segment: MemorySegment = MemorySegment(analyzer, hasOverwrites: false)
             let cursor: ReadCursor = makeCursor(file)
-            var (turn, work): (IndexBuildPacer, TermWorkBudget) = (IndexBuildPacer(self, file), TermWorkBudget())
+            var (pacer, work): (IndexBuildPacer, TermWorkBudget) = (IndexBuildPacer(self, file), TermWorkBudget())
             while true {
                 let step: ReadCursor.Step = try cursor.step()
                 if step == .end { break }
@@ -23,7 +23,7 @@ extension IndexFileWriter {
                     index.target.rowKey(of: cursor).withUnsafeBytes { segment.add(text, at: $0) }
                 }
                 if work.shouldYield(cursor, at: step) { await Task.yield() }
-                if turn.shouldYield() { try await turn.throttleAndYield() }
+                if pacer.shouldYield() { try await pacer.throttleAndYield() }
                 let isFull: Bool =
                     segment.documentCount >= IndexFileWriter.segmentDocumentCount
                     || segment.byteCount >= IndexFileWriter.segmentByteCount

@@ -105,13 +105,13 @@ struct PostingCursor {
         (self.weight, self.averageLength, slope) = (weight, averageLength, BM25.slope(averageLength: averageLength))
         lastDamping = .infinity
         for index in 0..<(count - lastBlock * PostingListBuilder.blockCount) {
-            let damping: Double = BM25.damping(number(lengths, index), slope: slope)
-            lastDamping = min(lastDamping, damping / Double(number(frequencies, index) &+ 1))
+            let damping: Double = BM25.damping(unpack(lengths, index), slope: slope)
+            lastDamping = min(lastDamping, damping / Double(unpack(frequencies, index) &+ 1))
         }
         var minimumDamping: Double = lastDamping
         for block in 0..<lastBlock { minimumDamping = min(minimumDamping, leastDamping(of: block)) }
         highestScore = weight / (1 + minimumDamping)
-        boundBlock()
+        updateBlockBound()
     }
 
     /// Moves to the first block that may contain a document at or after `target`, without decoding it.
@@ -122,11 +122,11 @@ struct PostingCursor {
             block &+= 1
             blockEnd = block > lastBlock ? PostingCursor.end : lastDocument(of: block)
         }
-        boundBlock()
+        updateBlockBound()
     }
 
     @inline(__always)
-    private mutating func boundBlock() {
+    private mutating func updateBlockBound() {
         highestScoreInBlock =
             block > lastBlock ? 0 : weight / (1 + (block == lastBlock ? lastDamping : leastDamping(of: block)))
     }
@@ -146,14 +146,14 @@ struct PostingCursor {
         document = unsafe Int(documents[index])
     }
 
-    /// After `seek`, skips documents up to `last` in the current block that score below `minimumDamping`, and returns
+    /// After `seek`, skips documents up to `last` in the current block that score below `minimumScore`, and returns
     /// their count.
     @inline(__always)
-    mutating func skipScores(below minimumDamping: Double, through last: Int) -> Int {
+    mutating func skipScores(below minimumScore: Double, through last: Int) -> Int {
         let first: Int = index
         while document <= last, document < blockEnd {
-            let frequency: Double = Double(number(frequencies, index) &+ 1)
-            if weight * frequency >= minimumDamping * (frequency + BM25.damping(number(lengths, index), slope: slope)) {
+            let frequency: Double = Double(unpack(frequencies, index) &+ 1)
+            if weight * frequency >= minimumScore * (frequency + BM25.damping(unpack(lengths, index), slope: slope)) {
                 break
             }
             index &+= 1
@@ -168,7 +168,7 @@ struct PostingCursor {
     /// The score of the current document.
     @inline(__always)
     var score: Double {
-        BM25.score(weight, number(frequencies, index) &+ 1, number(lengths, index), slope: slope)
+        BM25.score(weight, unpack(frequencies, index) &+ 1, unpack(lengths, index), slope: slope)
     }
 
     @inline(__always)
@@ -192,7 +192,7 @@ struct PostingCursor {
     }
 
     @inline(__always)
-    private func number(_ column: (offset: Int, width: Int), _ index: Int) -> Int {
+    private func unpack(_ column: (offset: Int, width: Int), _ index: Int) -> Int {
         let bit: Int = index &* column.width
         let bits: UInt64 = list.littleEndian64(at: column.offset &+ bit >> 3) &>> UInt64(truncatingIfNeeded: bit & 7)
         return Int(truncatingIfNeeded: bits) & (1 &<< column.width &- 1)
@@ -211,7 +211,7 @@ struct PostingCursor {
         guard after(lengths) + PostingListBuilder.paddingByteCount <= list.count else { return nil }
         var last: Int = block == 0 ? -1 : Int(list.littleEndian32(at: skipOffset(block - 1)))
         for index in 0..<postingCount {
-            last &+= number(gaps, index) &+ 1
+            last &+= unpack(gaps, index) &+ 1
             unsafe documents[index] = UInt32(truncatingIfNeeded: last)
         }
         (decodedBlock, index) = (block, 0)

@@ -13,18 +13,18 @@ final class SegmentMatcher {
 
     /// Returns nil if no document can match or the search was aborted.
     static func make(
-        _ clauses: [TextClause], _ segment: any TextSegment, _ documents: Range<Int>, _ turn: inout TextSearchBudget
+        _ clauses: [TextClause], _ segment: any TextSegment, _ documents: Range<Int>, _ budget: inout TextSearchBudget
     ) async throws(StorageError) -> SegmentMatcher? {
         var lists: [RetainedBytes] = []
         var bitmap: [UInt64]?
         for clause in clauses {
-            if turn.isAborted { return nil }
+            if budget.isAborted { return nil }
             if clause.prefix == nil, clause.terms.count == 1 {
                 guard let list = try await segment.postings(of: StoredTerm.of(clause.terms[0])) else { return nil }
                 lists.append(list)
-                await turn.count(PostingListBuilder.blockCount)
+                await budget.count(PostingListBuilder.blockCount)
             } else {
-                let found: [UInt64] = try await union(clause, segment, documents, &turn)
+                let found: [UInt64] = try await union(clause, segment, documents, &budget)
                 bitmap = bitmap.map { zip($0, found).map { $0 & $1 } } ?? found
                 if bitmap?.allSatisfy({ $0 == 0 }) == true { return nil }
             }
@@ -33,7 +33,7 @@ final class SegmentMatcher {
     }
 
     private static func union(
-        _ clause: TextClause, _ segment: any TextSegment, _ documents: Range<Int>, _ turn: inout TextSearchBudget
+        _ clause: TextClause, _ segment: any TextSegment, _ documents: Range<Int>, _ budget: inout TextSearchBudget
     ) async throws(StorageError) -> [UInt64] {
         var bitmap: [UInt64] = [UInt64](repeating: 0, count: (documents.upperBound + 63) / 64)
         var isCorrupt: Bool = false
@@ -49,12 +49,12 @@ final class SegmentMatcher {
                 return cursor.count + 32
             }
         }
-        for term in clause.terms where !turn.isAborted {
+        for term in clause.terms where !budget.isAborted {
             guard let list = try await segment.postings(of: StoredTerm.of(term)) else { continue }
-            await turn.count(withExtendedLifetime(list) { add(list.bytes) })
+            await budget.count(withExtendedLifetime(list) { add(list.bytes) })
         }
         if let prefix = clause.prefix {
-            try await segment.forEachPostings(withPrefix: StoredTerm.prefix(prefix), &turn, add)
+            try await segment.forEachPostings(withPrefix: StoredTerm.prefix(prefix), &budget, add)
         }
         if isCorrupt { throw segment.corruption }
         return bitmap

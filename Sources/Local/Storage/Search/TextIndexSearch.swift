@@ -38,12 +38,12 @@ struct TextIndexSearch {
         var sources: [[any TextSegment]] = try await fileSegments() + view.texts.map { [$0] }
         var isComplete: Bool = true
         if !view.rows.isEmpty {
-            let (texts, isAll): ([UnindexedText], Bool) = try await unindexedTexts(
+            let (texts, hasAllTexts): ([UnindexedText], Bool) = try await unindexedTexts(
                 byteLimit: TextIndexSearch.unindexedByteLimit / analyzer.chain.tokensPerCharacter)
             // Only a statistics request can use partial data.
-            if !isAll, !search.goal.isStatistics { return .notReady }
+            if !hasAllTexts, !search.goal.isStatistics { return .notReady }
             let unindexed: MemorySegment = MemorySegment(analyzer, hasOverwrites: false)
-            isComplete = await fill(unindexed, with: texts) && isAll
+            isComplete = await fill(unindexed, with: texts) && hasAllTexts
             sources.append([unindexed])
         }
         switch search.goal {
@@ -75,7 +75,7 @@ struct TextIndexSearch {
     }
 
     /// Reads the unindexed texts, up to a limit. Reading is cheap compared with analyzing them.
-    private mutating func unindexedTexts(byteLimit: Int) async throws(StorageError) -> ([UnindexedText], isAll: Bool) {
+    private mutating func unindexedTexts(byteLimit: Int) async throws(StorageError) -> ([UnindexedText], hasAllTexts: Bool) {
         let cursor: ReadCursor = ReadCursor(sources: view.rows, isReversed: false)
         var texts: [UnindexedText] = []
         var (stepCount, byteCount, rowKeyByteCount): (Int, Int, Int) = (0, 0, 0)

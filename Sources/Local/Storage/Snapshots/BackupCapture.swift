@@ -22,7 +22,7 @@ extension StorageEngine {
     /// Flushes a table and retains all its intact SSTables. Returns nil if the table does not exist.
     package func captureForBackup(table id: UUID) async throws(StorageError) -> BackupCapture? {
         try await flush(tables: [id])
-        let parts: [BackupCapture?] = try await fromEachShard("capture a table") { (shard) -> BackupCapture? in
+        let perShard: [BackupCapture?] = try await fromEachShard("capture a table") { (shard) -> BackupCapture? in
             guard let table = shard.table(id), !table.isDropped else { return nil }
             var capture: BackupCapture = BackupCapture()
             // Cleanup runs one SSTable at a time, so unowned tokens may have rows whose tombstones are gone.
@@ -40,7 +40,7 @@ extension StorageEngine {
             }
             return capture
         }
-        let found: [BackupCapture] = parts.compactMap(\.self)
+        let found: [BackupCapture] = perShard.compactMap(\.self)
         guard found.count == shards.count else { return nil }
         return BackupCapture(
             files: found.flatMap(\.files), incompleteRanges: TokenRanges(found.flatMap(\.incompleteRanges.runs)))
@@ -53,10 +53,10 @@ package struct CheckedFileReader {
     private var scanner: BlockScanner
     private var offset: Int = 0
     private var fetcher: BlockFetcher
-    private var walk: BlockIndexCursor
+    private var indexCursor: BlockIndexCursor
     /// The data block that the index cursor has reached.
     private var upcoming: BlockLocation?
-    private var isWalking: Bool = true
+    private var hasMoreIndexEntries: Bool = true
 
     private static let bytesPerYield: Int = 128 << 10
 
@@ -64,7 +64,7 @@ package struct CheckedFileReader {
         self.file = file
         self.scanner = BlockScanner(file.captured.table.file, format: file.captured.table.format)
         self.fetcher = BlockFetcher(file.captured.table, cache: nil, isScan: false)
-        self.walk = BlockIndexCursor(file.captured.table.rows)
+        self.indexCursor = BlockIndexCursor(file.captured.table.rows)
     }
 
     /// Returns up to `count` more bytes, or nil at the end.
@@ -96,16 +96,16 @@ package struct CheckedFileReader {
     /// Data blocks, which make up most of the file, are located through the index. Other blocks are found by scanning.
     private mutating func nextPart() async throws(StorageError) -> BlockScanner.Part? {
         let start: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
-        while isWalking, (upcoming?.offset ?? -1) < scanner.offset {
+        while hasMoreIndexEntries, (upcoming?.offset ?? -1) < scanner.offset {
             do throws(StorageError) {
-                switch upcoming == nil ? try walk.seek(0, start, start, &fetcher) : try walk.next(&fetcher) {
-                case .end: isWalking = false
+                switch upcoming == nil ? try indexCursor.seek(0, start, start, &fetcher) : try indexCursor.next(&fetcher) {
+                case .end: hasMoreIndexEntries = false
                 case .blocked: try await fetcher.load()
                 case .moved(let location): upcoming = location
                 }
             } catch {
                 // The scan also reaches the index blocks and reports their corruption.
-                isWalking = false
+                hasMoreIndexEntries = false
             }
         }
         guard let upcoming, upcoming.offset == scanner.offset else { return try await scanner.next() }

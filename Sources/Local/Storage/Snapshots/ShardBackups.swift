@@ -13,7 +13,7 @@ final class ShardBackups: @unchecked Sendable {
     private let options: StorageOptions
     private let health: StorageHealth
     /// Serializes a shard's compactions, flushes and streams, which would otherwise write the same temporary files.
-    private let writers: SerialGate = SerialGate()
+    private let writeGate: SerialGate = SerialGate()
     /// The directory for incremental backups, or nil if they are disabled.
     var backupFolder: String?
     /// Formats a table definition as CQL, for snapshots.
@@ -78,8 +78,8 @@ final class ShardBackups: @unchecked Sendable {
 
     private func writeSchema(of table: TableStore, into directory: String) async throws(DiskError) {
         guard let text = tableText.function?(table.definition) else { return }
-        await writers.enter()
-        defer { writers.leave() }
+        await writeGate.enter()
+        defer { writeGate.leave() }
         try await host.disk.replace(SnapshotManifest.schemaName, with: text + "\n", in: directory, shard: index)
     }
 
@@ -147,8 +147,8 @@ final class ShardBackups: @unchecked Sendable {
         _ files: [(path: String, name: String)], of table: TableStore, for reason: SafetySnapshots.Reason
     ) async throws(StorageError) {
         if files.isEmpty { return }
-        await writers.enter()
-        defer { writers.leave() }
+        await writeGate.enter()
+        defer { writeGate.leave() }
         do throws(DiskError) {
             try await safetySnapshots.keep(
                 files, of: table.definition, schema: tableText.function?(table.definition), for: reason, shard: index,

@@ -16,8 +16,8 @@ package enum SnapshotFileName {
     /// - Parameter tokens: nil if the entire SSTable is visible.
     static func of(generation: UInt64, shard: Int, tokens: ClosedRange<Token>?) -> String {
         let name: String = "\(shard)-\(generation)"
-        guard let seen = tokens else { return name + ".sst" }
-        return "\(name).\(hex(seen.lowerBound))-\(hex(seen.upperBound)).sst"
+        guard let visible = tokens else { return name + ".sst" }
+        return "\(name).\(hex(visible.lowerBound))-\(hex(visible.upperBound)).sst"
     }
 
     /// Returns the visible tokens encoded in a path, or all tokens if it specifies none.

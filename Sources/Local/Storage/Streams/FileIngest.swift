@@ -128,20 +128,20 @@ package final class FileIngest: @unchecked Sendable {
         guard shard.tokens.overlaps(offer.tokens) else { return }
         let call = LoopCall<Void>("take a streamed file", on: shard.loop, of: self.ingest.host) {
             () throws(StorageError) in
-            var number: UInt64 = generation
+            var linkedGeneration: UInt64 = generation
             if !isFirst {
                 try await shard.directory.ensureManifest()
-                number = shard.directory.allocateGeneration()
+                linkedGeneration = shard.directory.allocateGeneration()
                 do throws(DiskError) {
-                    try await shard.host.disk.link(path, to: shard.directory.folder + "/" + SSTableName.file(number))
+                    try await shard.host.disk.link(path, to: shard.directory.folder + "/" + SSTableName.file(linkedGeneration))
                     try await shard.host.disk.syncDirectory(shard.directory.folder)
                 } catch { throw StorageError(error) }
             }
             let entry = ShardManifest.File(
-                generation: number, byteCount: UInt64(offer.byteCount), tokens: offer.tokens.clamped(to: shard.tokens))
+                generation: linkedGeneration, byteCount: UInt64(offer.byteCount), tokens: offer.tokens.clamped(to: shard.tokens))
             ingest.files.append(
                 try await LiveSSTable.open(entry, folder: shard.directory.folder, disk: shard.host.disk))
-            ingest.fingerprints[number] = offer.fingerprint
+            ingest.fingerprints[linkedGeneration] = offer.fingerprint
         }
         try await call.value()
     }

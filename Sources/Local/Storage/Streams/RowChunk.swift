@@ -62,8 +62,8 @@ struct RowChunk {
         case 1: break
         default: throw .invalid(offset: reader.offset, what: "neither a row nor the end of a partition")
         }
-        let clustering: Range<Int> = try RowChunk.skipRun(&reader)
-        return .row(clustering: clustering, body: try RowChunk.skipRun(&reader))
+        let clustering: Range<Int> = try RowChunk.skipByteString(&reader)
+        return .row(clustering: clustering, body: try RowChunk.skipByteString(&reader))
     }
 
     private static func readPartition(_ reader: inout ByteReader) throws(DecodingError) -> Partition {
@@ -77,7 +77,7 @@ struct RowChunk {
             throw .invalid(offset: reader.offset, what: "a key with another key's token")
         }
         let deletion: Deletion = try Deletion(from: &reader)
-        let staticRow: Range<Int> = try skipRun(&reader)
+        let staticRow: Range<Int> = try skipByteString(&reader)
         let rangeCount: UInt32 = try reader.readUInt32()
         var ranges: [RangeDeletion] = []
         for _ in 0..<rangeCount {
@@ -101,7 +101,7 @@ struct RowChunk {
         return RangeDeletion(start: start, end: end, deletion: try Deletion(from: &reader))
     }
 
-    private static func skipRun(_ reader: inout ByteReader) throws(DecodingError) -> Range<Int> {
+    private static func skipByteString(_ reader: inout ByteReader) throws(DecodingError) -> Range<Int> {
         let byteCount = Int(try reader.readUInt32())
         let start: Int = reader.offset
         try reader.skip(byteCount)

@@ -248,12 +248,12 @@ final class ShardIngest: @unchecked Sendable {
                 await shard.directory.removeUnlisted(generation)
                 throw error
             }
-            guard let own: ClosedRange<Token> = file.tokens else {
+            guard let visibleTokens: ClosedRange<Token> = file.tokens else {
                 await file.close()
                 await shard.directory.removeUnlisted(generation)
                 continue
             }
-            let entry = ShardManifest.File(generation: generation, byteCount: UInt64(file.byteCount), tokens: own)
+            let entry = ShardManifest.File(generation: generation, byteCount: UInt64(file.byteCount), tokens: visibleTokens)
             files.append(LiveSSTable(file, entry: entry))
         }
     }

@@ -21,8 +21,8 @@ package final class Analyzer: Sendable {
     /// Calls `consumer` with each token of a text, in position order. Text beyond `byteLimit` is ignored.
     ///
     /// Hot: runs over all text that is written, flushed, compacted or returned by a search (Benchmarks/search.py).
-    package func forEachToken(in whole: UnsafeRawBufferPointer, _ consumer: (TextToken) -> Void) {
-        let text: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: whole.prefix(byteLimit))
+    package func forEachToken(in fullText: UnsafeRawBufferPointer, _ consumer: (TextToken) -> Void) {
+        let text: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: fullText.prefix(byteLimit))
         let filters: Filters =
             pool.withLock { $0.popLast() }
             ?? Filters(first: CachedFilters(chain.filters), later: CachedFilters(chain.laterFilters))
@@ -107,13 +107,13 @@ package final class IndexAnalyzers: Sendable {
         do throws(InvalidValue) {
             chain = try AnalyzerChain.parse(definition.options[option] ?? "", isForQueries: isForQueries)
         } catch { throw InvalidValue("Invalid \(option): \(error.description)") }
-        guard let others = TextAnalysis(definition) else { return chain }
-        if others.letters == .lowercase, !chain.filters.contains(.turkishLowercase) {
+        guard let analysis = TextAnalysis(definition) else { return chain }
+        if analysis.letters == .lowercase, !chain.filters.contains(.turkishLowercase) {
             chain.filters.insert(.lowercase, at: 0)
         }
-        if others.normalizes { chain.filters.insert(.composed, at: 0) }
+        if analysis.normalizes { chain.filters.insert(.composed, at: 0) }
         // Fold before stemming, so that a word has the same stem with and without accents.
-        if others.foldsMarks {
+        if analysis.foldsToASCII {
             chain.filters.insert(.asciiFolding, at: chain.filters.firstIndex(where: \.isStemmer) ?? chain.filters.count)
         }
         return chain

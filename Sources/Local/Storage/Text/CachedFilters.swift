@@ -36,12 +36,12 @@ final class CachedFilters {
     @inline(__always)
     func term(of word: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         if isEmpty { return word }
-        guard word.count <= TermHash.exactByteCount else { return miss(word) }
+        guard word.count <= TermHash.exactByteCount else { return computeTerm(word) }
         let hash: TermHash = TermHash(word, seed: seed)
         let entry: UnsafeMutableRawPointer = entry(hash, word.count)
         guard unsafe entry.load(as: TermHash.self) == hash,
             unsafe Int(entry.load(fromByteOffset: 24, as: UInt8.self)) == word.count
-        else { return miss(word) }
+        else { return computeTerm(word) }
         return unsafe UnsafeRawBufferPointer(
             start: entry + CachedFilters.termOffset, count: Int(entry.load(fromByteOffset: 25, as: UInt8.self)))
     }
@@ -67,11 +67,11 @@ final class CachedFilters {
     }
 
     @inline(never)
-    private func miss(_ word: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+    private func computeTerm(_ word: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         let term: [UInt8] = filtered([UInt8](word))
         if word.count <= TermHash.exactByteCount, term.count <= CachedFilters.entryByteCount - CachedFilters.termOffset
         {
-            remember(term, of: word)
+            cache(term, of: word)
         }
         // The buffer for a very long term is freed at the next miss.
         if term.count > scratch.count || scratch.count > 4_096 {
@@ -82,7 +82,7 @@ final class CachedFilters {
         return UnsafeRawBufferPointer(rebasing: scratch[..<term.count])
     }
 
-    private func remember(_ term: [UInt8], of word: UnsafeRawBufferPointer) {
+    private func cache(_ term: [UInt8], of word: UnsafeRawBufferPointer) {
         missCount += 1
         if missCount > mask, mask + 1 < CachedFilters.maximumEntryCount {
             entries.deallocate()

@@ -17,7 +17,7 @@ package struct TextAnalysis: Hashable, Sendable {
     /// Whether to apply Unicode Normalization Form C.
     var normalizes = false
     /// Replaces characters with their ASCII equivalents.
-    var foldsMarks = false
+    var foldsToASCII = false
     /// The language of the stemmer; nil without stemming.
     var stemmedLanguage: String?
     var skipsStopWords = false
@@ -33,7 +33,7 @@ package struct TextAnalysis: Hashable, Sendable {
         case .attached:
             if index.options["case_sensitive"]?.lowercased() == "false" { letters = .lowercase }
             normalizes = isOn("normalize")
-            foldsMarks = isOn("ascii")
+            foldsToASCII = isOn("ascii")
         case .sasi:
             let named: Substring? = index.options["analyzer_class"]?.split(separator: ".").last
             guard index.options["analyzed"] == nil ? named != nil : isOn("analyzed") else { return nil }
@@ -89,7 +89,7 @@ package struct TextAnalysis: Hashable, Sendable {
         case .uppercase: text = CodePoints.uppercase(text)
         }
         if normalizes { text = CodePoints.composed(text) }
-        if foldsMarks { text = ASCIIFolding.folded(text) }
+        if foldsToASCII { text = ASCIIFolding.folded(text) }
         return CodePoints.encode(text)
     }
 

@@ -7,12 +7,12 @@ import Testing
 @Suite struct PackedBlockTests {
     /// A few partitions with everything that they can have.
     private static func fill(
-        _ builder: any SegmentBuilder, seed: UInt64, hasRows: Bool, hasOwnTokens: Bool
+        _ builder: any SegmentBuilder, seed: UInt64, hasRows: Bool, hasExplicitTokens: Bool
     ) {
         var generator = SeededGenerator(seed: seed)
         var partitions: [(ordinal: UInt64, key: [UInt8])] = (0..<(1 + generator.below(30))).map { _ in
             let key: [UInt8] = generator.bytes([0, 4, 16, 16, 16, 40, 300][generator.below(7)])
-            return (hasOwnTokens ? generator.next() : Token(ofKey: key.span.bytes).ordinal, key)
+            return (hasExplicitTokens ? generator.next() : Token(ofKey: key.span.bytes).ordinal, key)
         }
         partitions.sort { $0.ordinal == $1.ordinal ? ByteOrder.precedes($0.key, $1.key) : $0.ordinal < $1.ordinal }
         for (ordinal, key) in partitions {
@@ -45,11 +45,11 @@ import Testing
     @Test(arguments: 0..<60)
     func aPackedBlockBecomesTheOneThatWasMeant(seed: UInt64) throws {
         let hasRows: Bool = seed % 3 != 0
-        let hasOwnTokens: Bool = seed % 4 == 0
+        let hasExplicitTokens: Bool = seed % 4 == 0
         let plain = BlockBuilder()
-        PackedBlockTests.fill(plain, seed: seed, hasRows: hasRows, hasOwnTokens: hasOwnTokens)
+        PackedBlockTests.fill(plain, seed: seed, hasRows: hasRows, hasExplicitTokens: hasExplicitTokens)
         let packed = PackedBlockBuilder(hasRows: hasRows)
-        PackedBlockTests.fill(packed, seed: seed, hasRows: hasRows, hasOwnTokens: hasOwnTokens)
+        PackedBlockTests.fill(packed, seed: seed, hasRows: hasRows, hasExplicitTokens: hasExplicitTokens)
         let expected: [UInt8] = plain.finish { [UInt8]($0) }
         #expect(packed.byteCount == expected.count)
         let stored: [UInt8] = packed.finish { [UInt8]($0) }
@@ -62,7 +62,7 @@ import Testing
     @Test(arguments: 0..<8)
     func packedBlocksOfRandomBytesAreRefusedOrWellFormed(seed: UInt64) {
         let builder = PackedBlockBuilder(hasRows: seed % 2 == 0)
-        PackedBlockTests.fill(builder, seed: seed, hasRows: seed % 2 == 0, hasOwnTokens: seed % 3 == 0)
+        PackedBlockTests.fill(builder, seed: seed, hasRows: seed % 2 == 0, hasExplicitTokens: seed % 3 == 0)
         let intact: [UInt8] = builder.finish { [UInt8]($0) }
         var generator = SeededGenerator(seed: seed)
         for _ in 0..<2_000 {
