@@ -215,6 +215,7 @@ package struct MetricsWriter: ~Copyable {
 
 /// The bucket bounds of a histogram, and their encoded text.
 package struct MetricsBounds: Sendable {
+    let values: [UInt64]
     /// For each bound, the index after the last `LogHistogram` bucket that it includes.
     let buckets: [Int]
     /// The encoded bounds, each followed by the closing quote and brace.
@@ -223,6 +224,7 @@ package struct MetricsBounds: Sendable {
     static let infinite: [UInt8] = Array("+Inf\"} ".utf8)
 
     private init(_ values: [UInt64], _ text: (UInt64) -> String) {
+        self.values = values
         self.buckets = values.map { LogHistogram.bucket(of: $0) + 1 }
         self.texts = values.map { Array((text($0) + "\"} ").utf8) }
     }
