@@ -165,7 +165,7 @@ struct LoadPhase: Sendable {
             load(
                 index, extent, rate: rate, seed: seed, clock.startNanoseconds, checkers.isEmpty ? nil : checkers[index])
         }
-        var sampleClock = SampleClock(clock, offsetSeconds: measured.sampleClock)
+        var sampleClock = SampleClock(clock, offsetSeconds: measured.seconds)
         var answeredAt: UInt64 = clock.startNanoseconds
         while !progress.isDone {
             try await host.time.sleep(for: LoadPhase.pollInterval)
