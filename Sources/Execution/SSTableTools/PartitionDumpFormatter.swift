@@ -41,8 +41,6 @@ package struct PartitionDumpFormatter {
             + "\"\(deletion.localSeconds)\"}"
     }
 
-    // MARK: Keys
-
     /// - Parameter written: the original values of key columns whose encoding is lossy.
     private func clustering(
         _ reader: inout ByteReader, _ written: [[UInt8]: [UInt8]] = [:]
@@ -69,8 +67,6 @@ package struct PartitionDumpFormatter {
         let type: String = isStart == isBehind && !values.isEmpty ? "exclusive" : "inclusive"
         return "\"type\":\"\(type)\",\"clustering\":[\(values.joined(separator: ","))]"
     }
-
-    // MARK: Rows
 
     /// How the liveness cells of a materialized view are shown. Their paths are bytes, like those of a list.
     private static let viewLiveness: ColumnDefinition = ColumnDefinition(

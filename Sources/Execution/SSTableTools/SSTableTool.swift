@@ -121,8 +121,6 @@ package struct SSTableTool: Sendable {
         await source.close()
     }
 
-    // MARK: Statistics
-
     /// Formats the statistics with the labels of Cassandra's `sstablemetadata`.
     private static func statistics(of file: TableFile, _ table: TableDefinition) -> String {
         var lines: [(String, String)] = [("SSTable", file.path), ("Table", "\(table.keyspace).\(table.name)")]

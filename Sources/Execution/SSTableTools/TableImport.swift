@@ -189,8 +189,6 @@ package struct TableImport: Sendable {
         }
     }
 
-    /// Creates the table for a directory.
-    ///
     /// - Returns: a warning that lists what was omitted.
     private func create(_ found: FolderTable, named name: String, from folder: SSTableFolder) async throws -> String? {
         var table: TableDefinition = found.definition
@@ -266,8 +264,6 @@ package struct TableImport: Sendable {
                     + "'replication_factor': 3};")
         }
     }
-
-    // MARK: Files
 
     /// Reads an entire SSTable and passes each piece to `receive`.
     private func read(

@@ -183,8 +183,6 @@ public final class CompiledTable: Sendable {
         byName[name].flatMap { $0.name.isExactly(name) ? $0 : nil }
     }
 
-    /// Returns the column with the given name.
-    ///
     /// - Throws: Cassandra's error for an undefined column.
     package func required(_ name: String) throws(CQLError) -> CompiledColumn {
         guard let column = column(name) else {

@@ -6,8 +6,6 @@ import Environment
 import Storage
 
 extension CoordinationFailure {
-    /// Returns the error for the client.
-    ///
     /// - Parameter topology: supplies the addresses of the failed replicas.
     func cqlError(_ topology: Topology) -> CQLError {
         switch self {
@@ -49,7 +47,6 @@ extension CoordinationFailure {
 }
 
 extension WriteKind {
-    /// The corresponding write type of the native protocol.
     var writeType: WriteType {
         switch self {
         case .simple: .simple
@@ -91,6 +88,5 @@ extension ClusterView {
 }
 
 extension ShardExecutor {
-    /// Converts any request failure to the error for the client.
     package func clientError(_ error: any Error) -> CQLError { coordination.view.clientError(error) }
 }

@@ -24,7 +24,6 @@ struct PageLimits {
         self.remainingInPartition = resuming?.remainingInPartition ?? perPartitionLimit
     }
 
-    /// The number of rows still needed.
     var missingRowCount: Int { min(pageSize == .max ? .max : pageSize - rowCount, remaining) }
 
     /// Whether there is a page size or a LIMIT.

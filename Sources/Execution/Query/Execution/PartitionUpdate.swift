@@ -142,7 +142,6 @@ package struct PartitionUpdate: Sendable {
     /// The static rows and regular rows that have been encoded so far.
     package var changes: (statics: [[UInt8]], rows: [(clustering: [UInt8], body: [UInt8])]) { (statics, rows) }
 
-    /// Appends the mutation.
     package func write(to writer: inout ByteWriter) throws(CQLError) {
         var mutation = MutationWriter(table: table.definition.id, token: token, key: key.span.bytes, to: &writer)
         if !deletion.isNone { mutation.partitionDeletion(deletion, to: &writer) }

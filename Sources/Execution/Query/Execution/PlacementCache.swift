@@ -53,7 +53,6 @@ final class PlacementCache {
         return view.plan(for: set, table.replicas)
     }
 
-    /// Returns the current placement of a table.
     func entry(of table: CompiledTable) throws(CQLError) -> Entry {
         if let last, last.table === table, version == view.version { return last }
         return try find(table)

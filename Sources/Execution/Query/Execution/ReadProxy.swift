@@ -84,8 +84,6 @@ final class ReadProxy: @unchecked Sendable {
         return found
     }
 
-    // MARK: Serial reads
-
     /// Reads one page of a partition, including the effects of all earlier Paxos decisions.
     ///
     /// - Throws: a `CQLError` for a coordination failure.
@@ -119,8 +117,6 @@ final class ReadProxy: @unchecked Sendable {
             throw coordination.view.cqlError(failure)
         }
     }
-
-    // MARK: Indexes
 
     /// Starts `searchIndex` concurrently.
     func startSearch(

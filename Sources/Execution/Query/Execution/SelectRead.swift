@@ -15,7 +15,6 @@ final class SelectRead: @unchecked Sendable {
     /// Whether the entire result has been read.
     var isComplete = false
     /// Whether a scan may read the local replica without pages and digests, if its level needs no other replica.
-    /// `scansLocalReplica` is whether it does.
     var mayScanLocalReplica = false
     var scansLocalReplica = false
     private let plan: SelectPlan
@@ -275,7 +274,7 @@ final class SelectRead: @unchecked Sendable {
         if isDurable == nil { throw timeout }
     }
 
-    /// `Sendable` is unchecked because the cursor stays on its event loop, and the lender does not use it meanwhile.
+    /// `Sendable` is unchecked because the cursor stays on its event loop, and its owner does not use it meanwhile.
     private struct LentCursor: @unchecked Sendable {
         let cursor: ReadCursor
     }

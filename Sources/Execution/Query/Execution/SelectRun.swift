@@ -155,7 +155,6 @@ package final class SelectRun: @unchecked Sendable {
     /// Whether a row count (the page size or LIMIT) can end the read early.
     var endsByCount: Bool { !plan.sortsRows && limits.limitsRowCount }
 
-    /// The number of rows still needed.
     var missingRowCount: Int { limits.missingRowCount }
 
     /// Starts the statement's next partition or range. The tombstone limit applies to each partition of an IN.

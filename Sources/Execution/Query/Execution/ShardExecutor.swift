@@ -91,7 +91,6 @@ public final class ShardExecutor: @unchecked Sendable {
         configure(node.limits.guardrails)
     }
 
-    /// Sets the timeouts for subsequent requests.
     package func configure(_ timeouts: RequestTimeouts) {
         configuration.timeouts = timeouts
         group.coordination.transactions.sweeper.configure(timeouts.paxos(requested: nil))
@@ -103,12 +102,9 @@ public final class ShardExecutor: @unchecked Sendable {
     /// Returns a timestamp for a write that specifies none.
     package func nextTimestamp() -> Int64 { dataClock.next() }
 
-    /// Combines a request's values with the context that its expressions need.
     package func bindings(_ values: [TermValue], _ context: RequestContext) -> Bindings {
         context.bindings(values, time, identifiers)
     }
-
-    // MARK: Statements
 
     /// Executes a statement. Must be called on this shard's event loop, and resumes there.
     package func execute(

@@ -313,7 +313,6 @@ final class ShardReader: @unchecked Sendable {
         return isFull
     }
 
-    /// Waits until the commit log is durable up to `position`.
     private func waitUntilDurable(_ read: SelectRead, _ position: LogPosition) async throws {
         do {
             try await read.waitUntilDurable(position, in: coordination.replica)

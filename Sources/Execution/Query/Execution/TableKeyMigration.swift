@@ -60,7 +60,6 @@ private final class TableKeyMigration {
     private let columns: [UInt16: CompiledColumn]
     private var count = 0
 
-    /// The number of rows per write.
     private static let rowsPerWrite = 500
     /// The number of cursor steps between yields to the event loop.
     private static let stepsPerYield = 1_000
@@ -243,7 +242,6 @@ private struct StoredCells {
 }
 
 extension PendingCell {
-    /// Copies a cell from a stored row.
     fileprivate init(_ cell: Cell, of row: [UInt8]) {
         let hasPath: Bool = cell.flags.contains(.path)
         self.init(

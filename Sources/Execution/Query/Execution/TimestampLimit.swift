@@ -2,7 +2,7 @@
 ///
 /// Unlike other guardrails, it is enabled by default and applies to all clients, including driver-supplied timestamps.
 struct TimestampLimit {
-    /// The allowed lead in microseconds, or `.max` for no limit.
+    /// `.max` for no limit.
     private let ahead: Int64
 
     init(_ settings: GuardrailSettings) {

@@ -35,7 +35,7 @@ package struct TombstoneLimit: Sendable {
     }
 }
 
-/// Counts the tombstones that a SELECT scans, in all and in the page to which the `TombstoneLimit` applies.
+/// Counts the tombstones that a SELECT scans, in total and in the page to which the `TombstoneLimit` applies.
 ///
 /// An aggregate reads its rows in internal pages, each of which has the full limit.
 ///
@@ -73,7 +73,7 @@ struct TombstoneCounter {
         beginPage()
     }
 
-    /// Returns how many more tombstones a replica may scan for `rowCount` rows after `passed`, or nil for no limit.
+    /// Returns how many more tombstones a replica may scan for `rowCount` rows, or nil for no limit.
     ///
     /// A request that spans several internal pages gets the limit of each. Smaller requests would slow aggregates.
     func replicaLimit(_ limit: TombstoneLimit, rowCount: Int, after passed: Int) -> Int? {

@@ -12,8 +12,6 @@ package struct FunctionCatalog: Sendable {
     let aggregateMemory: AggregateMemory = AggregateMemory()
     private var byName: [QualifiedName: [UserFunction]] = [:]
 
-    /// An empty catalog.
-    ///
     /// - Parameter isEnabled: `user_defined_functions_enabled`, which later catalogs inherit.
     package init(isEnabled: Bool = true) { self.isEnabled = isEnabled }
 

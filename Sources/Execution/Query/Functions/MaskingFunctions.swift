@@ -56,8 +56,6 @@ package enum MaskingFunctions {
         }
     }
 
-    // MARK: Fixed values
-
     /// Returns the fixed value that `mask_default` uses for a type.
     private static func masked(_ type: CQLType) throws(CQLError) -> [UInt8] {
         switch type {
@@ -91,8 +89,6 @@ package enum MaskingFunctions {
         for type in types { values.append(try masked(type)) }
         return values
     }
-
-    // MARK: Text
 
     /// `mask_inner` exposes the given numbers of characters at each end. `mask_outer` exposes the rest.
     private static func partial(_ call: Call) throws(CQLError) -> ScalarFunction {
@@ -130,8 +126,6 @@ package enum MaskingFunctions {
         }
         return unit
     }
-
-    // MARK: Digests
 
     private static func hash(_ call: Call) throws(CQLError) -> ScalarFunction {
         let type: CQLType = try call.types("any, [text]", 1...2)[0]

@@ -35,8 +35,6 @@ package enum Number: Sendable {
 
     private static func bits(_ bytes: [UInt8]) -> UInt64 { bytes.reduce(UInt64(0)) { $0 << 8 | UInt64($1) } }
 
-    // MARK: Conversions
-
     package var doubleValue: Double {
         switch self {
         case .integer(let number): Double(number)
@@ -95,9 +93,6 @@ package enum Number: Sendable {
         }
     }
 
-    // MARK: Bytes
-
-    /// Encodes the number as a value of a type.
     package func bytes(of type: CQLType) throws(ArithmeticFailure) -> [UInt8] {
         switch type {
         case .float: return SelectorEvaluation.int(Int32(bitPattern: floatValue.bitPattern))

@@ -86,7 +86,7 @@ package final class UserFunction: Sendable {
         } catch { throw .invalid(message: error.description) }
     }
 
-    /// Runs the interpreter and charges its steps to the request, also if it fails. Reads yield by that count.
+    /// Runs the interpreter and charges its steps to the request, even on failure. Reads use the count to yield.
     func metered<Value>(
         _ bindings: borrowing Bindings, _ run: (JavaFunction, JavaCallContext, inout Int) throws(JavaFailure) -> Value
     ) throws(CQLError) -> Value {

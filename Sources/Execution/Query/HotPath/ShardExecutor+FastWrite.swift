@@ -79,8 +79,6 @@ extension ShardExecutor {
     }
 
     /// Returns nil if the write needs the general path.
-    ///
-    /// - Parameter given: the timestamp of the request.
     @inline(never)
     private func times(_ statement: FastStatement, _ token: Token, _ given: Int64) throws(CQLError) -> WriteTimes? {
         var timestamp: Int64 = given

@@ -22,6 +22,5 @@ package protocol RoleStatements: Sendable {
     func list(_ statement: Statement, by principal: Principal, keyspace: String?, _ schema: Schema) throws(CQLError)
         -> QueryResult?
 
-    /// Executes a statement that changes roles or permissions.
     func apply(_ statement: Statement, by principal: Principal, keyspace: String?) async throws -> QueryResult
 }

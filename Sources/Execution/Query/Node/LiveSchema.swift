@@ -83,7 +83,6 @@ package actor LiveSchema {
         return failure
     }
 
-    /// Whether storage still has dropped tables.
     package var hasDroppedTables: Bool { !droppedTableIDs.isEmpty }
 
     /// Updates the tables of keyspaces whose `durable_writes` has changed.

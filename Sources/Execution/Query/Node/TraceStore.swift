@@ -35,7 +35,6 @@ extension ShardExecutor {
         host.entropy.next() <= traceThreshold
     }
 
-    /// Starts tracing a request.
     package func makeTrace() -> RequestTrace {
         coordination.view.messages.makeTrace(identifiers.next())
     }

@@ -45,7 +45,7 @@ package enum WriteCondition: Sendable {
     case exists
     case columns([ColumnCondition])
 
-    /// Whether the statement names a non-static column.
+    /// Whether a condition names a non-static column.
     package var hasRegularColumns: Bool {
         guard case .columns(let conditions) = self else { return false }
         return conditions.contains { $0.column.kind != .static }

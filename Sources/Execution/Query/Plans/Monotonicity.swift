@@ -13,7 +13,7 @@ extension CompiledSelector {
     private static let monotonicOperators: Set<String> = ["_add", "_substract", "_multiply"]
     private static let integerTypesBySize: [CQLType] = [.tinyint, .smallint, .int, .bigint]
 
-    /// Whether rows in the order of the one column that this selector reads have their equal results next to each other.
+    /// Whether equal results are adjacent when rows are sorted by the one column that this selector reads.
     var keepsEqualValuesAdjacent: Bool {
         // Another representation of the same value is equal exactly when the value is.
         if case .call(let function, let arguments) = self, arguments.count == 1,

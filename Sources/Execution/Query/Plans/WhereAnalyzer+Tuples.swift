@@ -3,8 +3,6 @@ import DataModel
 
 /// Multi-column relations and token relations.
 extension WhereAnalyzer {
-    // MARK: Several columns
-
     mutating func addColumns(
         _ names: [String], _ relation: Relation, _ binder: inout TermBinder
     ) throws(CQLError) {

@@ -460,7 +460,6 @@ package struct WhereAnalyzer {
         return "SELECT"
     }
 
-    /// - Parameter known: the column's earlier restriction.
     static func restrictedTwiceError(_ column: CompiledColumn, _ known: KeyRestriction) -> CQLError {
         var word = "an Equal"
         if case .isIn = known { word = "a IN" }

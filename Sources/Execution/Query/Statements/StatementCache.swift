@@ -100,7 +100,6 @@ package struct StatementCache {
         return dropped
     }
 
-    /// Removes the statements for which `isWanted` returns false.
     package mutating func keepOnly(_ isWanted: (PreparedStatement) -> Bool) {
         var index: Int32 = oldest
         while index != StatementCache.none {

@@ -128,7 +128,6 @@ public struct RequestStatistics: Sendable {
         }
     }
 
-    /// Counts a statement as prepared or unprepared.
     @inline(__always)
     public mutating func recordStatement(isPrepared: Bool) {
         if isPrepared { preparedStatementCount &+= 1 } else { textStatementCount &+= 1 }

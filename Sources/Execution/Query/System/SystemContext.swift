@@ -8,13 +8,11 @@ package struct SystemContext: Sendable {
     package var schema: Schema
     package var local: LocalNodeDescription
     package var peers: [PeerDescription]
-    /// Names and values of settings.
     package var settings: [String: String]
     package var clients: [ClientDescription]
     package var sizeEstimates: [SizeEstimate]
     /// The rows of the live view that is being read.
     package var live: [NodeStateTables.Row] = []
-    /// The roles and permissions.
     package var access = AccessRules()
 
     package init(

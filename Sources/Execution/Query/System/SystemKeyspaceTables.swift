@@ -65,7 +65,6 @@ enum SystemKeyspaceTables {
 
     static let stored: [TableDefinition] = work + activity + ranges + legacy
 
-    /// Tables that record work in progress.
     private static let work: [TableDefinition] = {
         var batches = make(
             "batches", "batches awaiting replay", partition: [("id", .timeuuid)],

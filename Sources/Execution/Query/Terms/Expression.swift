@@ -21,7 +21,6 @@ package struct Bindings: Sendable {
     package var values: [TermValue]
     /// Microseconds since 1970.
     package var nowMicroseconds: Int64
-    /// Generates unique time UUIDs.
     package var timeUUIDs: TimeUUIDSource?
     var meter: WorkMeter = WorkMeter()
     /// The document of an INSERT JSON by column name, once it is parsed.

@@ -318,7 +318,7 @@ final class TransactionRun: @unchecked Sendable {
         }
     }
 
-    /// Uses the error codes of a lightweight transaction. Before protocol v5, only the message separates two cases.
+    /// Uses the error codes of a lightweight transaction. Before protocol v5, two cases differ only in their message.
     private func clientError(_ failure: CoordinationFailure) -> CQLError {
         let error: CQLError = executor.coordination.view.cqlError(failure)
         func message(_ type: WriteType) -> String {
