@@ -234,7 +234,8 @@ extension TableOptions {
             $0 != TableOptions.tombstoneGCName && !TableOptions.hiddenExtensionNames.contains($0)
         }.sorted()
         let extensionEntries: [String] = shownExtensions.map { key in
-            "\(StatementText.quoted(key)): 0x\((extensions[key] ?? []).hexadecimalText)"
+            let bytes: [UInt8] = extensions[key] ?? []
+            return "\(StatementText.quoted(key)): 0x\(bytes.span.bytes.hexadecimal)"
         }
         return [
             "additional_write_policy = \(StatementText.quoted(additionalWritePolicy))",
@@ -258,18 +259,5 @@ extension TableOptions {
             "speculative_retry = \(StatementText.quoted(speculativeRetry))",
         ] + (tombstoneGC.isEmpty ? [] : ["tombstone_gc = \(StatementText.map(tombstoneGC))"])
             + (transactionalMode == .off ? [] : ["transactional_mode = '\(transactionalMode.rawValue)'"])
-    }
-}
-
-extension [UInt8] {
-    /// Two lower-case digits for each byte.
-    fileprivate var hexadecimalText: String {
-        let digits = [Character]("0123456789abcdef")
-        var text = ""
-        for byte in self {
-            text.append(digits[Int(byte >> 4)])
-            text.append(digits[Int(byte & 15)])
-        }
-        return text
     }
 }

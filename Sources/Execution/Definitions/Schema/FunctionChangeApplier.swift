@@ -111,8 +111,7 @@ struct FunctionChangeApplier {
         if function.name.isEmpty || function.name.utf8.contains(where: "/[]".utf8.contains) {
             throw .invalid(message: "\(kind) name '\(function.name)' is invalid")
         }
-        guard let keyspace = schema.keyspaces[name] else { throw .invalid(message: "Keyspace '\(name)' doesn't exist") }
-        return keyspace
+        return try applier.existingKeyspace(name)
     }
 
     private func aggregate(

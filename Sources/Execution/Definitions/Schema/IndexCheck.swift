@@ -161,8 +161,7 @@ struct IndexCheck {
 
     private func checkAnalyzer(_ className: String) throws(CQLError) {
         let known: [String] = ["NonTokenizingAnalyzer", "StandardAnalyzer", "DelimiterAnalyzer", "NoOpAnalyzer"]
-        guard className.hasPrefix(IndexCheck.analyzerPackage),
-            let name = known.first(where: { className == IndexCheck.analyzerPackage + $0 })
+        guard let name = known.first(where: { className == IndexCheck.analyzerPackage + $0 })
         else { throw .configError(message: "Invalid analyzer class option specified [\(className)]") }
         guard isText || name == "NoOpAnalyzer" else {
             throw .configError(message: "\(name) does not support type \(type.cqlName)")

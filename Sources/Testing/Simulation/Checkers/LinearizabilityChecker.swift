@@ -71,9 +71,8 @@ package struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
     /// every state that earlier operations may have left. Earlier unknown operations stay, because they may still take
     /// effect.
     private func latestStart(_ history: History, from initial: Model.State) -> Counterexample {
-        let whole = Counterexample(before: [initial], history: history)
         let known: History = history.filter { !$0.isUnknown }.sorted { $0.invoked < $1.invoked }
-        var best: Counterexample = whole
+        var best: Counterexample = Counterexample(before: [initial], history: history)
         var lastReturn: Moment?
         for (index, operation) in known.enumerated() {
             if index > 0, let end = lastReturn, end < operation.invoked {

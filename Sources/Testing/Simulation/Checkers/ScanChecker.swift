@@ -75,17 +75,13 @@ package struct ScanChecker: Sendable {
                 if isKnown, !mayBeGone { requiredRows.insert(row) }
                 if !isGone { allowedRows.insert(row) }
             }
-            let changes: TableHistory = history.filter { operation in
-                if case .scan = operation.action { return false }
-                return true
-            }
-            if let found = checkScan(scan, requiredRows, allowedRows, changes, subject) { return found }
+            if let found = checkScan(scan, requiredRows, allowedRows, history, subject) { return found }
         }
         return nil
     }
 
     private func checkScan(
-        _ scan: Operation<TableAction, TableResult>, _ requiredRows: Set<Int>, _ allowedRows: Set<Int>, _ changes: TableHistory,
+        _ scan: Operation<TableAction, TableResult>, _ requiredRows: Set<Int>, _ allowedRows: Set<Int>, _ history: TableHistory,
         _ subject: String
     ) -> Violation? {
         switch scan.result {
@@ -109,7 +105,7 @@ package struct ScanChecker: Sendable {
             } else {
                 return nil
             }
-            let relevant: TableHistory = changes.filter { operation in
+            let relevant: TableHistory = history.filter { operation in
                 switch operation.action {
                 case .insert(let row), .delete(let row): row == wrongRows[0]
                 case .truncate: scan.returned.map { operation.invoked < $0 } ?? true

@@ -58,7 +58,7 @@ package struct FaultPlan: Sendable, Equatable {
         kinds = Array(kinds.prefix(2 + generator.below(3)))
         var events: [FaultEvent] = []
         for _ in 0..<(4 + generator.below(8)) {
-            let kind: Kind = kinds[generator.below(kinds.count)]
+            let kind: Kind = generator.pick(kinds)
             let duration: Int = 200 + generator.below(generator.oneIn(3) ? 6_000 : 2_000)
             let start: Int = generator.below(max(1, lengthMilliseconds - duration))
             events.append(

@@ -74,10 +74,9 @@ final class RingMover: @unchecked Sendable {
             spares.removeFirst()
             await join(spare)
         } else if draw == 9 {
-            let present: [Int] = cluster.present
-            await move(present[generator.below(present.count)])
+            await move(generator.pick(cluster.present))
         } else if !leaveCandidates.isEmpty {
-            let node: Int = leaveCandidates[generator.below(leaveCandidates.count)]
+            let node: Int = generator.pick(leaveCandidates)
             if shape.survivesLoss, generator.oneIn(3) { await remove(node) } else { await decommission(node) }
         }
     }
@@ -96,7 +95,7 @@ final class RingMover: @unchecked Sendable {
         let found: [Int] = cluster.present.filter {
             shape.locations[$0].datacenter == shape.locations[spare].datacenter
         }
-        return found.isEmpty ? nil : found[generator.below(found.count)]
+        return found.isEmpty ? nil : generator.pick(found)
     }
 
     private func join(_ node: Int) async {

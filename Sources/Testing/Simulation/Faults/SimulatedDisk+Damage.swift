@@ -14,7 +14,7 @@ extension SimulatedDisk {
         var candidates: [String] = files().filter { size(of: $0) > 0 }
         var descriptions: [String] = []
         for _ in 0..<(1 + generator.below(6)) where !candidates.isEmpty {
-            let path: String = candidates[generator.below(candidates.count)]
+            let path: String = generator.pick(candidates)
             let stem: Substring = SimulatedDisk.stem(path)
             candidates.removeAll { SimulatedDisk.stem($0) == stem }
             let offset: Int = generator.below(size(of: path))

@@ -236,7 +236,7 @@ package final class SimulationRun: @unchecked Sendable {
     private func work(_ client: WorkloadClient) async {
         while !isStopping {
             if !weightedWorkloads.isEmpty {
-                await weightedWorkloads[client.generator.below(weightedWorkloads.count)].act(client)
+                await client.generator.pick(weightedWorkloads).act(client)
             }
             // Only one client changes the schema.
             if let schema, client.number == 1, weightedWorkloads.isEmpty || client.generator.oneIn(12) {

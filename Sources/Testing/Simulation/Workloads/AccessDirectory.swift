@@ -37,10 +37,10 @@ struct AccessDirectory: Sendable {
     }
 
     mutating func next(_ generator: inout SeededGenerator) -> AccessStatement {
-        let user: String = AccessDirectory.users[generator.below(AccessDirectory.users.count)]
-        let group: String = AccessDirectory.groups[generator.below(AccessDirectory.groups.count)]
+        let user: String = generator.pick(AccessDirectory.users)
+        let group: String = generator.pick(AccessDirectory.groups)
         let role: String = generator.oneIn(2) ? user : group
-        let permission: AccessPermission = AccessDirectory.permissions[generator.below(AccessDirectory.permissions.count)]
+        let permission: AccessPermission = generator.pick(AccessDirectory.permissions)
         let draw: Int = generator.below(20)
         // Restore dropped and disabled roles quickly, or users would have nothing to do.
         if !holds(.exists(role)) { return create(role) }

@@ -33,11 +33,9 @@ package final class AccessWorkload: Workload, @unchecked Sendable {
     package func act(_ client: WorkloadClient) async {
         // A change waits for unresponsive nodes, so only some clients make changes, or all could block at once.
         if client.number % 2 == 1, client.generator.oneIn(4) { return await administer(client) }
-        let present: [Int] = cluster.present
-        let node: Int = present[client.generator.below(present.count)]
-        let user: String = AccessDirectory.users[client.generator.below(AccessDirectory.users.count)]
-        let permission: AccessPermission = AccessDirectory.permissions[
-            client.generator.below(AccessDirectory.permissions.count)]
+        let node: Int = client.generator.pick(cluster.present)
+        let user: String = client.generator.pick(AccessDirectory.users)
+        let permission: AccessPermission = client.generator.pick(AccessDirectory.permissions)
         let variant: Int = client.generator.below(5)
         if client.generator.oneIn(8) { logIn(user, at: node, client, keepsConnection: false) }
         if await sessions.use(permission, user, at: node, client, variant: variant) { return }

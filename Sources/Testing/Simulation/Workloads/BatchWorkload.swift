@@ -101,7 +101,7 @@ package final class BatchWorkload: Workload, @unchecked Sendable {
         batches.append(batch)
         let earlier: [Batch] = batches.dropLast().filter { $0.number / BatchWorkload.batchesPerEra == era }
         let removed: Batch? =
-            client.generator.oneIn(4) && !earlier.isEmpty ? earlier[client.generator.below(earlier.count)] : nil
+            client.generator.oneIn(4) && !earlier.isEmpty ? client.generator.pick(earlier) : nil
         // Ordered timestamps ensure that the deletion is newer than the earlier batch's rows.
         let timestamp: Int64 = timestamps.nextInOrder()
         let node: Int = client.nextNode()

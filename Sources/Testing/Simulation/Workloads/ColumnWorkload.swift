@@ -38,8 +38,7 @@ package final class ColumnWorkload: Workload, @unchecked Sendable {
 
     package func finalRead(_ client: WorkloadClient) async -> Bool {
         for key in 0..<keyCount {
-            let isSeen: Bool = await read(key, client)
-            if !isSeen { return false }
+            guard await read(key, client) else { return false }
         }
         return true
     }

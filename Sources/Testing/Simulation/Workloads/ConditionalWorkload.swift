@@ -52,8 +52,7 @@ package final class ConditionalWorkload: Workload, @unchecked Sendable {
 
     package func finalRead(_ client: WorkloadClient) async -> Bool {
         for key in recorder.keys {
-            let isDone: Bool = await perform(.read, on: key, client)
-            if !isDone { return false }
+            guard await perform(.read, on: key, client) else { return false }
         }
         return true
     }

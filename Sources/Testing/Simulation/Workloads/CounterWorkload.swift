@@ -31,8 +31,7 @@ package final class CounterWorkload: Workload, @unchecked Sendable {
 
     package func finalRead(_ client: WorkloadClient) async -> Bool {
         for key in recorder.keys {
-            let isDone: Bool = await perform(.read, on: key, client)
-            if !isDone { return false }
+            guard await perform(.read, on: key, client) else { return false }
         }
         return true
     }

@@ -51,8 +51,7 @@ package final class ExpiryWorkload: Workload, @unchecked Sendable {
 
     package func finalRead(_ client: WorkloadClient) async -> Bool {
         for key in recorder.keys {
-            let isSeen: Bool = await read(key, client)
-            if !isSeen { return false }
+            guard await read(key, client) else { return false }
         }
         return true
     }

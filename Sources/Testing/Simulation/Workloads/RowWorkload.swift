@@ -67,8 +67,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
 
     package func finalRead(_ client: WorkloadClient) async -> Bool {
         for partition in 0..<partitionCount {
-            let isSeen: Bool = await scan(partition, pageSize: nil, client)
-            if !isSeen { return false }
+            guard await scan(partition, pageSize: nil, client) else { return false }
         }
         return true
     }
@@ -76,8 +75,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     /// Reads every partition at ALL, so that read repair makes the replicas equal.
     package func repair(_ client: WorkloadClient) async -> Bool {
         for partition in 0..<partitionCount {
-            let isSeen: Bool = await scan(partition, pageSize: nil, client, level: .all)
-            if !isSeen { return false }
+            guard await scan(partition, pageSize: nil, client, level: .all) else { return false }
         }
         return true
     }

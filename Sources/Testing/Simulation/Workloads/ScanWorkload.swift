@@ -146,7 +146,7 @@ package final class ScanWorkload: Workload, @unchecked Sendable {
         if kind == .indexed {
             filter = [" WHERE v = 7", " WHERE v > 4", " WHERE v IN (7, 8) ALLOW FILTERING"][client.generator.below(3)]
         } else if kind == .searched {
-            filter = ScanWorkload.searches[client.generator.below(ScanWorkload.searches.count)]
+            filter = client.generator.pick(ScanWorkload.searches)
         } else {
             filter = client.generator.oneIn(4) ? " WHERE v >= 0 ALLOW FILTERING" : ""
         }
@@ -202,7 +202,7 @@ package final class ScanWorkload: Workload, @unchecked Sendable {
     private func pageSize(_ client: WorkloadClient) -> Int32? {
         let sizes: [Int32?] = [nil, 7, 20, 50, 100]
         // Use single-row pages only while there are few rows.
-        return rowCount < 40 && client.generator.oneIn(3) ? 1 : sizes[client.generator.below(sizes.count)]
+        return rowCount < 40 && client.generator.oneIn(3) ? 1 : client.generator.pick(sizes)
     }
 
     private func pages(

@@ -22,7 +22,6 @@ package final class SchemaWorkload: Workload, @unchecked Sendable {
     private var columnCount = 0
     /// Tables of other workloads, whose compaction options are changed occasionally.
     package var busyTables: [String] = []
-    private var found: [Violation] = []
     /// The schema that each node reports.
     private var reportedSchemas: [(node: Int, lines: [String])] = []
 
@@ -64,7 +63,7 @@ package final class SchemaWorkload: Workload, @unchecked Sendable {
     }
 
     package func violations() -> [Violation] {
-        var violations: [Violation] = found
+        var violations: [Violation] = []
         guard let first = reportedSchemas.first else { return violations }
         for (node, lines) in reportedSchemas where lines != first.lines {
             violations.append(
@@ -118,7 +117,7 @@ package final class SchemaWorkload: Workload, @unchecked Sendable {
     }
 
     private func alterCompaction(_ client: WorkloadClient) async {
-        let table: String = busyTables[client.generator.below(busyTables.count)]
+        let table: String = client.generator.pick(busyTables)
         let compaction: String = DrawnCompaction.map(&client.generator)
         _ = await send("ALTER TABLE \(table) WITH compaction = \(compaction)", to: client.nextNode(), client)
     }
@@ -134,7 +133,7 @@ package final class SchemaWorkload: Workload, @unchecked Sendable {
     private func send(_ text: String, to node: Int, _ client: WorkloadClient) async -> Attempt<QueryResult> {
         _ = clock.nextOperation()
         let answer = await client.send(text, [], QueryOptions(consistency: .quorum), to: node, isPrepared: false)
-        clock.note("schema at node \(node + 1): \(text): \(SchemaWorkload.summary(answer))")
+        clock.note("schema at node \(node + 1): \(text): \(answer.summary)")
         return answer
     }
 
@@ -144,14 +143,6 @@ package final class SchemaWorkload: Workload, @unchecked Sendable {
         case .refused: break
         case .unknown:
             tables[number, default: Table()].isUncertain = true
-        }
-    }
-
-    private static func summary(_ answer: Attempt<QueryResult>) -> String {
-        switch answer {
-        case .done: "done"
-        case .refused(let reason): "refused: \(reason)"
-        case .unknown(let reason): "unknown: \(reason)"
         }
     }
 }

@@ -98,13 +98,3 @@ package final class TimeWorkload: Workload, @unchecked Sendable {
         pairs.append((key, WritePair(first, second, isSeen: value == expected)))
     }
 }
-
-extension Attempt {
-    fileprivate var summary: String {
-        switch self {
-        case .done: "done"
-        case .refused(let reason): "refused: \(reason)"
-        case .unknown(let reason): "unknown: \(reason)"
-        }
-    }
-}

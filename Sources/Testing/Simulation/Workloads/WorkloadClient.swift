@@ -9,6 +9,14 @@ package enum Attempt<Value: Sendable>: Sendable {
     case refused(String)
     /// The request may have taken effect, may do so later, or may never do so.
     case unknown(String)
+
+    var summary: String {
+        switch self {
+        case .done: "done"
+        case .refused(let reason): "refused: \(reason)"
+        case .unknown(let reason): "unknown: \(reason)"
+        }
+    }
 }
 
 /// One client of a workload: its random generator and its lazily opened connections to nodes.
@@ -40,7 +48,7 @@ package final class WorkloadClient: @unchecked Sendable {
     /// Returns the next coordinator: usually the last one, to reuse its connection, or a random one after a failure.
     func nextNode() -> Int {
         let present: [Int] = cluster.present
-        if failureCount > 0 || generator.oneIn(4) { preferredNode = present[generator.below(present.count)] }
+        if failureCount > 0 || generator.oneIn(4) { preferredNode = generator.pick(present) }
         return preferredNode
     }
 
@@ -48,7 +56,7 @@ package final class WorkloadClient: @unchecked Sendable {
     func nextNode(in nodes: [Int]) -> Int {
         let node: Int = nextNode()
         let nodes: [Int] = nodes.filter(cluster.present.contains)
-        return nodes.contains(node) || nodes.isEmpty ? node : nodes[generator.below(nodes.count)]
+        return nodes.contains(node) || nodes.isEmpty ? node : generator.pick(nodes)
     }
 
     /// Sends a logged batch to a node.
@@ -143,7 +151,7 @@ package final class WorkloadClient: @unchecked Sendable {
 
     private func prepare(_ text: String, _ connection: CQLConnection, _ node: Int) async throws -> PreparedStatement {
         if let statement = statements[node]?[text] { return statement }
-        let connection = try await connection.prepare(text)
+        let statement = try await connection.prepare(text)
         statements[node, default: [:]][text] = statement
         return statement
     }

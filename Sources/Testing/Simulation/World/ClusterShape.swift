@@ -78,7 +78,7 @@ package struct ClusterShape: Sendable, Equatable {
         layout: Layout? = nil
     ) -> ClusterShape {
         let weightedLayouts: [Layout] = [.plain, .plain, .plain, .plain, .single, .single, .many, .datacenters, .datacenters]
-        var chosen: Layout = weightedLayouts[generator.below(weightedLayouts.count)]
+        var chosen: Layout = generator.pick(weightedLayouts)
         let (extraRackCount, extraNodeCount) = (generator.below(3), generator.below(2))
         if let layout { chosen = layout }
         if chosen == .datacenters, isFixed, nodeCount < 4 { chosen = .plain }

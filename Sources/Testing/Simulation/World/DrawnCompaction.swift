@@ -13,12 +13,12 @@ enum DrawnCompaction {
 
     /// Returns random options in the syntax of the `default_compaction` setting.
     static func setting(_ generator: inout SeededGenerator) -> String {
-        options[generator.below(options.count)].joined(separator: "; ")
+        generator.pick(options).joined(separator: "; ")
     }
 
     /// Returns random options as a CQL map literal.
     static func map(_ generator: inout SeededGenerator) -> String {
-        let strategyAndOptions: [String] = options[generator.below(options.count)]
+        let strategyAndOptions: [String] = generator.pick(options)
         let entries: [String] = ["class=" + strategyAndOptions[0]] + strategyAndOptions.dropFirst()
         let pairs: [String] = entries.map { entry in
             "'" + entry.split(separator: "=").joined(separator: "': '") + "'"
