@@ -84,7 +84,7 @@ package final class ContinuousRepair: Sendable {
     /// The retry delay for a range that failed.
     private static let retrySeconds: Int64 = 60
     /// The delay before repairing a range again in which writes were missed during its repair.
-    private static let markSeconds: Int64 = 10
+    private static let missedRetrySeconds: Int64 = 10
 
     private let services: Services
     private let startedAtSeconds: Int64
@@ -195,17 +195,17 @@ package final class ContinuousRepair: Sendable {
     /// The ranges that are due, least recently verified first. They are cached, because many tables make too many
     /// ranges to scan on every tick.
     private struct Round {
-        private static let lifeNanoseconds: UInt64 = 60_000_000_000
+        private static let lifetimeNanoseconds: UInt64 = 60_000_000_000
         static let limit = 256
 
         var topology: Topology?
         var createdAtNanoseconds: UInt64 = 0
         var candidateCount = 0
-        var isCutShort = false
+        var isTruncated = false
         var oldest: [RepairSchedule.Candidate] = []
 
-        func isFresh(_ present: Topology, _ now: UInt64) -> Bool {
-            topology === present && now &- createdAtNanoseconds < Round.lifeNanoseconds && !(oldest.isEmpty && isCutShort)
+        func isFresh(_ current: Topology, _ now: UInt64) -> Bool {
+            topology === current && now &- createdAtNanoseconds < Round.lifetimeNanoseconds && !(oldest.isEmpty && isTruncated)
         }
 
         mutating func refresh(_ isPossible: (RepairTarget) -> Bool) {
@@ -240,7 +240,7 @@ package final class ContinuousRepair: Sendable {
             left.isPossible != right.isPossible ? left.isPossible : schedule.rank(of: left) < schedule.rank(of: right)
         }
         if round.oldest.count > Round.limit {
-            round.isCutShort = true
+            round.isTruncated = true
             round.oldest.removeLast(round.oldest.count - Round.limit)
         }
         return round
@@ -337,7 +337,7 @@ package final class ContinuousRepair: Sendable {
                 if cut == nil {
                     shared.notBefore[key] = now + ContinuousRepair.retrySeconds
                 } else {
-                    shared.notBefore[key] = isStillMissed ? now + ContinuousRepair.markSeconds : nil
+                    shared.notBefore[key] = isStillMissed ? now + ContinuousRepair.missedRetrySeconds : nil
                 }
             }
         }

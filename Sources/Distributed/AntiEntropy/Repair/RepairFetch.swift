@@ -26,7 +26,7 @@ struct RepairFetch: Sendable {
         guard let first = request.entries.first, first.unitCount == 1 else { return [] }
         let body: [UInt8] = FetchRequest(table: request.table, entries: [first]).encoded()
         for _ in 0..<RepairFetch.attemptLimit {
-            if let answer = try await parts(of: body) { return answer }
+            if let response = try await parts(of: body) { return response }
         }
         throw MessageFailure.refused(
             node, code: RepairReplica.failureCode, reason: "A very large row keeps changing while it is fetched")
@@ -34,26 +34,26 @@ struct RepairFetch: Sendable {
 
     /// Fetches a response in parts. Returns nil if the row changed between them.
     private func parts(of body: [UInt8]) async throws -> [UInt8]? {
-        var answer: [UInt8] = []
+        var response: [UInt8] = []
         while true {
             var writer = ByteWriter(capacity: 8 + body.count)
-            writer.write(UInt64(answer.count))
+            writer.write(UInt64(response.count))
             writer.write(body)
             let part: [UInt8] = try await messenger.request(
                 .repairFetchPart, writer.array(), to: node, timeout: timeout)
             let (byteCount, checksum): (UInt64, UInt32) = try RepairFetch.head(of: part)
-            answer += part[12...]
-            guard UInt64(answer.count) >= byteCount || part.count == 12 else { continue }
-            return UInt64(answer.count) == byteCount && RepairFetch.checksum(answer) == checksum ? answer : nil
+            response += part[12...]
+            guard UInt64(response.count) >= byteCount || part.count == 12 else { continue }
+            return UInt64(response.count) == byteCount && RepairFetch.checksum(response) == checksum ? response : nil
         }
     }
 
     /// Encodes the part of a response that starts at `offset`.
-    static func part(of answer: [UInt8], at offset: UInt64, byteLimit: Int) -> [UInt8] {
+    static func part(of response: [UInt8], at offset: UInt64, byteLimit: Int) -> [UInt8] {
         var writer = ByteWriter(capacity: 12)
-        writer.write(UInt64(answer.count))
-        writer.write(checksum(answer))
-        return writer.array() + answer.dropFirst(Int(clamping: offset)).prefix(byteLimit)
+        writer.write(UInt64(response.count))
+        writer.write(checksum(response))
+        return writer.array() + response.dropFirst(Int(clamping: offset)).prefix(byteLimit)
     }
 
     private static func head(of part: [UInt8]) throws(DecodingError) -> (byteCount: UInt64, checksum: UInt32) {

@@ -17,7 +17,7 @@ package final class RepairFlushTimes: Sendable {
     }
 
     /// A cut expires quickly, because later writes are not compared.
-    private static let lifeNanoseconds: UInt64 = 10_000_000_000
+    private static let lifetimeNanoseconds: UInt64 = 10_000_000_000
 
     private let cuts = Mutex<[Key: Cut]>([:])
 
@@ -28,7 +28,7 @@ package final class RepairFlushTimes: Sendable {
             var oldest = Int64.max
             for node in replicas {
                 guard let cut = cuts[Key(table: table, node: node)],
-                    now &- cut.atNanoseconds < RepairFlushTimes.lifeNanoseconds
+                    now &- cut.atNanoseconds < RepairFlushTimes.lifetimeNanoseconds
                 else { return nil }
                 oldest = min(oldest, cut.seconds)
             }
@@ -43,7 +43,7 @@ package final class RepairFlushTimes: Sendable {
     ///   - now: the monotonic time at the same moment.
     func note(_ table: UUID, _ replicas: [NodeID], asOfSeconds seconds: Int64, atNanoseconds now: UInt64) {
         cuts.withLock { cuts in
-            cuts = cuts.filter { now &- $0.value.atNanoseconds < RepairFlushTimes.lifeNanoseconds }
+            cuts = cuts.filter { now &- $0.value.atNanoseconds < RepairFlushTimes.lifetimeNanoseconds }
             for node in replicas { cuts[Key(table: table, node: node)] = Cut(seconds: seconds, atNanoseconds: now) }
         }
     }

@@ -303,10 +303,10 @@ package struct RepairMark: Hashable, Sendable {
     /// Clamps the mark to a replica's clock. A coordinator whose clock is ahead must not vouch for future deletes.
     package func bounded(nowSeconds: Int64) -> RepairMark {
         guard cutSeconds > nowSeconds else { return self }
-        let (ahead, isAbsurd) = cutSeconds.subtractingReportingOverflow(nowSeconds)
-        let (watermark, isBelow) = watermarkSeconds.subtractingReportingOverflow(ahead)
+        let (skewSeconds, skewOverflows) = cutSeconds.subtractingReportingOverflow(nowSeconds)
+        let (watermark, watermarkOverflows) = watermarkSeconds.subtractingReportingOverflow(skewSeconds)
         return RepairMark(
-            scope: scope, watermarkSeconds: isAbsurd || isBelow ? TokenTimeMap.never : watermark,
+            scope: scope, watermarkSeconds: skewOverflows || watermarkOverflows ? TokenTimeMap.never : watermark,
             cutSeconds: nowSeconds, owners: owners, isFinal: isFinal, session: session)
     }
 }

@@ -41,7 +41,7 @@ package final class RepairReplica: Sendable {
     private let isReplica: @Sendable (UUID, ClosedRange<Token>) -> Bool
     private let host: Host
     private let fragmentByteLimit: Int
-    private let open = OpenRepairs()
+    private let openRepairs = OpenRepairs()
 
     /// - Parameters:
     ///   - fragmentByteLimit: larger fragments are fetched in parts. It is well below the message size limit.
@@ -128,15 +128,15 @@ package final class RepairReplica: Sendable {
     private func requireCurrent(_ table: UUID, _ token: Token, from coordinator: NodeID) throws(Refusal) {
         let tokens: ClosedRange<Token> = token...token
         try requireReplica(table, tokens)
-        let present: Set<NodeID> = owners(table, tokens) ?? []
+        let currentOwners: Set<NodeID> = owners(table, tokens) ?? []
         // No watermark advances while an owner is paused.
-        if present.contains(coordinator) { return }
+        if currentOwners.contains(coordinator) { return }
         let now: Int64 = host.time.wallSeconds
         // A node that has become the only replica purges without repairs.
         let watermark: Int64 =
-            present.count == 1 ? now : watermarks.highestWatermark(table: table, token: token, nowSeconds: now)
+            currentOwners.count == 1 ? now : watermarks.highestWatermark(table: table, token: token, nowSeconds: now)
         // A repair that is not open started before a restart, and there is no record of what was purged since.
-        let start: Int64? = open.latestStartSeconds(at: token, in: table, of: coordinator)
+        let start: Int64? = openRepairs.latestStartSeconds(at: token, in: table, of: coordinator)
         if let start, start >= watermark { return }
         guard start ?? .min < purgedBefore(table) else { return }
         throw Refusal(
@@ -154,14 +154,14 @@ package final class RepairReplica: Sendable {
         let repair = OpenRepairs.Repair(
             holdGeneration: watermarks.holds.generation(of: scope.table, nowSeconds: host.time.wallSeconds),
             startedAtNanoseconds: host.time.monotonicNanoseconds, startedAtSeconds: host.time.wallSeconds)
-        if !request.isPreview { open.begin(scope, of: coordinator, session: request.session, repair) }
+        if !request.isPreview { openRepairs.begin(scope, of: coordinator, session: request.session, repair) }
         switch request.extent {
         case .nothing: break
         case .range: try await flush(scope.table, scope.tokens)
         case .table: try await flush(scope.table, .minimum ... .maximum)
         }
-        var answer = RepairMessage.Cut(partitionCount: 0, depth: nil)
-        answer.watermarkSeconds = watermarks.watermark(table: scope.table, tokens: scope.tokens)
+        var response = RepairMessage.Cut(partitionCount: 0, depth: nil)
+        response.watermarkSeconds = watermarks.watermark(table: scope.table, tokens: scope.tokens)
         for shard in node.shards.indices {
             let found: (Int, UInt8?) = try await node.run(on: shard) { shard in
                 let table: TableStore = try RepairReplica.table(scope.table, shard)
@@ -171,10 +171,10 @@ package final class RepairReplica: Sendable {
                 let leaf: ClosedRange<Token>? = table.knownLeaf(at: Token(ordinal: middle))
                 return (table.statistics.estimatedPartitionCount, leaf.flatMap { LeafGrid.depth(ofPart: $0) })
             }
-            answer.partitionCount &+= UInt64(clamping: found.0)
-            answer.depth = answer.depth ?? found.1
+            response.partitionCount &+= UInt64(clamping: found.0)
+            response.depth = response.depth ?? found.1
         }
-        return answer.encoded()
+        return response.encoded()
     }
 
     /// Flushes a table if its memtables have any data in the range.
@@ -195,8 +195,8 @@ package final class RepairReplica: Sendable {
         guard let first = all.first, let last = all.last else { return HashedLeaves().encoded() }
         let limit = UInt64(RepairReplica.hashTimeSlice / .nanoseconds(1))
         let deadline: UInt64 = host.time.monotonicNanoseconds &+ limit
-        var answer = HashedLeaves()
-        answer.hashes = Array(repeating: .empty, count: all.count)
+        var response = HashedLeaves()
+        response.hashes = Array(repeating: .empty, count: all.count)
         var doneCount: Int = all.count
         let range = PartitionRange(first.lowerBound...last.upperBound)
         for index in range.shards(node.slices) {
@@ -208,22 +208,22 @@ package final class RepairReplica: Sendable {
                 try await RepairReplica.table(request.scope.table, shard).hash(
                     requestedLeaves, request.frame, request.mode, deadline: deadline)
             }
-            for (offset, hash) in part.hashes.enumerated() { answer.hashes[start + offset].add(hash) }
-            answer.knownCount += part.knownCount
-            answer.wrongCount += part.wrongCount
-            answer.readByteCount += part.readByteCount
+            for (offset, hash) in part.hashes.enumerated() { response.hashes[start + offset].add(hash) }
+            response.knownCount += part.knownCount
+            response.wrongCount += part.wrongCount
+            response.readByteCount += part.readByteCount
             doneCount = min(doneCount, start + part.hashes.count)
             // Stop at a partial result: the leaves of later shards would leave a gap in the response.
             if part.hashes.count < requestedLeaves.count { break }
         }
-        answer.hashes.removeLast(all.count - doneCount)
-        return answer.encoded()
+        response.hashes.removeLast(all.count - doneCount)
+        return response.encoded()
     }
 
     private func units(_ body: [UInt8], _ coordinator: NodeID) async throws -> [UInt8] {
         let request = try RowHashesRequest(decoding: body.span.bytes)
         try requireIntact(request.scope.table, request.scope.tokens)
-        open.noteRows(in: request.scope, of: coordinator)
+        openRepairs.noteRows(in: request.scope, of: coordinator)
         let command: ReadCommand = request.command
         let writer = RowHashPageWriter(request.frame, after: request.mark)
         for index in command.partitions.shards(node.slices) {
@@ -235,9 +235,9 @@ package final class RepairReplica: Sendable {
             }
             if writer.isFull { break }
         }
-        var answer = ByteWriter(capacity: 4_096)
-        writer.page().write(to: &answer)
-        return answer.array()
+        var response = ByteWriter(capacity: 4_096)
+        writer.page().write(to: &response)
+        return response.array()
     }
 
     // MARK: Exchanging
@@ -245,18 +245,18 @@ package final class RepairReplica: Sendable {
     /// Responds with one fragment per entry, up to the size limit.
     private func fetch(_ body: [UInt8]) async throws -> [UInt8] {
         let request = try FetchRequest(decoding: body.span.bytes)
-        var answer = ByteWriter(capacity: 4_096)
+        var response = ByteWriter(capacity: 4_096)
         // Read the truncation first, so that all fetched data postdates it.
-        answer.write(node.truncations?.finished(request.table) ?? 0)
+        response.write(node.truncations?.finished(request.table) ?? 0)
         for (index, entry) in request.entries.enumerated() {
             guard let fragment = try await fragment(of: entry, in: request.table, byteLimit: fragmentByteLimit) else {
                 if index > 0 { break }
                 throw Refusal(code: RepairReplica.tooLargeCode, reason: "The rows are too large for one message")
             }
-            Fragments.write(fragment, to: &answer)
-            if answer.count >= Fragments.byteLimit { break }
+            Fragments.write(fragment, to: &response)
+            if response.count >= Fragments.byteLimit { break }
         }
-        return answer.array()
+        return response.array()
     }
 
     /// Responds with one part of the fetch response for a single unit. The unit is read again for each part.
@@ -265,13 +265,13 @@ package final class RepairReplica: Sendable {
         let offset: UInt64 = try reader.readUInt64()
         let rest: [UInt8] = try reader.readArray(reader.remaining)
         let request = try FetchRequest(decoding: rest.span.bytes)
-        var answer = ByteWriter(capacity: 4_096)
-        answer.write(node.truncations?.finished(request.table) ?? 0)
+        var response = ByteWriter(capacity: 4_096)
+        response.write(node.truncations?.finished(request.table) ?? 0)
         guard let entry = request.entries.first, entry.unitCount == 1,
             let fragment = try await fragment(of: entry, in: request.table, byteLimit: Int(UInt32.max))
         else { throw DecodingError.invalid(offset: 0, what: "a partial fetch must name exactly one row or header") }
-        Fragments.write(fragment, to: &answer)
-        return RepairFetch.part(of: answer.array(), at: offset, byteLimit: fragmentByteLimit)
+        Fragments.write(fragment, to: &response)
+        return RepairFetch.part(of: response.array(), at: offset, byteLimit: fragmentByteLimit)
     }
 
     /// Returns nil if the fragment exceeds `byteLimit`.
@@ -329,7 +329,7 @@ package final class RepairReplica: Sendable {
         let request: RepairMark = try RepairMark(decoding: body.span.bytes)
         let mark: RepairMark = request.bounded(nowSeconds: host.time.wallSeconds)
         let scope: RepairScope = mark.scope
-        guard let repair = open.repair(scope, of: coordinator, session: mark.session) else { return .cannotVouch }
+        guard let repair = openRepairs.repair(scope, of: coordinator, session: mark.session) else { return .cannotVouch }
         // The coordinator would record this watermark, and so vouch for deletions that came after the cut.
         if request.watermarkSeconds > repair.startedAtSeconds + RepairWatermarks.skewSeconds { return .cannotVouch }
         if !mark.isFinal, repair.hasComparedRows {
@@ -348,7 +348,7 @@ package final class RepairReplica: Sendable {
         }
         guard owners(scope.table, scope.tokens) == Set(mark.owners) else { return .otherOwners }
         guard mark.isFinal else { return .agreed }
-        open.end(scope, of: coordinator, session: mark.session)
+        openRepairs.end(scope, of: coordinator, session: mark.session)
         let former: Int64 = watermarks.watermark(table: scope.table, tokens: scope.tokens)
         watermarks.note(scope.table, scope.tokens, repairedAtSeconds: mark.watermarkSeconds)
         watermarks.noteCut(scope.table, scope.tokens, atSeconds: mark.cutSeconds)

@@ -112,11 +112,11 @@ package final class RepairSession {
             let leaves: [ClosedRange<Token>] = LeafGrid(tokens: pending, depth: depth)
                 .leaves(limit: RepairReplica.leafLimit)
             guard let last = leaves.last else { break }
-            let answers: [HashedLeaves] = try await hash(pending.lowerBound...last.upperBound, depth)
-            let doneCount: Int = min(leaves.count, answers.map(\.hashes.count).min() ?? 0)
+            let responses: [HashedLeaves] = try await hash(pending.lowerBound...last.upperBound, depth)
+            let doneCount: Int = min(leaves.count, responses.map(\.hashes.count).min() ?? 0)
             guard doneCount > 0 else { throw .participant(target.replicas[0], reason: "It returned no hashes") }
-            count(answers, doneCount)
-            let hashes: [[LeafHash]] = answers.map { Array($0.hashes.prefix(doneCount)) }
+            count(responses, doneCount)
+            let hashes: [[LeafHash]] = responses.map { Array($0.hashes.prefix(doneCount)) }
             for run in LeafComparison.differences(hashes) {
                 try await compare(leaves[run.lowerBound].lowerBound...leaves[run.upperBound - 1].upperBound)
             }
@@ -168,14 +168,14 @@ package final class RepairSession {
     private func hash(_ tokens: ClosedRange<Token>, _ depth: UInt8) async throws(RepairFailure) -> [HashedLeaves] {
         let scope = RepairScope(table: target.table.id, tokens: tokens)
         let body: [UInt8] = LeavesRequest(scope: scope, depth: depth, frame: frame, mode: strategy.mode).encoded()
-        var answers: [HashedLeaves?] = target.replicas.map { _ in nil }
+        var responses: [HashedLeaves?] = target.replicas.map { _ in nil }
         for group in hashGroups {
             let found = try await requestAll(.repairLeaves, group, body) { (bytes) throws(DecodingError) in
                 try HashedLeaves(decoding: bytes.span.bytes)
             }
-            for (index, answer) in zip(group, found) { answers[index] = answer }
+            for (index, response) in zip(group, found) { responses[index] = response }
         }
-        return answers.compactMap { $0 }
+        return responses.compactMap { $0 }
     }
 
     private var allReplicas: [Int] { Array(target.replicas.indices) }
@@ -197,15 +197,15 @@ package final class RepairSession {
         }
     }
 
-    private func count(_ answers: [HashedLeaves], _ doneCount: Int) {
+    private func count(_ responses: [HashedLeaves], _ doneCount: Int) {
         var counts = RepairCounts()
         for index in 0..<doneCount {
-            let largest: UInt64 = answers.map { $0.hashes[index].unitCount }.max() ?? 0
+            let largest: UInt64 = responses.map { $0.hashes[index].unitCount }.max() ?? 0
             RepairCounts.add(Int(clamping: largest), to: &counts.rowsCompared)
         }
-        for answer in answers {
-            RepairCounts.add(answer.readByteCount, to: &counts.bytesRead)
-            RepairCounts.add(answer.wrongCount, to: &counts.wrongLeaves)
+        for response in responses {
+            RepairCounts.add(response.readByteCount, to: &counts.bytesRead)
+            RepairCounts.add(response.wrongCount, to: &counts.wrongLeaves)
         }
         progress(counts, 0)
     }
@@ -262,19 +262,19 @@ package final class RepairSession {
             } decode: { (bytes) throws(DecodingError) in
                 bytes.isEmpty ? nil : try Fragments.fetched(bytes)
             }
-            let answers: [[[UInt8]]] = found.map { $0?.fragments ?? [] }
-            if let silent = answers.firstIndex(where: \.isEmpty) {
+            let responses: [[[UInt8]]] = found.map { $0?.fragments ?? [] }
+            if let emptyIndex = responses.firstIndex(where: \.isEmpty) {
                 guard first.unitCount > 1 else {
-                    throw .participant(target.replicas[silent], reason: "It returned no data")
+                    throw .participant(target.replicas[emptyIndex], reason: "It returned no data")
                 }
                 rest = (first.units + Array(rest.dropFirst()))[...]
                 continue
             }
-            for (index, answer) in found.enumerated() {
-                truncations[index] = min(answer?.truncation ?? .max, truncations[index] ?? .max)
+            for (index, response) in found.enumerated() {
+                truncations[index] = min(response?.truncation ?? .max, truncations[index] ?? .max)
             }
-            let doneCount: Int = min(request.entries.count, answers.map(\.count).min() ?? 0)
-            for index in 0..<doneCount { try merge(answers.map { $0[index] }) }
+            let doneCount: Int = min(request.entries.count, responses.map(\.count).min() ?? 0)
+            for index in 0..<doneCount { try merge(responses.map { $0[index] }) }
             rest = rest.dropFirst(doneCount)
             if outgoingByteCount >= Fragments.byteLimit { try await send() }
         }
@@ -305,11 +305,11 @@ package final class RepairSession {
 
     private func send() async throws(RepairFailure) {
         let span = TruncationSpan(Array(truncations.values))
-        let late: Set<Int> = Set(truncations.filter { $0.value < span.newest }.keys)
+        let lagging: Set<Int> = Set(truncations.filter { $0.value < span.newest }.keys)
         truncations = [:]
         guard outgoingByteCount > 0 || span.isMixed else { return }
         for index in allReplicas {
-            if outgoing[index].isEmpty, late.contains(index) {
+            if outgoing[index].isEmpty, lagging.contains(index) {
                 // An empty apply notifies the replica of the truncation that it has missed.
                 let body: [UInt8] = Fragments.apply([], of: span, to: target.table.id)
                 _ = try await requestAll(.repairApply, [index], body) { (_) throws(DecodingError) in }
@@ -347,9 +347,9 @@ package final class RepairSession {
         // A stream source knows of a ring change before it streams. So once all replicas agree, everything that this
         // repair has written is in place before any new owner streams from them.
         for attempt in 1...RepairSession.markAttemptLimit {
-            let answers: [RepairReplica.MarkResponse] = try await send(mark)
-            if answers.allSatisfy({ $0 == .agreed }) { break }
-            guard !answers.contains(.cannotVouch), attempt < RepairSession.markAttemptLimit else { return false }
+            let responses: [RepairReplica.MarkResponse] = try await send(mark)
+            if responses.allSatisfy({ $0 == .agreed }) { break }
+            guard !responses.contains(.cannotVouch), attempt < RepairSession.markAttemptLimit else { return false }
             do throws(CancellationError) { try await host.time.sleep(for: RepairSession.markRetryDelay) } catch {
                 throw .cancelled
             }
@@ -367,9 +367,9 @@ package final class RepairSession {
     // MARK: Requests
 
     /// Sends the same request to several replicas concurrently, and returns their responses in the same order.
-    private func requestAll<Answer: Sendable>(
-        _ verb: Verb, _ indexes: [Int], _ body: [UInt8], _ decode: ([UInt8]) throws(DecodingError) -> Answer
-    ) async throws(RepairFailure) -> [Answer] {
+    private func requestAll<Response: Sendable>(
+        _ verb: Verb, _ indexes: [Int], _ body: [UInt8], _ decode: ([UInt8]) throws(DecodingError) -> Response
+    ) async throws(RepairFailure) -> [Response] {
         let messenger: any Messenger = self.messenger
         return try await requestAll(
             indexes,
@@ -377,25 +377,25 @@ package final class RepairSession {
             decode: decode)
     }
 
-    private func requestAll<Answer: Sendable>(
+    private func requestAll<Response: Sendable>(
         _ indexes: [Int], request: @escaping @Sendable (NodeID) async throws -> [UInt8],
-        decode: ([UInt8]) throws(DecodingError) -> Answer
-    ) async throws(RepairFailure) -> [Answer] {
+        decode: ([UInt8]) throws(DecodingError) -> Response
+    ) async throws(RepairFailure) -> [Response] {
         if cancellation.isCancelled || Task.isCancelled { throw .cancelled }
         let nodes: [NodeID] = indexes.map { target.replicas[$0] }
         let requests = RequestFanOut<NodeID, [UInt8]>("repair", to: nodes, on: loop, of: host, request)
-        var answers: [Answer] = []
+        var responses: [Response] = []
         var failure: RepairFailure?
         for (node, result) in zip(nodes, await requests.results()) {
             do {
-                answers.append(try decode(try result.get()))
+                responses.append(try decode(try result.get()))
             } catch {
                 failure = failure ?? .participant(node, reason: RepairSession.describe(error))
             }
         }
         if cancellation.isCancelled { throw .cancelled }
         if let failure { throw failure }
-        return answers
+        return responses
     }
 
     private static func describe(_ error: any Error) -> String {

@@ -8,7 +8,7 @@ package import Primitives
 /// The driver of a change polls it. The first request starts the work, every response reports the progress, and a
 /// request after a failure restarts the work for the missing ranges.
 package actor IncomingRangeStreams {
-    private struct Reception {
+    private struct FetchState {
         /// The fetched ranges, by replication strategy. Keyspace names would not work as keys, because a keyspace may
         /// be dropped and recreated with another replication in the meantime.
         var held: [ReplicationStrategy: TokenRanges] = [:]
@@ -31,7 +31,7 @@ package actor IncomingRangeStreams {
     private let isAlive: @Sendable (NodeID) -> Bool
     private let discard: @Sendable ([String: TokenRanges], _ change: UUID) async throws -> Void
     private let recordCleared: @Sendable (_ change: UUID) async throws -> Void
-    private var receptions: [UUID: Reception] = [:]
+    private var fetches: [UUID: FetchState] = [:]
 
     private static let retryNanoseconds: UInt64 = 2_000_000_000
     /// How long a dead node's successor waits for a replica of its datacenter, which may only be restarting, before it
@@ -64,18 +64,18 @@ package actor IncomingRangeStreams {
         if change.uncleared.contains(local) { return clear(for: changePlan) }
         let groups: [ChangePlan.Group] = changePlan.groups
         let now: UInt64 = host.time.monotonicNanoseconds
-        var reception: Reception = receptions[id] ?? Reception()
-        reception.bypassed.formUnion(down)
-        let waited: UInt64 = now &- (reception.waitingSinceNanoseconds ?? now)
+        var fetch: FetchState = fetches[id] ?? FetchState()
+        fetch.bypassed.formUnion(down)
+        let waited: UInt64 = now &- (fetch.waitingSinceNanoseconds ?? now)
         func sources() -> RangeSources {
             RangeSources(
-                changePlan, for: local, held: reception.held,
+                changePlan, for: local, held: fetch.held,
                 allowsRemoteSources: waited >= IncomingRangeStreams.localSourceTimeoutNanoseconds)
         }
         var plan: RangeSources = sources()
         if plan.free.contains(where: { !$0.isEmpty }) {
             for (group, free) in zip(groups, plan.free) {
-                reception.held[group.strategy] = (reception.held[group.strategy] ?? TokenRanges.none).union(free)
+                fetch.held[group.strategy] = (fetch.held[group.strategy] ?? TokenRanges.none).union(free)
             }
             plan = sources()
         }
@@ -83,7 +83,7 @@ package actor IncomingRangeStreams {
         var needed = TokenRanges.none
         for (group, ranges) in zip(groups, plan.needed) {
             needed = needed.union(ranges)
-            missing = missing.union(ranges.subtracting(reception.held[group.strategy] ?? TokenRanges.none))
+            missing = missing.union(ranges.subtracting(fetch.held[group.strategy] ?? TokenRanges.none))
         }
         #if PLANTS
         // Injected bug: report the ranges as fetched without fetching them.
@@ -92,27 +92,27 @@ package actor IncomingRangeStreams {
             return RangeFetchStatus(state: .done, held: needed, waitReason: "")
         }
         #endif
-        if !plan.missing.isEmpty { reception.waitingSinceNanoseconds = reception.waitingSinceNanoseconds ?? now }
-        if reception.work == nil, !plan.parts.isEmpty, now >= reception.retryAtNanoseconds {
-            reception.waitReason = ""
+        if !plan.missing.isEmpty { fetch.waitingSinceNanoseconds = fetch.waitingSinceNanoseconds ?? now }
+        if fetch.work == nil, !plan.parts.isEmpty, now >= fetch.retryAtNanoseconds {
+            fetch.waitReason = ""
             // Before format 5, nodes are not asked to clear ranges before a change begins.
             let isUncleared: Bool = metadata.formats < .replicationChanges && change.memberState != .joining
-            reception.work = begin(
+            fetch.work = begin(
                 RangePull(id: id, title: change.title(at: local), parts: plan.parts),
-                discarding: isUncleared ? staleRanges(plan.parts, changePlan, reception) : [:])
+                discarding: isUncleared ? staleRanges(plan.parts, changePlan, fetch) : [:])
         }
-        receptions[id] = reception
+        fetches[id] = fetch
         let unhealed: [String: TokenRanges] = unhealedRanges(changePlan, needed: plan.needed, metadata.retained)
         let held: TokenRanges = unhealed.values.reduce(needed.subtracting(missing)) { $0.subtracting($1) }
         if missing.isEmpty {
             if unhealed.isEmpty { return RangeFetchStatus(state: .done, held: held, waitReason: "") }
             return RangeFetchStatus(state: .waiting, held: held, waitReason: advice(healing: unhealed.keys.sorted()))
         }
-        if plan.parts.isEmpty, reception.work == nil {
+        if plan.parts.isEmpty, fetch.work == nil {
             return RangeFetchStatus(state: .waiting, held: held, waitReason: change.advice(waitingFor: plan.missing))
         }
         return RangeFetchStatus(
-            state: reception.work == nil ? .waiting : .running, held: held, waitReason: reception.waitReason)
+            state: fetch.work == nil ? .waiting : .running, held: held, waitReason: fetch.waitReason)
     }
 
     /// Deletes the stale rows of all ranges that this node gains, whether or not they have a source.
@@ -121,34 +121,34 @@ package actor IncomingRangeStreams {
     /// data.
     private func clear(for plan: ChangePlan) -> RangeFetchStatus {
         let id: UUID = plan.change.id
-        var reception: Reception = receptions[id] ?? Reception()
-        if reception.work == nil, host.time.monotonicNanoseconds >= reception.retryAtNanoseconds {
-            let stale: [String: TokenRanges] = staleRanges(nil, plan, reception)
-            reception.waitReason = ""
-            reception.work = host.background.run("discard stale rows", on: host.loops[0]) { [self] in
+        var fetch: FetchState = fetches[id] ?? FetchState()
+        if fetch.work == nil, host.time.monotonicNanoseconds >= fetch.retryAtNanoseconds {
+            let stale: [String: TokenRanges] = staleRanges(nil, plan, fetch)
+            fetch.waitReason = ""
+            fetch.work = host.background.run("discard stale rows", on: host.loops[0]) { [self] in
                 await runClearing(stale, for: id)
             }
         }
-        receptions[id] = reception
+        fetches[id] = fetch
         return RangeFetchStatus(
-            state: reception.work == nil ? .waiting : .running, held: TokenRanges.none, waitReason: reception.waitReason)
+            state: fetch.work == nil ? .waiting : .running, held: TokenRanges.none, waitReason: fetch.waitReason)
     }
 
     private func runClearing(_ stale: [String: TokenRanges], for id: UUID) async {
         do {
             try await discard(stale, for: id)
             try await recordCleared(id)
-            receptions[id]?.work = nil
+            fetches[id]?.work = nil
         } catch { ended(id, "\(error)") }
     }
 
     /// Reports, once each, the nodes that this one may have skipped as sources. The driver must know them before it
     /// hands ranges over, because they may have rows that no receiver has fetched.
     func reportBypassed(in id: UUID, _ report: @Sendable (NodeID) async throws -> Void) async rethrows {
-        guard let reception = receptions[id] else { return }
-        for node in reception.bypassed.subtracting(reception.reported).sorted() {
+        guard let fetch = fetches[id] else { return }
+        for node in fetch.bypassed.subtracting(fetch.reported).sorted() {
             try await report(node)
-            receptions[id]?.reported.insert(node)
+            fetches[id]?.reported.insert(node)
         }
     }
 
@@ -189,17 +189,17 @@ package actor IncomingRangeStreams {
     /// The ranges in which this node may still have rows of an earlier ownership, by keyspace.
     ///
     /// - Parameter parts: limits them to those about to be fetched; nil for all that are neither held nor handed over.
-    private func staleRanges(_ parts: [RangePull.Part]?, _ plan: ChangePlan, _ reception: Reception) -> [String:
+    private func staleRanges(_ parts: [RangePull.Part]?, _ plan: ChangePlan, _ fetch: FetchState) -> [String:
         TokenRanges]
     {
         var stale: [String: TokenRanges] = [:]
         for group in plan.groups {
             let gained = TokenRanges(group.moves.filter { $0.gainers.contains(local) }.map(\.range))
             let fetched: [RingRange]? = parts?.filter { $0.strategy == group.strategy }.flatMap(\.ranges.ranges)
-            let done: TokenRanges = plan.change.handedOver.union(reception.held[group.strategy] ?? TokenRanges.none)
+            let done: TokenRanges = plan.change.handedOver.union(fetch.held[group.strategy] ?? TokenRanges.none)
             let open: TokenRanges = fetched.map { TokenRanges($0) } ?? gained.subtracting(done)
             for name in group.keyspaces {
-                stale[name] = gained.intersection(open).subtracting(reception.discarded[name] ?? TokenRanges.none)
+                stale[name] = gained.intersection(open).subtracting(fetch.discarded[name] ?? TokenRanges.none)
             }
         }
         return stale.filter { !$0.value.isEmpty }
@@ -208,7 +208,7 @@ package actor IncomingRangeStreams {
     private func discard(_ stale: [String: TokenRanges], for id: UUID) async throws {
         if stale.isEmpty { return }
         try await discard(stale, id)
-        receptions[id]?.discarded.merge(stale) { $0.union($1) }
+        fetches[id]?.discarded.merge(stale) { $0.union($1) }
     }
 
     private func begin(_ pull: RangePull, discarding stale: [String: TokenRanges]) -> any BackgroundWork {
@@ -218,9 +218,9 @@ package actor IncomingRangeStreams {
                 try await discard(stale, for: pull.id)
                 try await receiver.pull(pull) { part, ranges in
                     guard pull.parts.indices.contains(part) else { return }
-                    await self.hold(pull.id, pull.parts[part], ranges)
+                    await self.recordFetched(pull.id, pull.parts[part], ranges)
                 }
-                for part in pull.parts { await hold(pull.id, part, part.ranges) }
+                for part in pull.parts { await recordFetched(pull.id, part, part.ranges) }
                 await ended(pull.id, "")
             } catch {
                 await ended(pull.id, "\(error)")
@@ -228,28 +228,28 @@ package actor IncomingRangeStreams {
         }
     }
 
-    private func hold(_ id: UUID, _ part: RangePull.Part, _ ranges: TokenRanges) {
-        let known: TokenRanges = receptions[id]?.held[part.strategy] ?? TokenRanges.none
-        receptions[id]?.held[part.strategy] = known.union(ranges.intersection(part.ranges))
+    private func recordFetched(_ id: UUID, _ part: RangePull.Part, _ ranges: TokenRanges) {
+        let known: TokenRanges = fetches[id]?.held[part.strategy] ?? TokenRanges.none
+        fetches[id]?.held[part.strategy] = known.union(ranges.intersection(part.ranges))
     }
 
     private func ended(_ id: UUID, _ waitReason: String) {
-        receptions[id]?.work = nil
-        receptions[id]?.waitReason = waitReason
-        receptions[id]?.retryAtNanoseconds = host.time.monotonicNanoseconds &+ IncomingRangeStreams.retryNanoseconds
+        fetches[id]?.work = nil
+        fetches[id]?.waitReason = waitReason
+        fetches[id]?.retryAtNanoseconds = host.time.monotonicNanoseconds &+ IncomingRangeStreams.retryNanoseconds
     }
 
     /// Cancels and discards the state of changes that have ended or are aborting.
     package func keepOnly(_ changes: [RingChange]) {
-        for (id, reception) in receptions where !changes.contains(where: { $0.id == id && !$0.isAborting }) {
-            reception.work?.cancel()
-            receptions[id] = nil
+        for (id, fetch) in fetches where !changes.contains(where: { $0.id == id && !$0.isAborting }) {
+            fetch.work?.cancel()
+            fetches[id] = nil
         }
     }
 
     package func stop() async {
-        let tasks: [any BackgroundWork] = receptions.values.compactMap(\.work)
-        receptions = [:]
+        let tasks: [any BackgroundWork] = fetches.values.compactMap(\.work)
+        fetches = [:]
         for work in tasks { work.cancel() }
         for work in tasks { await work.wait() }
     }

@@ -50,10 +50,10 @@ package final class PeerLivenessCheck: Sendable {
         let observers: [NodeID] = await RequestFanOut("who hears a node", to: others, of: host) {
             [services, isAlive] other in
             do throws(MessageFailure) {
-                let answer: [UInt8] = try await services.messenger.request(
+                let response: [UInt8] = try await services.messenger.request(
                     .hears, node.uuid.bytes + Array(keyspace.utf8), to: other,
                     timeout: PeerLivenessCheck.responseTimeout)
-                return answer == [1]
+                return response == [1]
             } catch { return !keyspace.isEmpty && isAlive(other) }
         }.confirmedTargets()
         return !observers.isEmpty

@@ -16,7 +16,7 @@ struct PendingWriteBarrier: Sendable {
 
     /// The timeout of one check. It is longer than an unanswered write takes to time out.
     private static let checkTimeout: Duration = .seconds(5)
-    private static let margin: Duration = .seconds(1)
+    private static let timeoutMargin: Duration = .seconds(1)
 
     /// Registers the handler for checks from other nodes. Called once, before messages arrive.
     func register() {
@@ -60,7 +60,7 @@ struct PendingWriteBarrier: Sendable {
             if node == local { return await isSettled(change, in: metadata) }
             do {
                 _ = try await messenger.request(
-                    .ringArrival, body, to: node, timeout: PendingWriteBarrier.checkTimeout + PendingWriteBarrier.margin
+                    .ringArrival, body, to: node, timeout: PendingWriteBarrier.checkTimeout + PendingWriteBarrier.timeoutMargin
                 )
                 return true
             } catch {

@@ -19,7 +19,7 @@ package final class RingBarrier: Sendable {
 
     /// The timeout of one request. It is retried as long as the node is up.
     private static let settleTimeout: Duration = .seconds(5)
-    private static let margin: Duration = .seconds(1)
+    private static let timeoutMargin: Duration = .seconds(1)
     private static let retryDelay: Duration = .milliseconds(200)
 
     package init(
@@ -95,7 +95,7 @@ package final class RingBarrier: Sendable {
             if node == local { return await runPhaseLocally(phase, epoch) }
             do {
                 _ = try await messenger.request(
-                    .ringBarrier, body, to: node, timeout: RingBarrier.settleTimeout + RingBarrier.margin)
+                    .ringBarrier, body, to: node, timeout: RingBarrier.settleTimeout + RingBarrier.timeoutMargin)
                 return true
             } catch {
                 // The node is retried as long as it is up.

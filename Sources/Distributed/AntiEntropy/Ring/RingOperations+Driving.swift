@@ -46,7 +46,7 @@ extension RingOperations {
             return
         }
         if change.isWithoutData { return try await handOver(change, remaining, streamed: nil) }
-        try await collector(change, remaining, in: metadata)
+        try await pollReceivers(change, remaining, in: metadata)
     }
 
     /// Waits until all nodes have applied the last step.
@@ -65,7 +65,7 @@ extension RingOperations {
     }
 
     /// Polls the receivers for their progress, and hands over the ranges that all of them have fetched.
-    private func collector(_ change: RingChange, _ remaining: TokenRanges, in metadata: ClusterMetadata) async throws {
+    private func pollReceivers(_ change: RingChange, _ remaining: TokenRanges, in metadata: ClusterMetadata) async throws {
         // Liveness is read once: a node that is asked for only some of its ranges would count as having streamed all.
         let down: Set<NodeID> = Set(metadata.members.map(\.id).filter { !isAlive($0) })
         let gains: [(node: NodeID, ranges: TokenRanges)] = ChangePlan(of: change, in: metadata) { !down.contains($0) }

@@ -16,26 +16,26 @@ struct FilePull: Sendable {
     /// - Throws: `StreamRequestError` or a storage error. The partial file is then removed.
     func run(into ingest: TableIngest) async throws {
         let file: FileIngest = try await ingest.beginFile(offer)
-        var waiting: [LoopWork<[UInt8], any Error>] = []
+        var inFlight: [LoopWork<[UInt8], any Error>] = []
         do {
-            try await fetch(into: file, &waiting)
+            try await fetch(into: file, &inFlight)
             try await file.finish(checksum: try await checksum())
         } catch {
-            for work in waiting { _ = try? await work.value() }
+            for work in inFlight { _ = try? await work.value() }
             await file.abort()
             throw error
         }
     }
 
-    private func fetch(into file: FileIngest, _ waiting: inout [LoopWork<[UInt8], any Error>]) async throws {
+    private func fetch(into file: FileIngest, _ inFlight: inout [LoopWork<[UInt8], any Error>]) async throws {
         var next = 0
         while file.byteCount < offer.byteCount {
-            while waiting.count < peer.settings.windowCount, next < offer.byteCount {
+            while inFlight.count < peer.settings.windowCount, next < offer.byteCount {
                 let count: Int = min(peer.settings.chunkByteCount, offer.byteCount - next)
-                waiting.append(piece(at: next, count))
+                inFlight.append(piece(at: next, count))
                 next += count
             }
-            let bytes: [UInt8] = try await waiting.removeFirst().value()
+            let bytes: [UInt8] = try await inFlight.removeFirst().value()
             try peer.checkCancellation()
             try await file.add(bytes)
             peer.control.note(peer.node) { $0.byteCount += bytes.count }
@@ -50,11 +50,11 @@ struct FilePull: Sendable {
                 let request = StreamMessages.FilePiece(
                     session: session, number: offer.number, offset: UInt64(offset + bytes.count),
                     byteCount: UInt32(truncatingIfNeeded: count - bytes.count))
-                let answer: [UInt8] = try await peer.send(.streamFile, request.encoded())
-                guard !answer.isEmpty, answer.count <= count - bytes.count else {
+                let response: [UInt8] = try await peer.send(.streamFile, request.encoded())
+                guard !response.isEmpty, response.count <= count - bytes.count else {
                     throw peer.corrupt("a piece of a file of another length than asked for")
                 }
-                bytes += answer
+                bytes += response
             }
             return bytes
         }
@@ -63,8 +63,8 @@ struct FilePull: Sendable {
     private func checksum() async throws -> UInt32 {
         let request = StreamMessages.FilePiece(
             session: session, number: offer.number, offset: UInt64(offer.byteCount), byteCount: 0)
-        let answer: [UInt8] = try await peer.send(.streamFile, request.encoded())
-        guard answer.count == 4 else { throw peer.corrupt("no checksum of a file") }
-        return answer.reduce(UInt32(0)) { $0 << 8 | UInt32($1) }
+        let response: [UInt8] = try await peer.send(.streamFile, request.encoded())
+        guard response.count == 4 else { throw peer.corrupt("no checksum of a file") }
+        return response.reduce(UInt32(0)) { $0 << 8 | UInt32($1) }
     }
 }

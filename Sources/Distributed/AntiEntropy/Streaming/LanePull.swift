@@ -43,33 +43,33 @@ final class LanePull: @unchecked Sendable {
         if isDone { return }
         let start = StreamMessages.LaneStart(ranges: remaining, position: position)
         try await ingest.beginRows(on: shard, in: start.ranges, expectedPartitionCount: expectedPartitionCount)
-        var waiting: [LoopWork<[UInt8], any Error>] = []
+        var inFlight: [LoopWork<[UInt8], any Error>] = []
         do {
-            try await run(session, start, into: ingest, &waiting)
+            try await run(session, start, into: ingest, &inFlight)
         } catch {
-            await LanePull.end(waiting)
+            await LanePull.drain(inFlight)
             throw error
         }
-        await LanePull.end(waiting)
+        await LanePull.drain(inFlight)
     }
 
     private func run(
         _ session: UUID, _ start: StreamMessages.LaneStart, into ingest: TableIngest,
-        _ waiting: inout [LoopWork<[UInt8], any Error>]
+        _ inFlight: inout [LoopWork<[UInt8], any Error>]
     ) async throws {
         var next: UInt32 = 0
         var confirmed: UInt32 = 0
         while true {
             // The first request creates the lane at the source, so no other request may overtake it.
             let windowCount: Int = confirmed == 0 ? 1 : peer.settings.windowCount
-            while waiting.count < windowCount {
+            while inFlight.count < windowCount {
                 let request = StreamMessages.Rows(
                     session: session, lane: UInt32(truncatingIfNeeded: shard), sequence: next, confirmed: confirmed,
                     offset: 0, start: next == 0 ? start : nil)
-                waiting.append(fetch(request))
+                inFlight.append(fetch(request))
                 next += 1
             }
-            let chunk: [UInt8] = try await waiting.removeFirst().value()
+            let chunk: [UInt8] = try await inFlight.removeFirst().value()
             try peer.checkCancellation()
             guard !chunk.isEmpty else { throw peer.corrupt("rows end without a last chunk") }
             let (reached, isLast, rowCount): (StreamPosition?, Bool, Int) = try await ingest.addRows(chunk, on: shard)
@@ -87,8 +87,8 @@ final class LanePull: @unchecked Sendable {
     }
 
     /// Waits for the requests that are no longer needed, and discards their results.
-    private static func end(_ waiting: [LoopWork<[UInt8], any Error>]) async {
-        for work in waiting { _ = try? await work.value() }
+    private static func drain(_ inFlight: [LoopWork<[UInt8], any Error>]) async {
+        for work in inFlight { _ = try? await work.value() }
     }
 
     /// Fetches one chunk, in several pieces if it is very large.
@@ -98,15 +98,15 @@ final class LanePull: @unchecked Sendable {
             var request: StreamMessages.Rows = request
             var chunk: [UInt8] = []
             while true {
-                let answer: [UInt8] = try await peer.send(.streamRows, request.encoded())
-                guard answer.count >= 4 else { throw peer.corrupt("an answer without a length") }
-                let total = Int(answer[..<4].reduce(UInt32(0)) { $0 << 8 | UInt32($1) })
-                guard total <= StreamMessages.chunkByteCountLimit, answer.count - 4 <= total - chunk.count else {
+                let response: [UInt8] = try await peer.send(.streamRows, request.encoded())
+                guard response.count >= 4 else { throw peer.corrupt("an answer without a length") }
+                let total = Int(response[..<4].reduce(UInt32(0)) { $0 << 8 | UInt32($1) })
+                guard total <= StreamMessages.chunkByteCountLimit, response.count - 4 <= total - chunk.count else {
                     throw peer.corrupt("a chunk of an impossible length")
                 }
-                chunk += answer[4...]
+                chunk += response[4...]
                 if chunk.count == total { return chunk }
-                guard answer.count > 4 else { throw peer.corrupt("a chunk that does not grow") }
+                guard response.count > 4 else { throw peer.corrupt("a chunk that does not grow") }
                 request.offset = UInt32(truncatingIfNeeded: chunk.count)
             }
         }

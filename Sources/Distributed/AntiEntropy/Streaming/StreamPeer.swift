@@ -27,7 +27,7 @@ struct StreamPeer: Sendable {
     /// - Parameter isOptional: whether older releases lack the verb. Their response counts as empty.
     /// - Throws: `StreamRequestError`.
     func send(_ verb: Verb, _ body: [UInt8], isOptional: Bool = false) async throws -> [UInt8] {
-        var pause: Duration = settings.retryDelay
+        var backoff: Duration = settings.retryDelay
         var start: UInt64 = host.time.monotonicNanoseconds
         while true {
             try checkCancellation()
@@ -54,8 +54,8 @@ struct StreamPeer: Sendable {
             guard Duration.nanoseconds(Int64(clamping: waited)) < settings.retryTimeout else {
                 throw fail { .unreachable(peer: $0, table: $1, reason: StreamPeer.describe(failure)) }
             }
-            try await sleep(pause)
-            pause = min(pause * 2, settings.retryDelay * 16)
+            try await sleep(backoff)
+            backoff = min(backoff * 2, settings.retryDelay * 16)
         }
     }
 

@@ -116,7 +116,7 @@ final class StreamLane: @unchecked Sendable {
     private let rows: CapturedRows
     private let gate = SerialGate()
     /// Sorted by sequence number.
-    private var kept: [(sequence: UInt32, bytes: [UInt8])] = []
+    private var unconfirmedChunks: [(sequence: UInt32, bytes: [UInt8])] = []
     private var next: UInt32 = 0
 
     /// The maximum distance between the last confirmed chunk and a requested one.
@@ -133,8 +133,8 @@ final class StreamLane: @unchecked Sendable {
     func chunk(_ request: StreamMessages.Rows, byteCount: Int) async throws -> [UInt8] {
         await gate.enter()
         defer { gate.leave() }
-        kept.removeAll { $0.sequence < request.confirmed }
-        if let known = kept.first(where: { $0.sequence == request.sequence }) { return known.bytes }
+        unconfirmedChunks.removeAll { $0.sequence < request.confirmed }
+        if let known = unconfirmedChunks.first(where: { $0.sequence == request.sequence }) { return known.bytes }
         guard request.sequence >= next else {
             throw Refusal(code: StreamRefusal.gone, reason: "the chunk was already acknowledged")
         }
@@ -144,10 +144,10 @@ final class StreamLane: @unchecked Sendable {
         while next <= request.sequence {
             if rows.isAtEnd, next > 0 { return [] }
             let bytes: [UInt8] = try await rows.next(byteCount: byteCount)
-            kept.append((next, bytes))
+            unconfirmedChunks.append((next, bytes))
             next += 1
         }
-        return kept.last?.bytes ?? []
+        return unconfirmedChunks.last?.bytes ?? []
     }
 }
 
@@ -159,10 +159,10 @@ final class FileChecksum: @unchecked Sendable {
     private var sum: UInt32 = 0
     private var offset = 0
     /// The pieces that were read out of order, by offset.
-    private var early: [Int: [UInt8]] = [:]
+    private var outOfOrderPieces: [Int: [UInt8]] = [:]
     private let gate = SerialGate()
 
-    private static let earlyCountLimit = 8
+    private static let outOfOrderLimit = 8
     private static let pieceByteCount = 1 << 20
 
     init(_ table: SSTable) {
@@ -171,8 +171,8 @@ final class FileChecksum: @unchecked Sendable {
 
     func note(_ bytes: [UInt8], at pieceOffset: Int) {
         guard pieceOffset >= offset else { return }
-        if early.count < FileChecksum.earlyCountLimit { early[pieceOffset] = bytes }
-        while let next = early.removeValue(forKey: offset) {
+        if outOfOrderPieces.count < FileChecksum.outOfOrderLimit { outOfOrderPieces[pieceOffset] = bytes }
+        while let next = outOfOrderPieces.removeValue(forKey: offset) {
             sum = Checksum.crc32c(next.span.bytes, seed: sum)
             offset += next.count
         }
@@ -182,7 +182,7 @@ final class FileChecksum: @unchecked Sendable {
     func finish() async throws -> UInt32 {
         await gate.enter()
         defer { gate.leave() }
-        early = [:]
+        outOfOrderPieces = [:]
         while offset < table.byteCount {
             let pieceOffset: Int = offset
             let bytes: [UInt8] = try await table.readBytes(

@@ -48,10 +48,10 @@ extension StreamSource {
     /// Forgets the receivers that fetched so long ago that no concurrent truncation can still be in progress.
     func forgetFetchers() {
         let now: UInt64 = host.time.monotonicNanoseconds
-        let memory = UInt64(max(0, settings.truncationMemory / .nanoseconds(1)))
+        let retentionNanoseconds = UInt64(max(0, settings.truncationMemory / .nanoseconds(1)))
         for (table, peers) in fetchers {
-            let known: [NodeID: UInt64] = peers.filter { now - $0.value <= memory }
-            fetchers[table] = known.isEmpty ? nil : known
+            let recent: [NodeID: UInt64] = peers.filter { now - $0.value <= retentionNanoseconds }
+            fetchers[table] = recent.isEmpty ? nil : recent
         }
     }
 }

@@ -211,9 +211,9 @@ struct TablePull: Sendable {
         }
     }
 
-    private func decode(_ answer: [UInt8]) throws -> StreamMessages.Opened {
+    private func decode(_ response: [UInt8]) throws -> StreamMessages.Opened {
         do {
-            return try StreamMessages.Opened(answer)
+            return try StreamMessages.Opened(response)
         } catch { throw peer.corrupt("\(error)") }
     }
 
@@ -229,9 +229,9 @@ struct TablePull: Sendable {
     private func fetchDeletions(_ opened: StreamMessages.Opened, _ session: UUID, into ingest: TableIngest) async throws
     {
         if opened.files.isEmpty { return }
-        let answer: [UInt8] = try await peer.send(.streamDeletions, session.bytes, isOptional: true)
-        if answer.isEmpty { return }
-        try await ingest.inherit(StreamMessages.deletions(in: answer, count: opened.files.count + 1), of: opened.files)
+        let response: [UInt8] = try await peer.send(.streamDeletions, session.bytes, isOptional: true)
+        if response.isEmpty { return }
+        try await ingest.inherit(StreamMessages.deletions(in: response, count: opened.files.count + 1), of: opened.files)
     }
 
     private func fetchFiles(

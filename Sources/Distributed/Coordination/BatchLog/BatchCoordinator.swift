@@ -40,12 +40,12 @@ package final class BatchCoordinator: @unchecked Sendable {
             for case let failure? in failures { throw failure }
             return
         }
-        try check(batch, level)
+        try checkAvailability(batch, level)
         let (id, endpoints): (UUID, [NodeID]) = try await writeToBatchlog(
             batch, level, ticket, timeoutMilliseconds, trace)
         let failures: [CoordinationFailure?] = await writes.write(
             batch, level, .batch, ticket: ticket, timeoutMilliseconds: timeoutMilliseconds, trace: trace)
-        for case let failure? in failures { throw BatchCoordinator.afterStoring(failure) }
+        for case let failure? in failures { throw BatchCoordinator.failureAfterStoring(failure) }
         removeFromBatchlog(id, endpoints, trace)
     }
 
@@ -59,13 +59,13 @@ package final class BatchCoordinator: @unchecked Sendable {
         let start: UInt64 = host.time.monotonicNanoseconds
         var lost: Set<NodeID> = []
         for attempt in 0..<BatchCoordinator.attemptLimit {
-            let spent: UInt32 = UInt32(clamping: (host.time.monotonicNanoseconds &- start) / 1_000_000)
-            guard spent <= timeoutMilliseconds else { break }
+            let elapsedMilliseconds: UInt32 = UInt32(clamping: (host.time.monotonicNanoseconds &- start) / 1_000_000)
+            guard elapsedMilliseconds <= timeoutMilliseconds else { break }
             let stored = StoredBatch(
-                id: identifier(), mutations: batch.map(\.mutation),
+                id: makeBatchID(), mutations: batch.map(\.mutation),
                 schemaEpoch: view.messages.checksWrites ? ticket.schemaEpoch : nil, truncation: log.truncations?.newest)
             do throws(CoordinationFailure) {
-                if let endpoints = try await store(stored, level, &lost, timeoutMilliseconds - spent, trace) {
+                if let endpoints = try await store(stored, level, &lost, timeoutMilliseconds - elapsedMilliseconds, trace) {
                     return (stored.id, endpoints)
                 }
             } catch {
@@ -78,7 +78,7 @@ package final class BatchCoordinator: @unchecked Sendable {
     }
 
     /// Turns UNAVAILABLE and OVERLOADED into timeouts. They imply that nothing was written, but the batch is stored.
-    private static func afterStoring(_ failure: CoordinationFailure) -> CoordinationFailure {
+    private static func failureAfterStoring(_ failure: CoordinationFailure) -> CoordinationFailure {
         switch failure {
         case .unavailable(let level, let required, let alive):
             .writeTimedOut(.batch, level, received: min(alive, max(0, required - 1)), required: required)
@@ -87,7 +87,7 @@ package final class BatchCoordinator: @unchecked Sendable {
         }
     }
 
-    private func check(_ batch: [PartitionWrite], _ level: Consistency) throws(CoordinationFailure) {
+    private func checkAvailability(_ batch: [PartitionWrite], _ level: Consistency) throws(CoordinationFailure) {
         guard level != .any else { return }
         for write in batch {
             let plan: ReplicaPlan
@@ -100,7 +100,7 @@ package final class BatchCoordinator: @unchecked Sendable {
         }
     }
 
-    private func identifier() -> UUID {
+    private func makeBatchID() -> UUID {
         let microseconds = UInt64(bitPattern: view.clock.next())
         return .timeBased(
             timestamp: microseconds &* 10 &+ UInt64(bitPattern: UUID.unixEpoch), low: host.entropy.next())
@@ -113,10 +113,10 @@ package final class BatchCoordinator: @unchecked Sendable {
         else { return [view.local] }
         let others = members.filter { $0.id != view.local && $0.state == .normal && view.liveness.acceptsWrites($0.id) }
         // An unresponsive node would only delay the batch.
-        let answering: [Member] = others.filter { !view.isLastResort($0.id) }
+        let responsive: [Member] = others.filter { !view.isLastResort($0.id) }
         var random = EntropyGenerator(host.entropy)
         let ordered: [NodeID] = BatchlogEndpoints.ordered(
-            (answering.isEmpty ? others : answering).map { ($0.id, $0.rack) }, localRack: local.rack, &random)
+            (responsive.isEmpty ? others : responsive).map { ($0.id, $0.rack) }, localRack: local.rack, &random)
         if ordered.isEmpty {
             guard level == .any else { throw .unavailable(.one, required: 1, alive: 0) }
             return [view.local]
@@ -132,7 +132,7 @@ package final class BatchCoordinator: @unchecked Sendable {
         let collector = BatchlogResponseCollector()
         var endpoints: [NodeID] = []
         for node in try candidates(level) where endpoints.count < BatchlogEndpoints.count && !lost.contains(node) {
-            if begin(batch, at: node, collector, timeoutMilliseconds, trace) { endpoints.append(node) }
+            if startStoring(batch, at: node, collector, timeoutMilliseconds, trace) { endpoints.append(node) }
         }
         guard !endpoints.isEmpty else { throw .unavailable(.one, required: 1, alive: 0) }
         collector.expectedCount = endpoints.count
@@ -141,7 +141,7 @@ package final class BatchCoordinator: @unchecked Sendable {
             collector.deadlinePassed()
         }
         defer { timer.cancel() }
-        let kept: Consistency = endpoints.count == 1 ? .one : .two
+        let batchlogLevel: Consistency = endpoints.count == 1 ? .one : .two
         switch await collector.wait() {
         case .stored: return endpoints
         case .truncated(let stamp):
@@ -153,14 +153,14 @@ package final class BatchCoordinator: @unchecked Sendable {
             removeFromBatchlog(batch.id, endpoints, trace)
             return nil
         case .timedOut:
-            throw .writeTimedOut(.batchLog, kept, received: collector.storedCount, required: endpoints.count)
+            throw .writeTimedOut(.batchLog, batchlogLevel, received: collector.storedCount, required: endpoints.count)
         case .failed:
             throw .writeFailed(
-                .batchLog, kept, received: collector.storedCount, required: endpoints.count, failures: collector.failures)
+                .batchLog, batchlogLevel, received: collector.storedCount, required: endpoints.count, failures: collector.failures)
         }
     }
 
-    private func begin(
+    private func startStoring(
         _ batch: StoredBatch, at node: NodeID, _ collector: BatchlogResponseCollector, _ milliseconds: UInt32,
         _ trace: RequestTrace?
     ) -> Bool {

@@ -131,10 +131,10 @@ package final class BatchLog: Sendable {
         let now: Int64 = clock.nextCorrected()
         // If a table is recreated after `now`, replay detects that by its creation time.
         for mutation in batch.mutations {
-            guard let epoch = batch.schemaEpoch, let id = UUID(mutation.span.bytes), let known = tables(id) else {
+            guard let epoch = batch.schemaEpoch, let id = UUID(mutation.span.bytes), let replication = tables(id) else {
                 continue
             }
-            guard known.incarnation <= epoch else { throw ReplicaError.staleSchema }
+            guard replication.incarnation <= epoch else { throw ReplicaError.staleSchema }
             // If a TRUNCATE has overtaken the batch, storing it now would make it appear newer than the TRUNCATE.
             if let knownStamp = batch.truncation, let stamp = node.truncations?.announced(id), stamp > knownStamp {
                 throw ReplicaError.truncated(stamp)
@@ -218,9 +218,9 @@ package final class BatchLog: Sendable {
         }
         guard isFirst else { return }
         defer { shared.withLock { $0.isReplaying = false } }
-        let limit: Int64 = clock.date &- 2 &* options.writeTimeout.microseconds
+        let staleCutoff: Int64 = clock.date &- 2 &* options.writeTimeout.microseconds
         let stale: [(UUID, Int64)] = shared.withLock { shared in
-            shared.storedAtMicroseconds.filter { $0.value <= limit }.sorted {
+            shared.storedAtMicroseconds.filter { $0.value <= staleCutoff }.sorted {
                 ($0.value, $0.key.high, $0.key.low) < ($1.value, $1.key.high, $1.key.low)
             }.map { ($0.key, $0.value) }
         }
@@ -239,7 +239,7 @@ package final class BatchLog: Sendable {
     private func replay(_ batch: UUID) async throws(CancellationError) -> Bool {
         let key: [UInt8] = BatchTable.key(batch)
         let token: Token = BatchTable.token(batch)
-        let kept: (mutations: [[UInt8]], storedAtMicroseconds: Int64)
+        let entry: (mutations: [[UInt8]], storedAtMicroseconds: Int64)
         do {
             let found: [(mutations: [[UInt8]], storedAtMicroseconds: Int64)] =
                 try await node.run(on: node.slices.shard(of: token)) { [self] shard in
@@ -260,21 +260,21 @@ package final class BatchLog: Sendable {
                 }
                 return false
             }
-            kept = first
+            entry = first
         } catch { return false }
-        try await waitForThrottle(kept.mutations.reduce(0) { $0 + $1.count })
+        try await waitForThrottle(entry.mutations.reduce(0) { $0 + $1.count })
         // Create the ticket before filtering the mutations, so that replicas reject them after any later truncation.
         // Hints inherit the age of the batch.
         let admission: WriteAdmission = node.shards[0].admission
         let ticket = WriteTicket(
             .batchLog, schemaEpoch: admission.schemaEpoch,
-            truncation: truncation(before: kept.storedAtMicroseconds, of: kept.mutations), createdAtMicroseconds: kept.storedAtMicroseconds)
-        guard let prepared = await preparedForFeeds(replayableWrites(kept.mutations, storedAtMicroseconds: kept.storedAtMicroseconds)) else {
+            truncation: truncation(before: entry.storedAtMicroseconds, of: entry.mutations), createdAtMicroseconds: entry.storedAtMicroseconds)
+        guard let prepared = await preparedForFeeds(replayableWrites(entry.mutations, storedAtMicroseconds: entry.storedAtMicroseconds)) else {
             return false
         }
         // Filter again, because reading images can take a long time.
         let failures: [CoordinationFailure?] = await self.writes.write(
-            replayableWrites(prepared.map(\.mutation), storedAtMicroseconds: kept.storedAtMicroseconds), .any, .batch, ticket: ticket,
+            replayableWrites(prepared.map(\.mutation), storedAtMicroseconds: entry.storedAtMicroseconds), .any, .batch, ticket: ticket,
             timeoutMilliseconds: UInt32(clamping: options.writeTimeout.microseconds / 1_000))
         let isDone: Bool = failures.allSatisfy { $0 == nil }
         if isDone { shared.withLock { $0.counters.replayed += 1 } }
@@ -300,21 +300,21 @@ package final class BatchLog: Sendable {
     /// Returns the stamp of the last truncation that preceded a batch. This node's newest stamp is not safe to use:
     /// that truncation may be later than the batch, and may finish on the replicas before it starts here.
     private func truncation(before storedAtMicroseconds: Int64, of mutations: [[UInt8]]) -> Int64 {
-        var known: Int64 = min(truncations?.newest ?? 0, storedAtMicroseconds)
+        var precedingStamp: Int64 = min(truncations?.newest ?? 0, storedAtMicroseconds)
         for mutation in mutations {
             // A stamp from a clock that was ahead can be greater than the time of a later batch.
             guard let id = UUID(mutation.span.bytes), let stamp = truncations?.started(id) else { continue }
-            if storedAtMicroseconds > truncatedAt(id) ?? .min { known = max(known, stamp) }
+            if storedAtMicroseconds > truncatedAt(id) ?? .min { precedingStamp = max(precedingStamp, stamp) }
         }
-        return known
+        return precedingStamp
     }
 
     /// Returns the mutations that still need replay: their table exists, it was not truncated after the batch was
     /// stored, and tombstones that shadow them cannot have been purged yet.
     private func replayableWrites(_ mutations: [[UInt8]], storedAtMicroseconds: Int64) -> [PartitionWrite] {
-        let age: Int64 = max(0, clock.date &- storedAtMicroseconds) / 1_000_000
+        let ageSeconds: Int64 = max(0, clock.date &- storedAtMicroseconds) / 1_000_000
         let replayable: [PartitionWrite] = mutations.compactMap { mutation in
-            guard let id = UUID(mutation.span.bytes), let table = tables(id), age < Int64(table.graceSeconds),
+            guard let id = UUID(mutation.span.bytes), let table = tables(id), ageSeconds < Int64(table.graceSeconds),
                 storedAtMicroseconds > truncatedAt(id) ?? .min, storedAtMicroseconds >= table.graceFloor
             else { return nil }
             return PartitionWrite(mutation: mutation, replication: table)
@@ -324,9 +324,9 @@ package final class BatchLog: Sendable {
     }
 
     private func waitForThrottle(_ byteCount: Int) async throws(CancellationError) {
-        let (throttle, share): (Int, Int) = shared.withLock { ($0.throttleBytesPerSecond, $0.otherNodeCount + 1) }
+        let (throttle, nodeCount): (Int, Int) = shared.withLock { ($0.throttleBytesPerSecond, $0.otherNodeCount + 1) }
         guard throttle > 0, byteCount > 0 else { return }
-        let seconds: Double = Double(byteCount) * Double(share) / Double(throttle)
+        let seconds: Double = Double(byteCount) * Double(nodeCount) / Double(throttle)
         try await host.time.sleep(for: .nanoseconds(Int64(min(seconds, 3_600) * 1e9)))
     }
 }

@@ -101,17 +101,17 @@ package struct BatchTable: Sendable {
         var reader = try RowReader(body)
         let storedAtMicroseconds: Int64 = reader.baseTimestamp
         var found: [[UInt8]] = []
-        var isKnown = false
+        var isSupportedVersion = false
         while let cell = try reader.next() {
             guard !cell.isTombstone else { continue }
             let value = body.extracting(cell.valueOffset..<(cell.valueOffset &+ cell.valueByteCount))
             if cell.column == version {
                 var number = ByteReader(value)
-                isKnown = try number.readInt32() == BatchTable.formatVersion
+                isSupportedVersion = try number.readInt32() == BatchTable.formatVersion
             } else if cell.column == mutations {
                 found.append([UInt8](copying: value))
             }
         }
-        return isKnown ? (found, storedAtMicroseconds) : nil
+        return isSupportedVersion ? (found, storedAtMicroseconds) : nil
     }
 }

@@ -26,8 +26,8 @@ package enum BatchlogEndpoints {
             }
         }
         var ordered: [NodeID] = []
-        let deepest: Int = racks.map(\.count).max() ?? 0
-        for depth in 0..<deepest {
+        let largestRackSize: Int = racks.map(\.count).max() ?? 0
+        for depth in 0..<largestRackSize {
             for rack in racks where depth < rack.count { ordered.append(rack[depth]) }
         }
         return ordered + localNodes

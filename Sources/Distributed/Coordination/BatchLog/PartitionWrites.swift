@@ -38,27 +38,27 @@ package final class PartitionWrites: Sendable {
         _ writes: [PartitionWrite], _ level: Consistency, _ kind: WriteKind,
         ticket: WriteTicket = WriteTicket(.client), timeoutMilliseconds: UInt32, trace: RequestTrace? = nil
     ) async -> [CoordinationFailure?] {
-        let unknown = CoordinationFailure.writeFailed(kind, level, received: 0, required: 1, failures: [:])
+        let unknownFailure = CoordinationFailure.writeFailed(kind, level, received: 0, required: 1, failures: [:])
         if let writer = commonWriter(writes), writer.replica.store.loop.isCurrent {
             return await PartitionWrites.write(writes, by: writer, level, kind, ticket, timeoutMilliseconds, trace)
-                .map { error in error.map { $0 as? CoordinationFailure ?? unknown } }
+                .map { error in error.map { $0 as? CoordinationFailure ?? unknownFailure } }
         }
         var indexesByShard: [[Int]] = Array(repeating: [], count: writers.count)
         for index in writes.indices { indexesByShard[node.slices.shard(of: writes[index].token)].append(index) }
         let shards: [Int] = indexesByShard.indices.filter { !indexesByShard[$0].isEmpty }
         let tasks: [LoopWork<[(any Error)?], any Error>] = shards.map { shard in
-            let (writer, own): (WriteCoordinator, [PartitionWrite]) = (
+            let (writer, shardWrites): (WriteCoordinator, [PartitionWrite]) = (
                 writers[shard], indexesByShard[shard].map { writes[$0] }
             )
             return LoopWork("write partitions", on: writer.replica.store.loop, of: host) {
-                await PartitionWrites.write(own, by: writer, level, kind, ticket, timeoutMilliseconds, trace)
+                await PartitionWrites.write(shardWrites, by: writer, level, kind, ticket, timeoutMilliseconds, trace)
             }
         }
-        var failures: [CoordinationFailure?] = Array(repeating: unknown, count: writes.count)
+        var failures: [CoordinationFailure?] = Array(repeating: unknownFailure, count: writes.count)
         for (shard, work) in zip(shards, tasks) {
             // If the work did not run to completion, all of its writes count as failed.
             for (index, error) in zip(indexesByShard[shard], (try? await work.value()) ?? []) {
-                failures[index] = error.map { $0 as? CoordinationFailure ?? unknown }
+                failures[index] = error.map { $0 as? CoordinationFailure ?? unknownFailure }
             }
         }
         return failures
@@ -96,17 +96,17 @@ package final class PartitionWrites: Sendable {
 /// Waits for coordinated writes whose tags count from 0. Confined to its loop; `Sendable` is unchecked for that reason.
 private final class AwaitedWrites: Awaited<[(any Error)?]>, WriteObserver, @unchecked Sendable {
     private var failures: [(any Error)?]
-    private var openCount: Int
+    private var pendingCount: Int
 
     /// - Parameter count: must be at least 1.
     init(count: Int) {
         self.failures = Array(repeating: nil, count: count)
-        self.openCount = count
+        self.pendingCount = count
     }
 
     func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?) {
         failures[Int(tag)] = failure
-        openCount -= 1
-        if openCount == 0 { finish(failures) }
+        pendingCount -= 1
+        if pendingCount == 0 { finish(failures) }
     }
 }

@@ -254,15 +254,15 @@ package final class ChangeCapture: @unchecked Sendable {
     /// Writes to a change log itself. Without the filter, repair would copy expired changes back and forth forever.
     private func writeUnexpired(_ mutation: RawSpan, to log: TableStore) throws(StorageError) -> LogPosition {
         guard let horizon = stamper.clock.horizons[log.id] else { return try replica.store.apply(mutation, to: log) }
-        var kept: ByteWriter = ByteWriter(capacity: mutation.byteCount)
+        var unexpired: ByteWriter = ByteWriter(capacity: mutation.byteCount)
         do throws(DecodingError) {
             var image: StoredPartition = try StoredPartition(mutation)
             for (clustering, row) in image.rows {
                 if try RowReader(row.span.bytes).baseTimestamp <= horizon { image.rows[clustering] = nil }
             }
             if image.rows.isEmpty { return .start }
-            try image.write(like: mutation, to: &kept)
+            try image.write(like: mutation, to: &unexpired)
         } catch { throw .decoding(error) }
-        return try replica.store.apply(kept.span, to: log)
+        return try replica.store.apply(unexpired.span, to: log)
     }
 }

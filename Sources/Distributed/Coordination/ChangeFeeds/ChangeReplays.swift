@@ -12,7 +12,7 @@ struct ChangeReplays {
     private let reportStaleImage: ChangeCapture.StaleImageReporter
 
     /// Short enough that a hint can still be applied before its sender times out.
-    private static let readMilliseconds: UInt32 = 1_000
+    private static let readTimeoutMilliseconds: UInt32 = 1_000
 
     init(
         _ shard: ShardCoordination, tables: @escaping TableLookup, stamper: ChangeStamper,
@@ -42,7 +42,7 @@ struct ChangeReplays {
         let layout: ChangeLayout = try ChangeStamper.layout(of: change.span.bytes)
         guard !layout.image.isEmpty, let shard, let replication = tables(table.id) else { return change }
         let reader: ImageReader = ImageReader(
-            shard, table, replication, timeoutMilliseconds: ChangeReplays.readMilliseconds)
+            shard, table, replication, timeoutMilliseconds: ChangeReplays.readTimeoutMilliseconds)
         do {
             let renewed: [UInt8] = try await reader.renewingImage(of: change, layout)
             if stamper.fits(try ChangeLayout(renewed.span.bytes)) { return renewed }

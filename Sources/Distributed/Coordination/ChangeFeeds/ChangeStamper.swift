@@ -24,13 +24,13 @@ package struct ChangeStamper {
 
     /// Gives a change its ID, for a logged batch that may be sent more than once.
     package func identified(_ change: [UInt8]) throws(StorageError) -> [UInt8] {
-        let layout: ChangeLayout = try checked(change.span.bytes)
+        let layout: ChangeLayout = try checkedLayout(change.span.bytes)
         return layout.bytes(of: change.span.bytes, stamped: ChangeStamp(id: id(in: layout)))
     }
 
     /// Stamps a change with the current time. An existing ID is kept.
     package func begin(_ change: RawSpan) throws(StorageError) -> PendingChange {
-        let layout: ChangeLayout = try checked(change)
+        let layout: ChangeLayout = try checkedLayout(change)
         return try begin(change, layout, id: id(in: layout))
     }
 
@@ -73,7 +73,7 @@ package struct ChangeStamper {
         return UUID(high: entropy.next(), low: entropy.next() | 1)
     }
 
-    private func checked(_ change: RawSpan) throws(StorageError) -> ChangeLayout {
+    private func checkedLayout(_ change: RawSpan) throws(StorageError) -> ChangeLayout {
         let layout: ChangeLayout = try ChangeStamper.layout(of: change)
         try checkSize(layout)
         return layout

@@ -11,7 +11,7 @@ struct CommonCounterLeaders {
     private let view: ClusterView
     private let time: any TimeSource
     /// The time until which each node is tried last, in monotonic nanoseconds.
-    private var avoided: [NodeID: UInt64] = [:]
+    private var avoidedUntilNanoseconds: [NodeID: UInt64] = [:]
 
     private static let avoidanceNanoseconds: UInt64 = 30_000_000_000
 
@@ -26,7 +26,7 @@ struct CommonCounterLeaders {
         let now: UInt64 = time.monotonicNanoseconds
         func rank(_ position: Int) -> (UInt64, Int, Int) {
             let node: NodeID = plan.set.node(at: position)
-            let usableAtNanoseconds: UInt64 = view.messages.isSilent(node) ? UInt64.max : max(now, avoided[node] ?? 0)
+            let usableAtNanoseconds: UInt64 = view.messages.isSilent(node) ? UInt64.max : max(now, avoidedUntilNanoseconds[node] ?? 0)
             return (usableAtNanoseconds, spansDatacenters || plan.set.isLocal[position] ? 0 : 1, position)
         }
         return (0..<min(plan.set.natural.count, ConsistencyRequirement.maximumReplicaCount))
@@ -37,7 +37,7 @@ struct CommonCounterLeaders {
     /// A node that is overloaded or has a stalled disk still responds, so the failure detector does not mark it down.
     mutating func noteFailure(of node: NodeID) {
         let now: UInt64 = time.monotonicNanoseconds
-        avoided = avoided.filter { $0.value > now }
-        avoided[node] = now + CommonCounterLeaders.avoidanceNanoseconds
+        avoidedUntilNanoseconds = avoidedUntilNanoseconds.filter { $0.value > now }
+        avoidedUntilNanoseconds[node] = now + CommonCounterLeaders.avoidanceNanoseconds
     }
 }

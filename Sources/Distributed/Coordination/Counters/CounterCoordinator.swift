@@ -55,8 +55,8 @@ package final class CounterCoordinator: @unchecked Sendable {
                 deltas, plan, level, timeoutMilliseconds: timeoutMilliseconds, incarnation: incarnation, trace: trace)
         }
         let deadline: UInt64 = host.time.monotonicNanoseconds &+ UInt64(timeoutMilliseconds) &* 1_000_000
-        var left: UInt32 = timeoutMilliseconds
-        var refusal = CoordinationFailure.unavailable(level, required: rule.needed, alive: 0)
+        var remainingMilliseconds: UInt32 = timeoutMilliseconds
+        var lastFailure = CoordinationFailure.unavailable(level, required: rule.needed, alive: 0)
         let allowed: UInt64 = view.writable(of: plan) & plan.readers & (level.isDatacenterLocal ? rule.members : .max)
         for position in hasFeed ? commonLeaders.order(plan, allowed, level) : leaders(plan, allowed) {
             let node: NodeID = plan.set.node(at: position)
@@ -64,19 +64,19 @@ package final class CounterCoordinator: @unchecked Sendable {
                 if node == view.local {
                     guard canLead else { continue }
                     return try await lead(
-                        deltas, plan, level, timeoutMilliseconds: left, incarnation: incarnation, trace: trace)
+                        deltas, plan, level, timeoutMilliseconds: remainingMilliseconds, incarnation: incarnation, trace: trace)
                 }
                 let leader = AwaitedLeader()
                 let link: PeerLink = view.messages.link(to: node, lane: .data)
                 let outcome: SendOutcome = link.begin(
-                    .counterMutation, for: leader, tag: 0, timeoutMilliseconds: left, placement: plan.placement,
+                    .counterMutation, for: leader, tag: 0, timeoutMilliseconds: remainingMilliseconds, placement: plan.placement,
                     trace: trace)
                 guard outcome == .ready else {
-                    if outcome == .overloaded { refusal = .overloaded }
+                    if outcome == .overloaded { lastFailure = .overloaded }
                     continue
                 }
                 let request: CounterRequest = CounterRequest(
-                    level: level, limitMilliseconds: left - min(left / 10, 250), deltas: deltas,
+                    level: level, limitMilliseconds: remainingMilliseconds - min(remainingMilliseconds / 10, 250), deltas: deltas,
                     incarnation: view.messages.formats >= .backups ? incarnation : nil)
                 request.write(to: &link.output)
                 link.end()
@@ -87,18 +87,18 @@ package final class CounterCoordinator: @unchecked Sendable {
                     throw error
                 }
                 // That replica applied nothing, so it is safe to try the next one.
-                refusal = error
+                lastFailure = error
             }
             guard host.time.monotonicNanoseconds < deadline else { break }
-            left = UInt32(clamping: milliseconds(until: deadline))
+            remainingMilliseconds = UInt32(clamping: milliseconds(until: deadline))
             // The remaining replicas of an outdated plan, this node included, may no longer own the partition.
             if plan.placement != view.placementEpoch, let token = Token(ofMutation: deltas.span.bytes) {
                 return try await write(
-                    deltas, view.renewed(plan, token), level, timeoutMilliseconds: left, incarnation: incarnation,
+                    deltas, view.renewed(plan, token), level, timeoutMilliseconds: remainingMilliseconds, incarnation: incarnation,
                     trace: trace)
             }
         }
-        throw refusal
+        throw lastFailure
     }
 
     /// - Throws: `.unavailable` if too few replicas accept writes.
@@ -282,10 +282,10 @@ package final class CounterCoordinator: @unchecked Sendable {
             }
         }
         for clustering in deltas.rows {
-            let answer: SingleRowResult = try table.readRow(
+            let response: SingleRowResult = try table.readRow(
                 token: deltas.token, key: key.span.bytes, clustering: clustering.span.bytes, columns: nil,
                 scratch: &scratch)
-            switch answer {
+            switch response {
             case .none: break
             case .row(let row): try CounterCoordinator.add(row, clustering, to: &found)
             case .needsCursor: return nil

@@ -33,16 +33,16 @@ struct CounterDeltas {
     }
 
     private static func hasDeltas(_ body: RawSpan) throws(DecodingError) -> Bool {
-        var counts = false
+        var hasDelta = false
         var row = try RowReader(body)
         while let cell = try row.next() {
             guard cell.flags.contains(.counter), !cell.isTombstone else { continue }
             guard cell.valueByteCount == 8 else {
                 throw .invalid(offset: cell.valueOffset, what: "a counter's delta that is not 8 bytes")
             }
-            counts = true
+            hasDelta = true
         }
-        return counts
+        return hasDelta
     }
 
     /// Returns the before image that the coordinator read for a change feed; empty if it read none.
@@ -63,13 +63,13 @@ struct CounterDeltas {
         if !reader.partitionDeletion.isNone { output.partitionDeletion(reader.partitionDeletion, to: &writer) }
         if !reader.staticRow.isEmpty {
             let start: Int = output.beginStaticRow(&writer)
-            try CounterDeltas.count(reader.staticRow, nil, &shards, number, to: &writer)
+            try CounterDeltas.writeResolvedRow(reader.staticRow, nil, &shards, number, to: &writer)
             output.endBody(start, &writer)
         }
         output.beginRows(&writer)
         while let row = try reader.nextRow() {
             let start: Int = output.beginRow(clustering: row.clustering, to: &writer)
-            try CounterDeltas.count(row.body, [UInt8](copying: row.clustering), &shards, number, to: &writer)
+            try CounterDeltas.writeResolvedRow(row.body, [UInt8](copying: row.clustering), &shards, number, to: &writer)
             output.endBody(start, &writer)
         }
         output.beginRanges(&writer)
@@ -80,7 +80,7 @@ struct CounterDeltas {
         return writer.array()
     }
 
-    private static func count(
+    private static func writeResolvedRow(
         _ body: RawSpan, _ clustering: [UInt8]?, _ shards: inout CounterShards, _ number: Int64,
         to writer: inout ByteWriter
     ) throws(DecodingError) {

@@ -85,7 +85,7 @@ package final class HintDelivery: @unchecked Sendable {
     package func start() async {
         await loop.value { [self] in
             isRunning = true
-            liveness.listen { [weak self] id, isUp in self?.changed(id, isUp) }
+            liveness.listen { [weak self] id, isUp in self?.livenessChanged(id, isUp) }
             store.flushed = { [weak self] in self?.startSessions() }
             startSessions()
         }
@@ -153,18 +153,18 @@ package final class HintDelivery: @unchecked Sendable {
 
     // MARK: Sessions
 
-    private func changed(_ id: NodeID, _ isUp: Bool) {
+    private func livenessChanged(_ id: NodeID, _ isUp: Bool) {
         store.note(id, isUp: isUp)
         if isUp { startSessions() }
     }
 
     /// Starts a session for each replica that is up, has hint files and has no session yet.
     private func startSessions() {
-        for folder in store.sortedFolders where !folder.files.isEmpty {
-            let id: NodeID = folder.target.id
+        for replicaFiles in store.sortedReplicaFiles where !replicaFiles.files.isEmpty {
+            let id: NodeID = replicaFiles.target.id
             guard sessions[id] == nil, mayDeliver(to: id) else { continue }
             sessions[id] = background.run("deliver hints", on: loop) { [self] in
-                await deliverAll(folder)
+                await deliverAll(replicaFiles)
                 sessions[id] = nil
             }
         }
@@ -181,18 +181,18 @@ package final class HintDelivery: @unchecked Sendable {
         return successor
     }
 
-    private func deliverAll(_ folder: ReplicaHintFiles) async {
+    private func deliverAll(_ replicaFiles: ReplicaHintFiles) async {
         var former: HintFileName?
-        while mayDeliver(to: folder.target.id) {
+        while mayDeliver(to: replicaFiles.target.id) {
             await store.gate.enter()
-            let next: HintFile? = await folder.nextFile(after: former)
+            let next: HintFile? = await replicaFiles.nextFile(after: former)
             store.gate.leave()
             guard let file = next else { return }
             former = file.name
-            switch await deliver(file, of: folder) {
+            switch await deliver(file, of: replicaFiles) {
             case .delivered:
                 await store.gate.enter()
-                await folder.remove(file.name)
+                await replicaFiles.remove(file.name)
                 store.gate.leave()
             case .unreadable: continue  // retried by a later session
             case .interrupted: return
@@ -207,13 +207,13 @@ package final class HintDelivery: @unchecked Sendable {
     }
 
     /// Delivers one file, resuming where the last session stopped.
-    private func deliver(_ file: HintFile, of folder: ReplicaHintFiles) async -> Outcome {
-        let path: String = folder.path(file.name.name)
+    private func deliver(_ file: HintFile, of replicaFiles: ReplicaHintFiles) async -> Outcome {
+        let path: String = replicaFiles.path(file.name.name)
         do throws(DiskError) {
             let opened = try await store.disk.open(path, .read)
             let outcome: Outcome
             do throws(DiskError) {
-                outcome = try await deliver(file, from: opened, of: folder)
+                outcome = try await deliver(file, from: opened, of: replicaFiles)
             } catch {
                 await opened.close()
                 throw error
@@ -223,7 +223,7 @@ package final class HintDelivery: @unchecked Sendable {
         } catch {
             if case .notFound = error {
                 // `truncatehints` removes files too.
-                if folder.has(file.name) { store.report(.missing(path: path, byteCount: 0, expected: file.byteCount)) }
+                if replicaFiles.has(file.name) { store.report(.missing(path: path, byteCount: 0, expected: file.byteCount)) }
                 return .delivered
             }
             store.report(.failed(path: path, reason: "\(error)"))
@@ -232,11 +232,11 @@ package final class HintDelivery: @unchecked Sendable {
     }
 
     private func deliver(
-        _ file: HintFile, from opened: any DiskFile, of folder: ReplicaHintFiles
+        _ file: HintFile, from opened: any DiskFile, of replicaFiles: ReplicaHintFiles
     ) async throws(DiskError) -> Outcome {
         var reader = HintFileReader(salt: file.head.salt, offset: file.deliveredOffset)
         var sendWindow = HintSendWindow(
-            folder: folder, file: file.name, noteByteCount: HintDelivery.progressIntervalByteCount)
+            replicaFiles: replicaFiles, file: file.name, progressIntervalByteCount: HintDelivery.progressIntervalByteCount)
         var shouldContinue = true
         while shouldContinue, reader.offset < file.byteCount {
             let start: Int = reader.offset
@@ -252,21 +252,21 @@ package final class HintDelivery: @unchecked Sendable {
             // A short read means that the file has been truncated.
             let isEnd: Bool = window.count < readByteCount || start + readByteCount >= file.byteCount
             let entries: [HintFileReader.Entry] = reader.read(window, isEnd: isEnd)
-            shouldContinue = await send(entries, file.name, folder, &sendWindow)
+            shouldContinue = await send(entries, file.name, replicaFiles, &sendWindow)
             if window.count < readByteCount {
                 store.report(
                     .missing(
-                        path: folder.path(file.name.name), byteCount: start + window.count, expected: file.byteCount))
+                        path: replicaFiles.path(file.name.name), byteCount: start + window.count, expected: file.byteCount))
                 break
             }
         }
-        let areAllAnswered: Bool = await sendWindow.awaitResponses(all: true)
-        if reader.corruptCount > 0, shouldContinue, areAllAnswered {
+        let areAllAcknowledged: Bool = await sendWindow.awaitResponses(all: true)
+        if reader.corruptCount > 0, shouldContinue, areAllAcknowledged {
             counters.corrupt += reader.corruptCount
             store.counters.corrupt += reader.corruptCount
-            store.report(.corrupt(path: folder.path(file.name.name), recordCount: reader.corruptCount))
+            store.report(.corrupt(path: replicaFiles.path(file.name.name), recordCount: reader.corruptCount))
         }
-        return shouldContinue && areAllAnswered ? .delivered : .interrupted
+        return shouldContinue && areAllAcknowledged ? .delivered : .interrupted
     }
 
     /// Reads a window. Unreadable sectors are skipped like corrupt records.
@@ -281,16 +281,16 @@ package final class HintDelivery: @unchecked Sendable {
 
     /// Sends the entries in batches. Returns false if the session must stop.
     private func send(
-        _ entries: [HintFileReader.Entry], _ file: HintFileName, _ folder: ReplicaHintFiles,
+        _ entries: [HintFileReader.Entry], _ file: HintFileName, _ replicaFiles: ReplicaHintFiles,
         _ sendWindow: inout HintSendWindow
     ) async -> Bool {
-        let id: NodeID = folder.target.id
-        var windowOffset = 0
-        while windowOffset < entries.count {
-            guard mayDeliver(to: id), folder.has(file) else { return false }
-            let (hints, byteCount, next) = batch(entries, from: windowOffset)
+        let id: NodeID = replicaFiles.target.id
+        var index = 0
+        while index < entries.count {
+            guard mayDeliver(to: id), replicaFiles.has(file) else { return false }
+            let (hints, byteCount, next) = batch(entries, from: index)
             let end: Int = entries[next - 1].end
-            windowOffset = next
+            index = next
             guard await waitForThrottle(byteCount) else { return false }
             while sendWindow.count >= max(1, store.options.batchesInFlight) {
                 guard await sendWindow.awaitResponses(all: false) else { return false }
@@ -305,12 +305,12 @@ package final class HintDelivery: @unchecked Sendable {
     {
         var hints: [Hint] = []
         var byteCount = 0
-        var windowOffset: Int = start
+        var index: Int = start
         let now: Int64 = clock?.replacement ?? time.wallMicroseconds
-        while windowOffset < entries.count, hints.count < HintBatch.maximumCount {
-            let hint: Hint = entries[windowOffset].hint
+        while index < entries.count, hints.count < HintBatch.maximumCount {
+            let hint: Hint = entries[index].hint
             if byteCount > 0, byteCount + hint.mutation.count > store.options.batchByteCount { break }
-            windowOffset += 1
+            index += 1
             if hint.isExpired(atMicroseconds: now) {
                 counters.expired += 1
                 missed?.note(hint.mutation.span.bytes)
@@ -325,7 +325,7 @@ package final class HintDelivery: @unchecked Sendable {
                 counters.droppedTableHints += 1
             }
         }
-        return (hints, byteCount, windowOffset)
+        return (hints, byteCount, index)
     }
 
     private func isFromBeforeTruncation(_ hint: Hint) -> Bool {
@@ -351,9 +351,9 @@ package final class HintDelivery: @unchecked Sendable {
         let receiver: NodeID = receiver(of: id) ?? id
         inFlight.work = background.run("hint batch", on: loop) { [self] in
             do throws(MessageFailure) {
-                let answer: [UInt8] = try await messenger.request(.hint, bytes, to: receiver, timeout: timeout)
+                let response: [UInt8] = try await messenger.request(.hint, bytes, to: receiver, timeout: timeout)
                 inFlight.isAcknowledged = true
-                let malformedCount: Int = min(hints.count, HintDelivery.malformedCount(answer))
+                let malformedCount: Int = min(hints.count, HintDelivery.malformedCount(response))
                 counters.malformed += malformedCount
                 counters.delivered += hints.count - malformedCount
             } catch {
@@ -363,9 +363,9 @@ package final class HintDelivery: @unchecked Sendable {
         return inFlight
     }
 
-    private static func malformedCount(_ answer: [UInt8]) -> Int {
+    private static func malformedCount(_ response: [UInt8]) -> Int {
         do throws(DecodingError) {
-            var reader = ByteReader(answer.span.bytes)
+            var reader = ByteReader(response.span.bytes)
             try reader.skip(4)
             return Int(try reader.readUInt32())
         } catch {
@@ -394,7 +394,7 @@ private final class InFlightHintBatch: @unchecked Sendable {
 
 /// The in-flight batches of one hint file, in the order in which they were sent.
 private struct HintSendWindow {
-    private let folder: ReplicaHintFiles
+    private let replicaFiles: ReplicaHintFiles
     private let file: HintFileName
     private let progressIntervalByteCount: Int
     private var batches: [(end: Int, inFlight: InFlightHintBatch)] = []
@@ -402,10 +402,10 @@ private struct HintSendWindow {
     private var savedOffset = 0
     private var hasFailed = false
 
-    init(folder: ReplicaHintFiles, file: HintFileName, noteByteCount: Int) {
-        self.folder = folder
+    init(replicaFiles: ReplicaHintFiles, file: HintFileName, progressIntervalByteCount: Int) {
+        self.replicaFiles = replicaFiles
         self.file = file
-        self.progressIntervalByteCount = noteByteCount
+        self.progressIntervalByteCount = progressIntervalByteCount
     }
 
     var count: Int { batches.count }
@@ -423,15 +423,15 @@ private struct HintSendWindow {
             if !oldest.inFlight.isAcknowledged { hasFailed = true }
             if !hasFailed {
                 acknowledgedOffset = oldest.end
-                let isNoted: Bool = acknowledgedOffset - savedOffset >= progressIntervalByteCount
-                if isNoted { savedOffset = acknowledgedOffset }
-                await folder.setDelivered(file, offset: acknowledgedOffset, isNoted: isNoted)
+                let savesProgress: Bool = acknowledgedOffset - savedOffset >= progressIntervalByteCount
+                if savesProgress { savedOffset = acknowledgedOffset }
+                await replicaFiles.setDelivered(file, offset: acknowledgedOffset, savesProgress: savesProgress)
             }
             if !all { return !hasFailed }
         }
         if all, acknowledgedOffset > savedOffset {
             savedOffset = acknowledgedOffset
-            await folder.saveProgress(file)
+            await replicaFiles.saveProgress(file)
         }
         return !hasFailed
     }

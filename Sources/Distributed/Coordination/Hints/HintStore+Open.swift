@@ -18,9 +18,9 @@ extension HintStore {
             await find(name)
         }
         // Only at startup: the replica of a file that is found later may be up already.
-        for folder in sortedFolders {
-            for file in folder.files {
-                _ = folder.target.outageStart.min(file.head.createdMicroseconds, ordering: .relaxed)
+        for replicaFiles in sortedReplicaFiles {
+            for file in replicaFiles.files {
+                _ = replicaFiles.target.outageStart.min(file.head.createdMicroseconds, ordering: .relaxed)
             }
         }
         for text in names where text.hasSuffix(HintFileName.progressSuffix) {
@@ -43,7 +43,7 @@ extension HintStore {
         }
         if !inventory.isClosed { mayHaveLostHints = true }
         for (name, expected) in inventory.byteCounts.sorted(by: { $0.key < $1.key }) {
-            let found: Int = folders[name.target]?.files.first { $0.name == name }?.byteCount ?? 0
+            let found: Int = filesByReplica[name.target]?.files.first { $0.name == name }?.byteCount ?? 0
             guard found < expected else { continue }
             mayHaveLostHints = true
             report(.missing(path: "\(options.directory)/\(name.name)", byteCount: found, expected: expected))
@@ -55,7 +55,7 @@ extension HintStore {
         guard let directory = options.inventoryDirectory else { return }
         var inventory = HintInventory(isClosed: isClosed)
         if isClosed {
-            for file in sortedFolders.flatMap(\.files) { inventory.byteCounts[file.name] = file.byteCount }
+            for file in sortedReplicaFiles.flatMap(\.files) { inventory.byteCounts[file.name] = file.byteCount }
         }
         let record: DurableRecord = HintInventory.record(in: directory, on: disk)
         do throws(MetadataError) {
@@ -109,7 +109,7 @@ extension HintStore {
         } catch {
             if case .notFound = error { return }
             unopened.append(name)
-            _ = folder(of: name.target)  // for the backlog
+            _ = replicaFiles(of: name.target)  // for the backlog
             report(.failed(path: path, reason: "\(error)"))
         }
     }
@@ -131,7 +131,7 @@ extension HintStore {
         var file = HintFile(
             name: name, head: head, byteCount: byteCount, hintCount: nil, newestMicroseconds: head.createdMicroseconds)
         if let progress = await progress(of: name) { progress.apply(to: &file) }
-        folder(of: name.target).adopt(file)
+        replicaFiles(of: name.target).adopt(file)
     }
 
     /// Returns nil if the progress file is missing or unreadable.

@@ -64,7 +64,7 @@ package final class HintStore: @unchecked Sendable {
     private let targets = Mutex<[NodeID: HintTarget]>([:])
 
     // Confined to loop 0.
-    var folders: [NodeID: ReplicaHintFiles] = [:]
+    var filesByReplica: [NodeID: ReplicaHintFiles] = [:]
     /// Files from before the last restart that could not be opened.
     var unopened: [HintFileName] = []
     private var retryAtNanoseconds: UInt64 = 0
@@ -76,10 +76,10 @@ package final class HintStore: @unchecked Sendable {
     private var needsSync = false
     private var datacenters: [NodeID: String] = [:]
     private var isGloballyEnabled: Bool
-    private var closedDatacenters: [String]
+    private var disabledDatacenters: [String]
     /// Whether hints may have been lost from memory or disk before this start.
     package internal(set) var mayHaveLostHints = false
-    private var isMarked = false
+    private var hasMarkerFile = false
     /// Called on loop 0 after a flush.
     var flushed: @Sendable () -> Void = {}
 
@@ -97,7 +97,7 @@ package final class HintStore: @unchecked Sendable {
         self.bufferLimit = max(4 << 10, options.bufferByteCount / host.loops.count)
         self.windowMicroseconds = Atomic(HintStore.microseconds(options.window))
         self.isGloballyEnabled = options.isEnabled
-        self.closedDatacenters = options.disabledDatacenters.sorted()
+        self.disabledDatacenters = options.disabledDatacenters.sorted()
     }
 
     /// Loads the existing hint files and starts accepting hints. On loop 0.
@@ -116,7 +116,7 @@ package final class HintStore: @unchecked Sendable {
         await onLoop { [self] in flushSignal.signal() }
         await work?.wait()
         // If hints were lost, keep the marker file, so that the next start knows about the missed writes.
-        guard isMarked, counters.lost == 0 else { return }
+        guard hasMarkerFile, counters.lost == 0 else { return }
         await background.run("list hints", on: loops[0]) { [self] in await storeInventory(isClosed: true) }.wait()
         await removeFile(unwrittenPath)
     }
@@ -236,25 +236,25 @@ package final class HintStore: @unchecked Sendable {
         }
         let isDue: Bool = needsSync || isLast
         needsSync = false
-        let runs: [HintRun] = await takeAll()
+        let runs: [HintRun] = await drainBuffers()
         // A durable hint may have been added while the buffers were collected.
         let isSynced: Bool = isDue || options.durability == .synced && runs.contains { !$0.waiting.isEmpty }
         counters.flushes += 1
         for group in HintStore.grouped(runs) {
-            let folder: ReplicaHintFiles = folder(of: group[0].target)
-            let failure: HintRejection? = await folder.write(group, isSynced: isSynced && options.durability == .synced)
+            let replicaFiles: ReplicaHintFiles = replicaFiles(of: group[0].target)
+            let failure: HintRejection? = await replicaFiles.write(group, isSynced: isSynced && options.durability == .synced)
             for run in group {
                 for waiter in run.waiting { waiter.resume(returning: failure) }
             }
         }
         guard isSynced else { return }
-        for folder in sortedFolders {
-            await folder.sync()
-            if isLast { await folder.seal() }
+        for replicaFiles in sortedReplicaFiles {
+            await replicaFiles.sync()
+            if isLast { await replicaFiles.seal() }
         }
     }
 
-    private func takeAll() async -> [HintRun] {
+    private func drainBuffers() async -> [HintRun] {
         var runs: [HintRun] = []
         for (index, loop) in loops.enumerated() {
             let buffer: HintBuffer = buffers[index]
@@ -291,8 +291,8 @@ package final class HintStore: @unchecked Sendable {
             for member in members where !isAlive(member.id) { noteDown(member.id) }
             updateEnabledTargets()
             // A single node never stores hints.
-            guard members.count > 1, !isMarked else { return false }
-            isMarked = true
+            guard members.count > 1, !hasMarkerFile else { return false }
+            hasMarkerFile = true
             return true
         }
         if hasPeersNow { await markUnwritten() }
@@ -327,15 +327,15 @@ package final class HintStore: @unchecked Sendable {
     /// Implements `nodetool enablehintsfordc` and `disablehintsfordc`.
     package func setEnabled(_ isEnabled: Bool, datacenter: String) async {
         await onLoop { [self] in
-            closedDatacenters.removeAll { $0 == datacenter }
-            if !isEnabled { closedDatacenters = (closedDatacenters + [datacenter]).sorted() }
+            disabledDatacenters.removeAll { $0 == datacenter }
+            if !isEnabled { disabledDatacenters = (disabledDatacenters + [datacenter]).sorted() }
             updateEnabledTargets()
         }
     }
 
     /// Implements `nodetool statushandoff`.
     package func handoffStatus() async -> (isEnabled: Bool, disabledDatacenters: [String]) {
-        await onLoop { [self] in (isGloballyEnabled, closedDatacenters) }
+        await onLoop { [self] in (isGloballyEnabled, disabledDatacenters) }
     }
 
     /// Implements `nodetool setmaxhintwindow`.
@@ -353,7 +353,7 @@ package final class HintStore: @unchecked Sendable {
 
     private func isEnabled(_ id: NodeID) -> Bool {
         guard isGloballyEnabled else { return false }
-        return datacenters[id].map { !closedDatacenters.contains($0) } ?? true
+        return datacenters[id].map { !disabledDatacenters.contains($0) } ?? true
     }
 
     // MARK: Operator commands
@@ -372,7 +372,7 @@ package final class HintStore: @unchecked Sendable {
         await onLoop { [self] in
             // A replica whose hints are all in memory has no `ReplicaHintFiles` yet.
             let all: [HintTarget] = targets.withLock { $0.values.sorted { $0.id < $1.id } }
-            return all.compactMap { folder(of: $0).backlog }
+            return all.compactMap { replicaFiles(of: $0).backlog }
         }
     }
 
@@ -406,7 +406,7 @@ package final class HintStore: @unchecked Sendable {
     /// Returns whether any hint stored before this call is pending for one of `nodes`. Flushes the buffers first.
     package func hasHints(for nodes: Set<NodeID>) async -> Bool {
         await flush()
-        return await onLoop { [self] in folders.values.contains { nodes.contains($0.target.id) && !$0.files.isEmpty } }
+        return await onLoop { [self] in filesByReplica.values.contains { nodes.contains($0.target.id) && !$0.files.isEmpty } }
     }
 
     /// Deletes all hints, or those for one replica (`nodetool truncatehints`).
@@ -420,31 +420,31 @@ package final class HintStore: @unchecked Sendable {
     }
 
     private func drop(_ target: NodeID?) async {
-        for run in await takeAll() {
-            let folder: ReplicaHintFiles = folder(of: run.target)
+        for run in await drainBuffers() {
+            let replicaFiles: ReplicaHintFiles = replicaFiles(of: run.target)
             var failure: HintRejection?
             if let target, run.target.id != target {
-                failure = await folder.write([run], isSynced: options.durability == .synced)
+                failure = await replicaFiles.write([run], isSynced: options.durability == .synced)
             }
             for waiter in run.waiting { waiter.resume(returning: failure) }
         }
-        for folder in sortedFolders where target == nil || folder.target.id == target { await folder.removeAll() }
+        for replicaFiles in sortedReplicaFiles where target == nil || replicaFiles.target.id == target { await replicaFiles.removeAll() }
         for name in unopened where target == nil || name.target == target {
             unopened.removeAll { $0 == name }
             await removeFile("\(options.directory)/\(name.name)")
         }
     }
 
-    var sortedFolders: [ReplicaHintFiles] { folders.values.sorted { $0.target.id < $1.target.id } }
+    var sortedReplicaFiles: [ReplicaHintFiles] { filesByReplica.values.sorted { $0.target.id < $1.target.id } }
 
-    func folder(of target: HintTarget) -> ReplicaHintFiles {
-        if let folder = folders[target.id] { return folder }
-        let folder = ReplicaHintFiles(target: target, store: self)
-        folders[target.id] = folder
-        return folder
+    func replicaFiles(of target: HintTarget) -> ReplicaHintFiles {
+        if let replicaFiles = filesByReplica[target.id] { return replicaFiles }
+        let replicaFiles = ReplicaHintFiles(target: target, store: self)
+        filesByReplica[target.id] = replicaFiles
+        return replicaFiles
     }
 
-    func folder(of id: NodeID) -> ReplicaHintFiles { folder(of: target(id)) }
+    func replicaFiles(of id: NodeID) -> ReplicaHintFiles { replicaFiles(of: target(id)) }
 
     private func onLoop<Value: Sendable>(_ body: @escaping @Sendable () -> Value) async -> Value {
         await loops[0].value(body)

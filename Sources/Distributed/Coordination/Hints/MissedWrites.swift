@@ -11,7 +11,7 @@ import Synchronization
 package final class MissedWrites: Sendable {
     private let marks: TokenTimeRecord
     /// When hints of unknown tables were last dropped.
-    private let everythingAtSeconds = Mutex<Int64>(TokenTimeMap.never)
+    private let unknownLossAtSeconds = Mutex<Int64>(TokenTimeMap.never)
     private let time: any TimeSource
 
     private static let cellBits: UInt64 = 10
@@ -47,35 +47,35 @@ package final class MissedWrites: Sendable {
 
     package func note(_ table: UUID, tokens: ClosedRange<Token>) {
         let now: Int64 = time.wallSeconds
-        marks.change(table) { known in
-            if known.smallest(in: tokens) < now { known.raise(tokens, to: now + MissedWrites.aheadSeconds) }
+        marks.change(table) { times in
+            if times.smallest(in: tokens) < now { times.raise(tokens, to: now + MissedWrites.aheadSeconds) }
         }
     }
 
     /// Records that hints were dropped without their tables and tokens being known.
     package func noteEverything() {
         let now: Int64 = time.wallSeconds
-        everythingAtSeconds.withLock { $0 = max($0, now) }
+        unknownLossAtSeconds.withLock { $0 = max($0, now) }
     }
 
     /// Marks all ranges of `tables` if hints of unknown tables were dropped.
     package func spread(over tables: [UUID]) {
-        let seconds: Int64 = everythingAtSeconds.withLock { $0 }
+        let seconds: Int64 = unknownLossAtSeconds.withLock { $0 }
         guard seconds > TokenTimeMap.never else { return }
         for table in tables {
             marks.change(table) { $0.raise(.minimum ... .maximum, to: seconds) }
         }
-        everythingAtSeconds.withLock { if $0 == seconds { $0 = TokenTimeMap.never } }
+        unknownLossAtSeconds.withLock { if $0 == seconds { $0 = TokenTimeMap.never } }
     }
 
-    package var isEmpty: Bool { marks.isEmpty && everythingAtSeconds.withLock { $0 == TokenTimeMap.never } }
+    package var isEmpty: Bool { marks.isEmpty && unknownLossAtSeconds.withLock { $0 == TokenTimeMap.never } }
 
     /// Returns the token ranges of a table with missed writes, sorted, with adjacent ranges merged.
     package func tokens(of table: UUID) -> [ClosedRange<Token>] {
-        guard let known = marks[table] else { return [] }
+        guard let times = marks[table] else { return [] }
         var found: [ClosedRange<Token>] = []
-        for (index, run) in known.runs.enumerated() where run.seconds > TokenTimeMap.never {
-            let next: Token? = index + 1 < known.runs.count ? known.runs[index + 1].first : nil
+        for (index, run) in times.runs.enumerated() where run.seconds > TokenTimeMap.never {
+            let next: Token? = index + 1 < times.runs.count ? times.runs[index + 1].first : nil
             let last: Token = next.map { Token(ordinal: $0.ordinal - 1) } ?? .maximum
             if let before = found.last, before.upperBound.ordinal &+ 1 == run.first.ordinal {
                 found[found.count - 1] = before.lowerBound...last
@@ -94,8 +94,8 @@ package final class MissedWrites: Sendable {
     /// Clears the marks older than `cutAtSeconds`, the time as of which a repair made all replicas equal.
     package func clear(_ table: UUID, _ tokens: ClosedRange<Token>, cutAtSeconds: Int64) {
         // Marks are dated ahead of their writes, so writes from the last seconds before the cut are repaired again.
-        marks.change(table) { known in
-            known.change(tokens) { $0 < cutAtSeconds ? TokenTimeMap.never : $0 }
+        marks.change(table) { times in
+            times.change(tokens) { $0 < cutAtSeconds ? TokenTimeMap.never : $0 }
         }
     }
 

@@ -10,11 +10,11 @@ internal import Synchronization
 final class ReplicaHintFiles: @unchecked Sendable {
     let target: HintTarget
     private unowned let store: HintStore
-    /// Oldest first. The last file is active while `open` is set.
+    /// Oldest first. The last file is active while `activeFile` is set.
     private(set) var files: [HintFile] = []
-    private var open: (any DiskFile)?
+    private var activeFile: (any DiskFile)?
     private var isUnsynced = false
-    private var isNameUnsynced = false
+    private var isDirectoryUnsynced = false
 
     init(target: HintTarget, store: HintStore) {
         self.target = target
@@ -79,7 +79,7 @@ final class ReplicaHintFiles: @unchecked Sendable {
 
     /// Returns nil if there is no active file or the first body does not fit in it.
     private func chunk(_ bytes: [UInt8], from startOffset: Int) -> HintChunk? {
-        guard open != nil, let file = files.last else { return nil }
+        guard activeFile != nil, let file = files.last else { return nil }
         let isNew: Bool = file.byteCount == 0
         var writer = ByteWriter(capacity: min(bytes.count - startOffset, store.options.fileByteCount) + 4_096)
         if isNew { file.head.write(to: &writer) }
@@ -120,15 +120,15 @@ final class ReplicaHintFiles: @unchecked Sendable {
         let name = HintFileName(target: target.id, number: store.nextNumber)
         store.nextNumber += 1
         let head = HintFileHeader(target: target.id, salt: store.entropy.next(), createdMicroseconds: created)
-        open = try await store.disk.open(path(name.name), .create)
-        isNameUnsynced = true
+        activeFile = try await store.disk.open(path(name.name), .create)
+        isDirectoryUnsynced = true
         files.append(HintFile(name: name, head: head, byteCount: 0, hintCount: 0, newestMicroseconds: created))
     }
 
     private func write(_ chunk: HintChunk) async throws(DiskError) {
-        guard let open, let index = files.indices.last else { return }
+        guard let activeFile, let index = files.indices.last else { return }
         isUnsynced = true
-        try await open.write(chunk.bytes, at: chunk.offset)
+        try await activeFile.write(chunk.bytes, at: chunk.offset)
         if files[index].byteCount == 0 {
             target.pendingByteCount.add(HintFileHeader.byteCount, ordering: .relaxed)
         }
@@ -138,15 +138,15 @@ final class ReplicaHintFiles: @unchecked Sendable {
     }
 
     private func syncOrThrow() async throws(DiskError) {
-        if isUnsynced, let open { try await open.sync() }
+        if isUnsynced, let activeFile { try await activeFile.sync() }
         isUnsynced = false
-        if isNameUnsynced { try await store.disk.syncDirectory(store.options.directory) }
-        isNameUnsynced = false
+        if isDirectoryUnsynced { try await store.disk.syncDirectory(store.options.directory) }
+        isDirectoryUnsynced = false
     }
 
     /// Syncs what has been written. Failures are reported, not thrown.
     func sync() async {
-        guard isUnsynced || isNameUnsynced else { return }
+        guard isUnsynced || isDirectoryUnsynced else { return }
         do throws(DiskError) {
             try await syncOrThrow()
         } catch {
@@ -170,19 +170,19 @@ final class ReplicaHintFiles: @unchecked Sendable {
     }
 
     private func closeActiveFile() async throws(DiskError) {
-        guard let former = open, let file = files.last else { return }
+        guard let former = activeFile, let file = files.last else { return }
         try await syncOrThrow()
-        open = nil
+        activeFile = nil
         await former.close()
         await writeProgress(file)
     }
 
     /// Abandons the active file after an I/O error.
     private func abandon() async {
-        let former: (any DiskFile)? = open
-        open = nil
+        let former: (any DiskFile)? = activeFile
+        activeFile = nil
         isUnsynced = false
-        isNameUnsynced = false
+        isDirectoryUnsynced = false
         await former?.close()
         if let last = files.last, last.byteCount == 0 {
             files.removeLast()
@@ -195,19 +195,19 @@ final class ReplicaHintFiles: @unchecked Sendable {
     /// Returns the first file, or the first one after `former`. Seals it if it is the active file.
     func nextFile(after former: HintFileName?) async -> HintFile? {
         let name: HintFileName? = files.first { file in former.map { $0 < file.name } ?? true }?.name
-        if open != nil, name == files.last?.name { await seal() }
+        if activeFile != nil, name == files.last?.name { await seal() }
         return files.first { $0.name == name }
     }
 
     func has(_ name: HintFileName) -> Bool { files.contains { $0.name == name } }
 
-    /// Records how much of a file has been delivered. Also writes the progress file if `isNoted`.
-    func setDelivered(_ name: HintFileName, offset: Int, isNoted: Bool) async {
+    /// Records how much of a file has been delivered. Also writes the progress file if `savesProgress`.
+    func setDelivered(_ name: HintFileName, offset: Int, savesProgress: Bool) async {
         guard let index = files.firstIndex(where: { $0.name == name }), offset > files[index].deliveredOffset else {
             return
         }
         files[index].deliveredOffset = min(offset, files[index].byteCount)
-        if isNoted { await writeProgress(files[index]) }
+        if savesProgress { await writeProgress(files[index]) }
     }
 
     func saveProgress(_ name: HintFileName) async {
@@ -217,14 +217,14 @@ final class ReplicaHintFiles: @unchecked Sendable {
 
     private func writeProgress(_ file: HintFile) async {
         do throws(DiskError) {
-            let note = try await store.disk.open(path(file.name.progressName), .update)
+            let progressFile = try await store.disk.open(path(file.name.progressName), .update)
             do throws(DiskError) {
-                try await note.write(HintProgress(file).bytes, at: 0)
+                try await progressFile.write(HintProgress(file).bytes, at: 0)
             } catch {
-                await note.close()
+                await progressFile.close()
                 throw error
             }
-            await note.close()
+            await progressFile.close()
         } catch {
             store.report(.failed(path: path(file.name.progressName), reason: "\(error)"))
         }
@@ -240,8 +240,8 @@ final class ReplicaHintFiles: @unchecked Sendable {
     }
 
     func removeAll() async {
-        let former: (any DiskFile)? = open
-        open = nil
+        let former: (any DiskFile)? = activeFile
+        activeFile = nil
         isUnsynced = false
         await former?.close()
         for file in files { await remove(file.name) }

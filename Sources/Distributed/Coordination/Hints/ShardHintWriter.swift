@@ -68,7 +68,7 @@ final class ShardHintWriter: HintSink {
         }
     }
 
-    func missedHere(_ mutation: RawSpan) { missed?.note(mutation) }
+    func noteLocalMiss(_ mutation: RawSpan) { missed?.note(mutation) }
 
     private func grace(of mutation: RawSpan, atMost seconds: UInt32) -> UInt32 {
         seconds == Hint.repairedRows ? seconds : min(seconds, grace(of: mutation))

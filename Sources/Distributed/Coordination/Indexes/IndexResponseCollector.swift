@@ -13,7 +13,7 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
     private var spare: [Int]
     /// Whether a replica's further matches all sort after those it returned. This is not true of nearest neighbors.
     private let isInOrder: Bool
-    private var answers: [IndexResponse] = []
+    private var responses: [IndexResponse] = []
     private(set) var responded: UInt64 = 0
     private(set) var failures: [NodeID: ReplicaFailure] = [:]
     private(set) var isStale = false
@@ -44,7 +44,7 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         do throws(DecodingError) {
-            answer(Int(truncatingIfNeeded: tag), try IndexSearchRequest.readResponse(body))
+            receive(Int(truncatingIfNeeded: tag), try IndexSearchRequest.readResponse(body))
         } catch {
             fail(Int(truncatingIfNeeded: tag), .unknown)
         }
@@ -62,10 +62,10 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
         }
     }
 
-    func answer(_ position: Int, _ answer: IndexResponse) {
+    func receive(_ position: Int, _ response: IndexResponse) {
         guard end == nil else { return }
         awaited &= ~(1 << UInt64(position))
-        if answer == .notReady {
+        if response == .notReady {
             unready.append(position)
             // A replica that has the index finds the same rows sooner. At EACH_QUORUM, spares are not interchangeable.
             if !spare.isEmpty, rule.others.isEmpty {
@@ -73,11 +73,11 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
                 return query(spare.removeFirst())
             }
         }
-        count(position, answer)
+        count(position, response)
     }
 
-    private func count(_ position: Int, _ answer: IndexResponse) {
-        answers.append(answer)
+    private func count(_ position: Int, _ response: IndexResponse) {
+        responses.append(response)
         responded |= 1 << UInt64(position)
         if rule.isMet(by: responded) { finish(.met) }
     }
@@ -97,17 +97,17 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
     }
 
     /// The union of all matches, up to the point that every replica has searched.
-    var answer: IndexResponse {
+    var response: IndexResponse {
         var found: [(bytes: [UInt8], rowKey: IndexedRowKey)] = []
         var end: [UInt8]?
-        var isAll = true
+        var areAllComplete = true
         var horizon: Float = .infinity
-        if case .ranked? = answers.first { return IndexResponse(joining: answers) }
-        for answer in answers {
-            guard case .rowKeys(let rowKeys, let isComplete, let reach) = answer else { return .tooMany }
+        if case .ranked? = responses.first { return IndexResponse(joining: responses) }
+        for response in responses {
+            guard case .rowKeys(let rowKeys, let isComplete, let responseHorizon) = response else { return .tooMany }
             found += rowKeys.map { ($0.bytes, $0) }
-            isAll = isAll && isComplete
-            horizon = min(horizon, reach)
+            areAllComplete = areAllComplete && isComplete
+            horizon = min(horizon, responseHorizon)
             if isInOrder, !isComplete, let last = rowKeys.last?.bytes, end.map({ ByteOrder.precedes(last, $0) }) ?? true
             {
                 end = last
@@ -119,6 +119,6 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
             if let end, ByteOrder.precedes(end, bytes) { break }
             rowKeys.append(rowKey)
         }
-        return .rowKeys(rowKeys, isComplete: isInOrder ? end == nil : isAll, horizon: horizon)
+        return .rowKeys(rowKeys, isComplete: isInOrder ? end == nil : areAllComplete, horizon: horizon)
     }
 }

@@ -100,12 +100,12 @@ package struct IndexSearchRequest: Sendable, Hashable {
         return .range(start: start, end: end, IndexPattern(bytes: try readBytes(&reader), isEnd: kind & 8 != 0))
     }
 
-    static func write(_ answer: IndexResponse, to writer: inout ByteWriter) {
-        if case .ranked(let rowKeys) = answer { return write(ranked: rowKeys, to: &writer) }
-        if case .statistics(let statistics) = answer { return write(statistics, to: &writer) }
-        guard case .rowKeys(let rowKeys, let isComplete, let horizon) = answer else {
+    static func write(_ response: IndexResponse, to writer: inout ByteWriter) {
+        if case .ranked(let rowKeys) = response { return write(ranked: rowKeys, to: &writer) }
+        if case .statistics(let statistics) = response { return write(statistics, to: &writer) }
+        guard case .rowKeys(let rowKeys, let isComplete, let horizon) = response else {
             writer.write(UInt8(0))
-            if answer == .notReady { writer.write(UInt8(1)) }
+            if response == .notReady { writer.write(UInt8(1)) }
             return
         }
         writer.write(UInt8(isComplete ? 2 : 1))

@@ -48,7 +48,7 @@ extension ReadCoordinator {
             trace?.add("The index is not ready on \(view.messages.traceText(of: plan.set.node(at: position)))")
         }
         switch end {
-        case .met: return collector.answer
+        case .met: return collector.response
         case .failed where collector.isStale:
             guard await hasMoved(since: plan.placement, within: timeoutMilliseconds / 2) else { fallthrough }
             throw PlacementMoved()
@@ -72,7 +72,7 @@ extension ReadCoordinator {
             let node: NodeReplica = self.node
             host.background.run("search an index", on: loop) {
                 do {
-                    collector.answer(position, try await node.searchIndex(request))
+                    collector.receive(position, try await node.searchIndex(request))
                 } catch {
                     collector.fail(position, ReplicaError.reason(error))
                 }

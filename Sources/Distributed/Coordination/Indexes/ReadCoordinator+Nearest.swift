@@ -19,7 +19,7 @@ extension ReadCoordinator {
         let collector = NearestResponseCollector(plans, level, asking: nodes)
         for id in nodes { search(id, request, collector, placement, timeoutMilliseconds, trace) }
         let speculation: any LoopTimer = loop.schedule(after: ReadCoordinator.searchSpeculationDelay) { [self] in
-            for id in collector.addSubstitutes(view.liveness) {
+            for id in collector.addSpareReplicas(view.liveness) {
                 search(id, request, collector, placement, timeoutMilliseconds, trace)
             }
         }
@@ -28,7 +28,7 @@ extension ReadCoordinator {
             collector.finish(false)
         }
         defer { timer.cancel() }
-        return await collector.wait() ? collector.answer : nil
+        return await collector.wait() ? collector.response : nil
     }
 
     private func search(
@@ -58,34 +58,34 @@ extension ReadCoordinator {
     /// Returns a small set of live nodes that meets the consistency level in every range, preferring this node. Returns
     /// nil if too few nodes are up.
     func fewestNodes(for plans: [ReplicaPlan], _ level: Consistency) -> [NodeID]? {
-        var open: [(plan: ReplicaPlan, rule: ConsistencyRequirement, answered: UInt64)] = []
+        var unmet: [(plan: ReplicaPlan, rule: ConsistencyRequirement, answered: UInt64)] = []
         var seen: Set<ObjectIdentifier> = []
         for plan in plans where seen.insert(ObjectIdentifier(plan)).inserted {
-            open.append((plan, plan.readRule(level), 0))
+            unmet.append((plan, plan.readRule(level), 0))
         }
         var nodes: [NodeID] = []
-        while !open.isEmpty {
-            var useful: [NodeID: Int] = [:]
-            for (plan, rule, answered) in open {
+        while !unmet.isEmpty {
+            var planCounts: [NodeID: Int] = [:]
+            for (plan, rule, answered) in unmet {
                 let left: UInt64 = plan.alive(view.liveness) & rule.members & ~answered
                 for position in 0..<plan.set.count where left & 1 << UInt64(position) != 0 {
-                    useful[plan.set.node(at: position), default: 0] += 1
+                    planCounts[plan.set.node(at: position), default: 0] += 1
                 }
             }
             // Break ties by node ID, so that the choice is deterministic.
             func isBetter(_ left: NodeID, _ right: NodeID) -> Bool {
-                let counts: (Int, Int) = (useful[left] ?? 0, useful[right] ?? 0)
+                let counts: (Int, Int) = (planCounts[left] ?? 0, planCounts[right] ?? 0)
                 if counts.0 != counts.1 { return counts.0 > counts.1 }
                 return left == view.local || (right != view.local && left < right)
             }
-            guard let chosen = useful.keys.min(by: isBetter) else { return nil }
+            guard let chosen = planCounts.keys.min(by: isBetter) else { return nil }
             nodes.append(chosen)
-            for index in open.indices {
-                if let position = open[index].plan.set.position(of: chosen) {
-                    open[index].answered |= 1 << UInt64(position) & open[index].rule.members
+            for index in unmet.indices {
+                if let position = unmet[index].plan.set.position(of: chosen) {
+                    unmet[index].answered |= 1 << UInt64(position) & unmet[index].rule.members
                 }
             }
-            open.removeAll { $0.rule.isMet(by: $0.answered) }
+            unmet.removeAll { $0.rule.isMet(by: $0.answered) }
         }
         return nodes
     }
@@ -96,25 +96,25 @@ extension ReadCoordinator {
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 private final class NearestResponseCollector: Awaited<Bool>, ReplyReceiver, @unchecked Sendable {
     private let parts: [(plan: ReplicaPlan, rule: ConsistencyRequirement)]
-    private var asked: Set<NodeID>
+    private var queried: Set<NodeID>
     private var answered: Set<NodeID> = []
-    private var lost: Set<NodeID> = []
-    private var answers: [IndexResponse] = []
+    private var failedNodes: Set<NodeID> = []
+    private var responses: [IndexResponse] = []
 
     init(_ plans: [ReplicaPlan], _ level: Consistency, asking nodes: [NodeID]) {
         var seen: Set<ObjectIdentifier> = []
         parts = plans.filter { seen.insert(ObjectIdentifier($0)).inserted }.map { ($0, $0.readRule(level)) }
-        asked = Set(nodes)
+        queried = Set(nodes)
     }
 
     /// Returns the other live replicas of the ranges that still lack responses, and marks them as queried.
-    func addSubstitutes(_ liveness: Liveness) -> [NodeID] {
+    func addSpareReplicas(_ liveness: Liveness) -> [NodeID] {
         var added: [NodeID] = []
         for (plan, rule) in parts where !isMet(plan, rule, by: answered) {
             let alive: UInt64 = plan.alive(liveness) & rule.members
             for position in 0..<plan.set.count where alive & 1 << UInt64(position) != 0 {
                 let node: NodeID = plan.set.node(at: position)
-                if asked.insert(node).inserted { added.append(node) }
+                if queried.insert(node).inserted { added.append(node) }
             }
         }
         return added
@@ -128,17 +128,17 @@ private final class NearestResponseCollector: Awaited<Bool>, ReplyReceiver, @unc
 
     func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) { fail(node) }
 
-    func add(_ answer: IndexResponse, from node: NodeID) {
+    func add(_ response: IndexResponse, from node: NodeID) {
         guard end == nil else { return }
-        guard answer != .tooMany, answer != .notReady else { return fail(node) }
-        answers.append(answer)
+        guard response != .tooMany, response != .notReady else { return fail(node) }
+        responses.append(response)
         answered.insert(node)
         if isMet(by: answered) { finish(true) }
     }
 
     func fail(_ node: NodeID) {
-        lost.insert(node)
-        if !isMet(by: asked.subtracting(lost)) { finish(false) }
+        failedNodes.insert(node)
+        if !isMet(by: queried.subtracting(failedNodes)) { finish(false) }
     }
 
     private func isMet(by nodes: Set<NodeID>) -> Bool { parts.allSatisfy { isMet($0.plan, $0.rule, by: nodes) } }
@@ -151,5 +151,5 @@ private final class NearestResponseCollector: Awaited<Bool>, ReplyReceiver, @unc
         return rule.isMet(by: positions & rule.members)
     }
 
-    var answer: IndexResponse { IndexResponse(joining: answers) }
+    var response: IndexResponse { IndexResponse(joining: responses) }
 }

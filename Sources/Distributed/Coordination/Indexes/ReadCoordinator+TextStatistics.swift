@@ -19,69 +19,69 @@ extension ReadCoordinator {
         timeoutMilliseconds: UInt32, trace: RequestTrace?
     ) async -> TextStatistics {
         var total: TextStatistics = TextStatistics(termCount: terms.count)
-        var (open, failed): ([ReplicatedTokens], Set<NodeID>) = (ranges, [])
-        for attemptMilliseconds in ReadCoordinator.statisticsTimeoutsMilliseconds where !open.isEmpty {
+        var (remaining, failed): ([ReplicatedTokens], Set<NodeID>) = (ranges, [])
+        for attemptMilliseconds in ReadCoordinator.statisticsTimeoutsMilliseconds where !remaining.isEmpty {
             let timeout: UInt32 = max(1, min(attemptMilliseconds, timeoutMilliseconds / 3))
-            let shares: [(node: NodeID, ranges: [ReplicatedTokens])] = divide(&open, level, avoiding: failed)
-            let searches: [AwaitedSearch] = shares.map { (share: (node: NodeID, ranges: [ReplicatedTokens])) in
+            let assignments: [(node: NodeID, ranges: [ReplicatedTokens])] = assign(&remaining, level, avoiding: failed)
+            let searches: [AwaitedSearch] = assignments.map { (assignment: (node: NodeID, ranges: [ReplicatedTokens])) in
                 var command: IndexCommand = IndexCommand(index: index, terms: [], partitions: .all, rowKeyLimit: 0)
-                command.text = TextSearch(.statistics(terms: terms, TokenRanges(share.ranges.map(\.tokens))))
+                command.text = TextSearch(.statistics(terms: terms, TokenRanges(assignment.ranges.map(\.tokens))))
                 command.deadlineNanoseconds = host.time.monotonicNanoseconds + UInt64(timeout) * 1_000_000
-                return search(share.node, IndexSearchRequest(table: table, command: command), timeout, trace)
+                return search(assignment.node, IndexSearchRequest(table: table, command: command), timeout, trace)
             }
             let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(timeout))) {
                 for search in searches { search.finish(.failed("it did not answer in time")) }
             }
             defer { timer.cancel() }
-            for (share, search) in zip(shares, searches) {
+            for (assignment, search) in zip(assignments, searches) {
                 let isLast: Bool = attemptMilliseconds == ReadCoordinator.statisticsTimeoutsMilliseconds.last
-                let tried: Set<NodeID> = failed.union([share.node])
-                var answer: StatisticsResponse = await search.wait()
-                if case .counted(let part) = answer, part.isPartial, !isLast,
-                    share.ranges.contains(where: { !tried.isSuperset(of: liveReplicas($0.plan, level)) })
+                let tried: Set<NodeID> = failed.union([assignment.node])
+                var response: StatisticsResponse = await search.wait()
+                if case .counted(let part) = response, part.isPartial, !isLast,
+                    assignment.ranges.contains(where: { !tried.isSuperset(of: liveReplicas($0.plan, level)) })
                 {
-                    answer = .failed("it is still building the index")
+                    response = .failed("it is still building the index")
                 }
-                switch answer {
+                switch response {
                 case .counted(let part):
                     total.add(part)
                     guard part.isPartial else { continue }
                     trace?.add(
-                        "Partial term statistics from \(view.messages.traceText(of: share.node)): it is still building the index"
+                        "Partial term statistics from \(view.messages.traceText(of: assignment.node)): it is still building the index"
                     )
                 case .failed(let cause):
-                    trace?.add("No term statistics from \(view.messages.traceText(of: share.node)): \(cause)")
-                    failed.insert(share.node)
-                    open += share.ranges
+                    trace?.add("No term statistics from \(view.messages.traceText(of: assignment.node)): \(cause)")
+                    failed.insert(assignment.node)
+                    remaining += assignment.ranges
                 }
             }
         }
-        guard !open.isEmpty else { return total }
-        trace?.add("The term statistics lack \(open.count) token ranges, of which no replica has answered")
+        guard !remaining.isEmpty else { return total }
+        trace?.add("The term statistics lack \(remaining.count) token ranges, of which no replica has answered")
         total.isPartial = true
         return total
     }
 
     /// Assigns each range to a live replica, preferring those already chosen. Unassigned ones stay in `ranges`.
-    private func divide(
+    private func assign(
         _ ranges: inout [ReplicatedTokens], _ level: Consistency, avoiding failed: Set<NodeID>
     ) -> [(node: NodeID, ranges: [ReplicatedTokens])] {
-        var shares: [(node: NodeID, ranges: [ReplicatedTokens])] = []
-        var left: [ReplicatedTokens] = []
+        var assignments: [(node: NodeID, ranges: [ReplicatedTokens])] = []
+        var unassigned: [ReplicatedTokens] = []
         for range in ranges {
             let live: [NodeID] = liveReplicas(range.plan, level)
-            let fresh: [NodeID] = live.filter { !failed.contains($0) }
-            let candidates: [NodeID] = fresh.isEmpty ? live : fresh
-            if let index = shares.firstIndex(where: { candidates.contains($0.node) }) {
-                shares[index].ranges.append(range)
+            let notFailed: [NodeID] = live.filter { !failed.contains($0) }
+            let candidates: [NodeID] = notFailed.isEmpty ? live : notFailed
+            if let index = assignments.firstIndex(where: { candidates.contains($0.node) }) {
+                assignments[index].ranges.append(range)
             } else if let node = candidates.first {
-                shares.append((node, [range]))
+                assignments.append((node, [range]))
             } else {
-                left.append(range)
+                unassigned.append(range)
             }
         }
-        ranges = left
-        return shares
+        ranges = unassigned
+        return assignments
     }
 
     /// Returns the live replicas, best first.
@@ -124,8 +124,8 @@ private enum StatisticsResponse {
 
 /// Waits for one node's response. Confined to its loop; `Sendable` is unchecked for that reason.
 private final class AwaitedSearch: Awaited<StatisticsResponse>, ReplyReceiver, @unchecked Sendable {
-    func receive(_ answer: IndexResponse) {
-        guard case .statistics(let statistics) = answer else {
+    func receive(_ response: IndexResponse) {
+        guard case .statistics(let statistics) = response else {
             return finish(.failed("it does not have the index, or has run out of time"))
         }
         finish(.counted(statistics))

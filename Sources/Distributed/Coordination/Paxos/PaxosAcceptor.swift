@@ -49,8 +49,8 @@ package struct PaxosAcceptor: Sendable {
     /// Whether a ballot is high enough for the state's floor. Tests inject a wrong rule to see it detected.
     private let isAcceptable: @Sendable (_ ballot: Ballot, _ floor: Ballot) -> Bool
 
-    package init(mayAnswer: @escaping @Sendable (Ballot, Ballot) -> Bool = { $0 >= $1 }) {
-        self.isAcceptable = mayAnswer
+    package init(isAcceptable: @escaping @Sendable (Ballot, Ballot) -> Bool = { $0 >= $1 }) {
+        self.isAcceptable = isAcceptable
     }
 
     /// Handles a prepare. The same ballot may be prepared again, to read further pages or as a duplicate message.
@@ -70,11 +70,11 @@ package struct PaxosAcceptor: Sendable {
             return (state, nil)
         }
         #if PLANTS
-        let isAnswered: Bool = isAcceptable(proposal.ballot, state.floor) || InjectedBug.isEnabled(.acceptOlderBallot)
+        let isAccepted: Bool = isAcceptable(proposal.ballot, state.floor) || InjectedBug.isEnabled(.acceptOlderBallot)
         #else
-        let isAnswered: Bool = isAcceptable(proposal.ballot, state.floor)
+        let isAccepted: Bool = isAcceptable(proposal.ballot, state.floor)
         #endif
-        guard isAnswered else { return (state, state.floor) }
+        guard isAccepted else { return (state, state.floor) }
         var next: PaxosState = state
         next.promised = proposal.ballot
         next.accepted = proposal

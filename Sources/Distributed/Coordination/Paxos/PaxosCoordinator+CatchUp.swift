@@ -73,20 +73,20 @@ extension PaxosCoordinator {
             nowSeconds: request.read.nowSeconds, graceStart: request.read.graceStart,
             rowLimit: PaxosCoordinator.copiedRowLimit + 1)
         while true {
-            let answers: PrepareRound = await prepareRound(round.ballot, read, round.promised, run)
-            run.highest = max(run.highest, answers.highest)
+            let responses: PrepareRound = await prepareRound(round.ballot, read, round.promised, run)
+            run.highest = max(run.highest, responses.highest)
             // If the last decision has changed, or a quorum has it by now, a new ballot has less work to do.
-            guard answers.isPromised, answers.latestCommit == decision else { return false }
-            let holders: UInt64 = answers.holders(of: decision)
-            let pages: [ReadPage] = answers.pages(of: holders)
+            guard responses.isPromised, responses.latestCommit == decision else { return false }
+            let holders: UInt64 = responses.holders(of: decision)
+            let pages: [ReadPage] = responses.pages(of: holders)
             let covered: ReadMark? = .earliest(pages.map(\.covered), isReversed: false)
             // Copy in one direction only: a lagging replica may have rows whose tombstones its peers have purged.
-            let nothing = ReadPage(
+            let emptyPage = ReadPage(
                 covered: nil, liveRowCount: 0, tombstoneCount: 0, digest: PageDigest(), fragments: [])
             let repairs: [[[UInt8]]] = try PageRepair.repairs(
-                of: [nothing] + pages, upTo: covered, table: request.table, isReversed: false)
+                of: [emptyPage] + pages, upTo: covered, table: request.table, isReversed: false)
             let span = TruncationSpan(pages.map(\.truncation))
-            guard await deliver(repairs[0], span, to: answers.promised & ~holders, run) else { return false }
+            guard await deliver(repairs[0], span, to: responses.promised & ~holders, run) else { return false }
             guard let covered, covered.clustering != nil else { return true }
             run.renewDeadline(host.time)
             read.command = read.command.after(covered)

@@ -116,9 +116,9 @@ extension PaxosCoordinator {
         let replica: PaxosReplica = self.replica
         host.background.run("promise to itself", on: loop) {
             do {
-                let answer: PrepareResponse = try await replica.prepare(message)
-                trace?.add(answer, to: message)
-                collector.update { $0.recordResponse(position, answer.promise, answer.page) }
+                let response: PrepareResponse = try await replica.prepare(message)
+                trace?.add(response, to: message)
+                collector.update { $0.recordResponse(position, response.promise, response.page) }
             } catch {
                 collector.update { $0.failed(position, local, ReplicaError.reason(error)) }
             }
@@ -156,11 +156,11 @@ extension PaxosCoordinator {
                 send(message, to: plan.set.node(at: position), position, limit, run, collector)
             }
         }
-        let answers: ProposeRound = await collector.wait(atMost: limit)
-        run.received = run.rule.received(answers.accepted)
-        run.highest = max(run.highest, answers.highest)
-        if !answers.isChosen { try await backOff(run) }
-        return answers
+        let responses: ProposeRound = await collector.wait(atMost: limit)
+        run.received = run.rule.received(responses.accepted)
+        run.highest = max(run.highest, responses.highest)
+        if !responses.isChosen { try await backOff(run) }
+        return responses
     }
 
     private func send(

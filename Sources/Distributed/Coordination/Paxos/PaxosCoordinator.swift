@@ -112,7 +112,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
             let round: PrepareRound = try await prepareUntilPromised(run)
             switch round.step(attempts: run.attempts.map(\.origin)) {
             case .applied(let origin):
-                if let result = try await settled(results[origin], origin, round, run) { return result }
+                if let result = try await completeDecided(results[origin], origin, round, run) { return result }
             case .outcomeUnknown:
                 throw run.failure
             case .finish(let value):
@@ -131,7 +131,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
     }
 
     /// Completes a request that finds one of its earlier proposals already decided.
-    private func settled<Result>(
+    private func completeDecided<Result>(
         _ result: Result?, _ origin: Ballot, _ round: PrepareRound, _ run: PaxosRun
     ) async throws -> Result? {
         if let decision = round.latestCommit, decision.origin == origin, !decision.isEmpty {
@@ -183,9 +183,9 @@ package final class PaxosCoordinator: @unchecked Sendable {
             return true
         }
         let proposal = PaxosProposal(ballot: round.ballot, ancestors: round.lineage, mutation: mutation)
-        let answers: ProposeRound = try await propose(proposal, round, run)
-        guard answers.isChosen else {
-            if !mutation.isEmpty, answers.mayBeAccepted { run.attempts.append(proposal) }
+        let responses: ProposeRound = try await propose(proposal, round, run)
+        guard responses.isChosen else {
+            if !mutation.isEmpty, responses.mayBeAccepted { run.attempts.append(proposal) }
             return false
         }
         // Earlier proposals with lower ballots can no longer be decided.
@@ -204,8 +204,8 @@ package final class PaxosCoordinator: @unchecked Sendable {
         var (merged, byteCount): ([MergedPage], Int) = ([], 0)
         while true {
             if next == nil { next = try await readNextPage(request, round, run) }
-            guard let answers = next.take() else { return nil }
-            let page: MergedPage = PaxosCoordinator.merge(answers.pages, isReversed: request.command.isReversed)
+            guard let responses = next.take() else { return nil }
+            let page: MergedPage = PaxosCoordinator.merge(responses.pages, isReversed: request.command.isReversed)
             merged.append(page)
             byteCount += page.byteCount
             guard byteCount <= PaxosCoordinator.readByteLimit else { throw CoordinationFailure.overloaded }

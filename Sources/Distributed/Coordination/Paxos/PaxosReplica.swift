@@ -51,7 +51,7 @@ package final class PaxosReplica: @unchecked Sendable {
     /// Promises a ballot and performs its read.
     package func prepare(_ request: PaxosPrepare) async throws(ReplicaError) -> PrepareResponse {
         let token: Token = request.token
-        try await agree(on: request.placement, request.table, token)
+        try await synchronizePlacement(on: request.placement, request.table, token)
         let truncation: Int64 = shard.admission.truncations?.finished(request.table) ?? 0
         let (promise, position): (PaxosPromise, LogPosition) = try await withPartitionLock(token) {
             () throws(ReplicaError) in
@@ -110,7 +110,7 @@ package final class PaxosReplica: @unchecked Sendable {
     /// - Returns: Nil if the proposal is accepted, or else the ballot that caused the rejection.
     package func propose(_ request: PaxosPropose) async throws(ReplicaError) -> Ballot? {
         let token: Token = request.token
-        try await agree(on: request.placement, request.table, token)
+        try await synchronizePlacement(on: request.placement, request.table, token)
         let (refusedBy, position): (Ballot?, LogPosition) = try await withPartitionLock(token) {
             () throws(ReplicaError) in
             try checkPlacement(request.placement, request.table, token)
@@ -283,7 +283,7 @@ package final class PaxosReplica: @unchecked Sendable {
     }
 
     /// Catches up with the coordinator's epoch if necessary, and rejects a request whose placement differs.
-    private func agree(on stamp: PlacementStamp, _ table: UUID, _ token: Token) async throws(ReplicaError) {
+    private func synchronizePlacement(on stamp: PlacementStamp, _ table: UUID, _ token: Token) async throws(ReplicaError) {
         guard let placement else { return }
         guard shard.store.table(table) != nil else { throw .unknownTable(table) }
         if isCurrent(stamp, table, token) { return }
@@ -367,9 +367,9 @@ package final class PaxosReplica: @unchecked Sendable {
         let now: Int64 = shard.trustedSeconds
         do {
             let clustering: [UInt8] = try self.clustering(of: table)
-            let answer: SingleRowResult = try store.readRow(
+            let response: SingleRowResult = try store.readRow(
                 token: token, key: key.span.bytes, clustering: clustering.span.bytes, columns: nil, scratch: &scratch)
-            switch answer {
+            switch response {
             case .none: return PaxosTable.Stored()
             case .row(let row): return try self.table.read(unsafe RawSpan(_unsafeBytes: row), now: now)
             case .needsCursor: break

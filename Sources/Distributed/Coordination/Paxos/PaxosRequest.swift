@@ -63,11 +63,11 @@ package struct PaxosRequest {
         let datacenters: [String] = (0..<set.count).map { set.datacenter(at: $0) }
         // The datacenter has been removed, and the remaining replicas are all that is left of its state.
         guard datacenters.contains(datacenter) else { return plan.writeRule(.serial) }
-        let seen: ReplicaSet = ReplicaSet(
+        let setFromDatacenter: ReplicaSet = ReplicaSet(
             natural: set.natural, pending: set.pending, datacenters: datacenters, localDatacenter: datacenter,
             strategy: set.strategy, isHandedOver: set.isHandedOver, keyspace: set.keyspace, transition: set.transition)
         let counts: ReplicaCounts = ReplicaCounts(set.strategy, localDatacenter: datacenter)
-        return ReplicaPlan(seen, counts, local: local).writeRule(serial)
+        return ReplicaPlan(setFromDatacenter, counts, local: local).writeRule(serial)
     }
 
     /// Returns the level and rule of a commit. A transaction is settled only when serial quorums have recorded its

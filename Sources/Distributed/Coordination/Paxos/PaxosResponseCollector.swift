@@ -8,7 +8,7 @@ final class PaxosResponseCollector<Round: ParticipantResponses>: ReplyReceiver, 
     private(set) var round: Round
     private let loop: any Loop
     private var timer: (any LoopTimer)?
-    private var refusalTimer: (any LoopTimer)?
+    private var rejectionTimer: (any LoopTimer)?
     private var isEnded = false
     private var isRejectionTimerStarted = false
     private var waiting: UnsafeContinuation<Void, Never>?
@@ -51,16 +51,16 @@ final class PaxosResponseCollector<Round: ParticipantResponses>: ReplyReceiver, 
 
     private func startRejectionTimer() {
         isRejectionTimerStarted = true
-        refusalTimer = loop.schedule(after: PaxosResponseCollector.rejectionTimeout) { [self] in end() }
+        rejectionTimer = loop.schedule(after: PaxosResponseCollector.rejectionTimeout) { [self] in end() }
     }
 
     private func end() {
         if isEnded { return }
         isEnded = true
         timer?.cancel()
-        refusalTimer?.cancel()
+        rejectionTimer?.cancel()
         timer = nil
-        refusalTimer = nil
+        rejectionTimer = nil
         waiting?.resume()
         waiting = nil
     }

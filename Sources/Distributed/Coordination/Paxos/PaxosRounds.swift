@@ -60,8 +60,8 @@ package struct PrepareRound: ParticipantResponses, Sendable {
 
     package mutating func replied(_ position: Int, _ body: RawSpan) {
         do throws(DecodingError) {
-            let answer = try PrepareResponse(decoding: body)
-            recordResponse(position, answer.promise, answer.page)
+            let response = try PrepareResponse(decoding: body)
+            recordResponse(position, response.promise, response.page)
         } catch {
             failedPositions |= bit(position)
         }

@@ -109,14 +109,14 @@ package struct PaxosTable: Sendable {
             default: break
             }
         }
-        if let settled, let origin = stored.state.committed?.origin, settled == PaxosTable.name(of: origin) {
+        if let settled, let origin = stored.state.committed?.origin, settled == PaxosTable.abbreviation(of: origin) {
             stored.state.committed?.transaction = nil
         }
         return stored
     }
 
     /// Returns the low 32 random bits of a ballot. The column holds only four bytes.
-    private static func name(of origin: Ballot) -> UInt32 { UInt32(truncatingIfNeeded: origin.tie) }
+    private static func abbreviation(of origin: Ballot) -> UInt32 { UInt32(truncatingIfNeeded: origin.tie) }
 
     // MARK: Writing
 
@@ -180,10 +180,10 @@ package struct PaxosTable: Sendable {
     /// arrives before the decision.
     func mutation(in clustering: [UInt8], key: [UInt8], settling origin: Ballot, _ lifetime: Lifetime) -> [UInt8] {
         mutation(in: clustering, key: key, base: origin, byteCount: 0) { row, writer in
-            withUnsafeBytes(of: PaxosTable.name(of: origin).bigEndian) { name in
+            withUnsafeBytes(of: PaxosTable.abbreviation(of: origin).bigEndian) { abbreviation in
                 row.live(
                     column: settlement, timestamp: origin.microseconds, ttl: lifetime.seconds,
-                    expiresSeconds: lifetime.expiry, value: name.bytes, to: &writer)
+                    expiresSeconds: lifetime.expiry, value: abbreviation.bytes, to: &writer)
             }
         }
     }

@@ -16,12 +16,12 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
     private let node: NodeReplica
     private let replicas: [PaxosReplica]
     private let host: Host
-    private var openCount = 0
-    private var openByteCount = 0
+    private var inFlightCount = 0
+    private var inFlightByteCount = 0
 
     /// The limits on the count and size of in-flight requests per loop. Further requests are rejected.
-    private static let openLimit = 16_384
-    private static let openByteLimit = 64 << 20
+    private static let inFlightLimit = 16_384
+    private static let inFlightByteLimit = 64 << 20
 
     private init(
         _ index: Int, _ messages: ShardMessages, _ node: NodeReplica, _ replicas: [PaxosReplica], _ host: Host
@@ -45,19 +45,19 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
 
     package func received(_ verb: Verb, from sender: NodeID, body: RawSpan, reply: ReplyAddress) {
         let byteCount: Int = body.byteCount
-        guard openCount < PaxosVerbs.openLimit, openByteCount + byteCount <= PaxosVerbs.openByteLimit else {
+        guard inFlightCount < PaxosVerbs.inFlightLimit, inFlightByteCount + byteCount <= PaxosVerbs.inFlightByteLimit else {
             return messages.fail(
                 reply, code: ReplicaFailure.unknown.rawValue, reason: "This node has too many requests in progress")
         }
-        openCount += 1
-        openByteCount += byteCount
+        inFlightCount += 1
+        inFlightByteCount += byteCount
         let bytes = [UInt8](copying: body)
         // The request has passed this fence, so it was planned by this placement or a later one.
         let epoch: UInt64 = messages.requiredEpoch
         host.background.run("paxos as a replica", on: loop) { [self] in
             await handle(verb, bytes, epoch, reply)
-            openCount -= 1
-            openByteCount -= byteCount
+            inFlightCount -= 1
+            inFlightByteCount -= byteCount
         }
     }
 
@@ -81,10 +81,10 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
         let request = try PaxosPrepare(decoding: bytes.span.bytes)
         let shard: Int = node.slices.shard(of: request.token)
         let replica: PaxosReplica = replicas[shard]
-        let answer: PrepareResponse = try await node.run(on: shard) { _ in try await replica.prepare(request) }
-        messages.trace(of: reply)?.add(answer, to: request)
+        let response: PrepareResponse = try await node.run(on: shard) { _ in try await replica.prepare(request) }
+        messages.trace(of: reply)?.add(response, to: request)
         guard let link = messages.beginReply(reply) else { return }
-        answer.write(to: &link.output)
+        response.write(to: &link.output)
         link.end()
     }
 

@@ -2,14 +2,14 @@ package import Cluster
 
 /// Trace events for a replica's part in a Paxos round.
 extension RequestTrace {
-    package func add(_ answer: PrepareResponse, to message: PaxosPrepare) {
-        switch answer.promise {
+    package func add(_ response: PrepareResponse, to message: PaxosPrepare) {
+        switch response.promise {
         case .refused where message.ballot.isNone: add("A Paxos round may be in progress")
         case .promised where message.ballot.isNone: add("No Paxos round is in progress")
         case .refused(let ballot, _): add("Rejecting ballot \(message.ballot.uuid): \(ballot.uuid) was promised before")
         case .promised: add("Promising ballot \(message.ballot.uuid)")
         }
-        guard let page = answer.page else { return }
+        guard let page = response.page else { return }
         addRows(live: page.liveRowCount, tombstones: page.tombstoneCount)
     }
 

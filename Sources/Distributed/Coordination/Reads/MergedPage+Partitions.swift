@@ -34,11 +34,11 @@ extension MergedPage {
             guard let found = commands[index...].firstIndex(where: { $0.partitions == partition }) else {
                 throw .invalid(offset: start, what: "a partition that was not requested")
             }
-            var own: ReadPage = page
-            (own.fragments, own.covered) = (Array(fragments[start..<reader.offset]), nil)
+            var partitionPage: ReadPage = page
+            (partitionPage.fragments, partitionPage.covered) = (Array(fragments[start..<reader.offset]), nil)
             // No cursor counts this tombstone. A read of this partition alone would have omitted it.
-            if isDeleted { own.omitted.tombstoneCount = 1 }
-            parts[found].pages.append(own)
+            if isDeleted { partitionPage.omitted.tombstoneCount = 1 }
+            parts[found].pages.append(partitionPage)
             index = found + 1
         }
     }

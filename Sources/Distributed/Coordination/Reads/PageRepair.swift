@@ -103,13 +103,13 @@ package struct PageRepair {
         }
         ranges.removeAll { deletion.covers($0.deletion.timestamp) }
         for index in cursors.indices {
-            let own: Deletion = active[index] ? cursors[index].partitionDeletion : .none
-            if own != deletion { missing[index].deletion = deletion }
+            let replicaDeletion: Deletion = active[index] ? cursors[index].partitionDeletion : .none
+            if replicaDeletion != deletion { missing[index].deletion = deletion }
             // Both lists are sorted.
-            var known: ArraySlice<RangeDeletion> = active[index] ? cursors[index].rangeDeletions[...] : []
+            var replicaRanges: ArraySlice<RangeDeletion> = active[index] ? cursors[index].rangeDeletions[...] : []
             missing[index].ranges = ranges.ranges.filter { range in
-                known = known.drop { ByteOrder.precedes($0.start, range.start) }
-                return known.first != range
+                replicaRanges = replicaRanges.drop { ByteOrder.precedes($0.start, range.start) }
+                return replicaRanges.first != range
             }
         }
         let statics: [[UInt8]] = cursors.indices.map { active[$0] ? [UInt8](cursors[$0].staticRow) : [] }
@@ -128,14 +128,14 @@ package struct PageRepair {
         for index in cursors.indices where active[index] { onRow[index] = isReady(cursors[index].nextRow()) }
         while let first = firstRow(onRow) {
             let clustering = [UInt8](cursors[first].clustering)
-            let has: [Bool] = cursors.indices.map { index in
+            let hasRow: [Bool] = cursors.indices.map { index in
                 onRow[index] && clustering.withUnsafeBytes { ByteOrder.compare(cursors[index].clustering, $0) } == 0
             }
-            let bodies: [[UInt8]] = cursors.indices.map { has[$0] ? [UInt8](cursors[$0].row) : [] }
+            let bodies: [[UInt8]] = cursors.indices.map { hasRow[$0] ? [UInt8](cursors[$0].row) : [] }
             let shadow: Deletion = deletion.merged(with: clustering.withUnsafeBytes { ranges.covering($0) })
             let (merged, differing) = try merge(bodies, shadow: shadow)
             if !merged.isEmpty { for index in differing { missing[index].rows.append((clustering, merged)) } }
-            for index in cursors.indices where has[index] { onRow[index] = isReady(cursors[index].nextRow()) }
+            for index in cursors.indices where hasRow[index] { onRow[index] = isReady(cursors[index].nextRow()) }
         }
     }
 
@@ -158,10 +158,10 @@ package struct PageRepair {
     ) throws(StorageError) -> (merged: [UInt8], differing: [Int]) {
         do throws(DecodingError) {
             var merged: [UInt8] = []
-            var own: [[UInt8]] = []
+            var canonicalVersions: [[UInt8]] = []
             for version in versions {
                 let shadowed: [UInt8] = try PageRepair.shadowed(version, shadow)
-                own.append(try PageRepair.canonical(shadowed))
+                canonicalVersions.append(try PageRepair.canonical(shadowed))
                 if merged.isEmpty {
                     merged = shadowed
                 } else if !shadowed.isEmpty {
@@ -171,7 +171,7 @@ package struct PageRepair {
                 }
             }
             merged = try PageRepair.canonical(merged)
-            return (merged, own.indices.filter { own[$0] != merged })
+            return (merged, canonicalVersions.indices.filter { canonicalVersions[$0] != merged })
         } catch {
             throw .decoding(error)
         }

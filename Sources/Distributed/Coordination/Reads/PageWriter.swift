@@ -23,7 +23,7 @@ package final class PageWriter: @unchecked Sendable {
     private var tombstoneCount = 0
     /// The last position included, if a limit ended the page.
     private var covered: ReadMark?
-    private var leftOut = ReadPage.OmittedRows()
+    private var omitted = ReadPage.OmittedRows()
     private var hasOmittedRows = false
     /// The digest contribution of the current partition's omitted rows.
     private var deadSum = DeadRowSum()
@@ -71,7 +71,7 @@ package final class PageWriter: @unchecked Sendable {
         bytes.removeAll(keepingAtMost: RowRead.keptByteCount)
         hashed.removeAll(keepingAtMost: RowRead.keptByteCount)
         (unwrittenByteCount, liveRowCount, tombstoneCount, rowsUntilBatch, stepCount) = (0, 0, 0, 0, 0)
-        (digest, leftOut, deadSum) = (PageDigest(), ReadPage.OmittedRows(), DeadRowSum())
+        (digest, omitted, deadSum) = (PageDigest(), ReadPage.OmittedRows(), DeadRowSum())
         (covered, fragment, isFull, hasOmittedRows) = (nil, nil, false, false)
     }
 
@@ -156,9 +156,9 @@ package final class PageWriter: @unchecked Sendable {
         var page = ReadPage(
             covered: covered, liveRowCount: liveRowCount, tombstoneCount: tombstoneCount, digest: digest,
             fragments: request.isDigest ? [] : bytes.array(), isDigest: request.isDigest)
-        page.omitted = leftOut
+        page.omitted = omitted
         // A count of zero tells the coordinator that nothing was omitted.
-        if hasOmittedRows { page.omitted.tombstoneCount = max(1, leftOut.tombstoneCount) }
+        if hasOmittedRows { page.omitted.tombstoneCount = max(1, omitted.tombstoneCount) }
         return page
     }
 
@@ -249,7 +249,7 @@ package final class PageWriter: @unchecked Sendable {
             guard let count = try countTombstones(ofDead: row) else { return false }
             hasOmittedRows = true
             tombstoneCount += count
-            leftOut.tombstoneCount += count
+            omitted.tombstoneCount += count
             if let cursor, let skippedRows = cursor.skipDeadRows(at: request.nowSeconds, comparison: comparison(cursor))
             {
                 deadSum += skippedRows.sum
@@ -278,9 +278,9 @@ package final class PageWriter: @unchecked Sendable {
     /// Records points at which a partition with many dead rows can be split.
     private func addEdges(_ edges: [[UInt8]]) {
         guard case .one = request.command.partitions, !request.isDigest else { return }
-        leftOut.edges += edges
-        guard leftOut.edges.count > PageWriter.edgeLimit else { return }
-        leftOut.edges = leftOut.edges.enumerated().filter { $0.offset % 2 == 1 }.map(\.element)
+        omitted.edges += edges
+        guard omitted.edges.count > PageWriter.edgeLimit else { return }
+        omitted.edges = omitted.edges.enumerated().filter { $0.offset % 2 == 1 }.map(\.element)
     }
 
     /// Returns the tombstone count of a dead row, or nil if the row has live data.
@@ -317,13 +317,13 @@ package final class PageWriter: @unchecked Sendable {
         tombstoneCount += rangeTombstoneCount
         open.mutation.finish(&bytes)
         bytes.overwrite(UInt32(truncatingIfNeeded: bytes.count - open.start - 4), at: open.start)
-        let isLeftOut: Bool = request.omitsDeadRows && !hasLiveRow && !hasLiveStatic
-        let leftOutKey: [UInt8]? = isLeftOut ? openKey : nil
-        if isLeftOut {
+        let isOmitted: Bool = request.omitsDeadRows && !hasLiveRow && !hasLiveStatic
+        let omittedKey: [UInt8]? = isOmitted ? openKey : nil
+        if isOmitted {
             bytes.truncate(to: open.start)
             hasOmittedRows = true
             // Tombstones past their grace period are not hashed either. Dead rows were counted when they were omitted.
-            if hashed.count > hashedHeadByteCount { leftOut.tombstoneCount += max(1, rangeTombstoneCount) }
+            if hashed.count > hashedHeadByteCount { omitted.tombstoneCount += max(1, rangeTombstoneCount) }
         }
         if !deadSum.isZero {
             hashed.write(deadSum.low)
@@ -334,7 +334,7 @@ package final class PageWriter: @unchecked Sendable {
         foldDigest()
         // The partition was read completely, so the next page starts with the next partition.
         if !isFull, isAtLimit {
-            covered = ReadMark(token: open.token, key: leftOutKey ?? openKey, clustering: nil)
+            covered = ReadMark(token: open.token, key: omittedKey ?? openKey, clustering: nil)
             isFull = true
         }
     }

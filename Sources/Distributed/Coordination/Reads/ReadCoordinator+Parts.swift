@@ -12,31 +12,31 @@ import Storage
 extension ReadCoordinator {
     /// Builds a page from parts. Returns nil if the whole page must be merged instead.
     func mergeParts(
-        _ answers: [(position: Int, page: ReadPage)], _ rule: ConsistencyRequirement, _ round: Round,
+        _ responses: [(position: Int, page: ReadPage)], _ rule: ConsistencyRequirement, _ round: Round,
         _ policy: ReadPolicy,
         _ alive: UInt64
     ) async throws -> MergedPage? {
         guard case .one = round.request.command.partitions,
-            let first = answers.first(where: { !$0.page.omitted.edges.isEmpty })?.page
+            let first = responses.first(where: { !$0.page.omitted.edges.isEmpty })?.page
         else { return nil }
-        let unread: [(position: Int, page: ReadPage)] = answers.map { ($0.position, $0.page.withoutData) }
-        var whole: Round = round
-        whole.request.omitsDeadRows = false
-        whole.request.rowLimit = Int(UInt32.max)
+        let digests: [(position: Int, page: ReadPage)] = responses.map { ($0.position, $0.page.withoutData) }
+        var fullRound: Round = round
+        fullRound.request.omitsDeadRows = false
+        fullRound.request.rowLimit = Int(UInt32.max)
         if policy.repairs {
             // Repair the static row first, because every part includes it.
-            whole.request.command.slices = []
-            if try await merge(unread, rule, whole, policy, alive) == nil { return nil }
+            fullRound.request.command.slices = []
+            if try await merge(digests, rule, fullRound, policy, alive) == nil { return nil }
         }
         let parts: [[ClusteringSlice]] = round.request.command.parts(at: first.omitted.edges, upTo: first.covered)
         // An edge inside a slice splits it in two.
         guard parts.joined().count <= PageRequest.maximumSliceCount else { return nil }
-        guard let agreed = await compare(parts, answers.map(\.position), round) else { return nil }
+        guard let agreed = await compare(parts, responses.map(\.position), round) else { return nil }
         var pages: [ReadPage] = agreed.compactMap(\.self)
         var covered: ReadMark? = first.covered
-        whole.request.command.slices = zip(parts, agreed).flatMap { $1 == nil ? $0 : [] }
-        if !whole.request.command.slices.isEmpty {
-            guard let merged = try await merge(unread, rule, whole, policy, alive) else { return nil }
+        fullRound.request.command.slices = zip(parts, agreed).flatMap { $1 == nil ? $0 : [] }
+        if !fullRound.request.command.slices.isEmpty {
+            guard let merged = try await merge(digests, rule, fullRound, policy, alive) else { return nil }
             pages += merged.pages
             // A page that fills up at the end of its slices claims to cover the whole partition.
             covered = .earliest([merged.covered, covered], isReversed: round.request.command.isReversed)

@@ -66,7 +66,7 @@ package final class ReadCoordinator: @unchecked Sendable {
     package private(set) var speculationCounts: [UUID: Int] = [:]
 
     /// For each table, a truncation mismatch between replicas that has persisted, so that reads no longer wait for it.
-    private var unsettled: [UUID: TruncationSpan] = [:]
+    private var lastingTruncationSpans: [UUID: TruncationSpan] = [:]
 
     /// The number of retries while a table is being truncated, and the first delay in milliseconds.
     private static let truncationRetryLimit = 3
@@ -133,12 +133,12 @@ package final class ReadCoordinator: @unchecked Sendable {
         var count = 0
         var refusing: UInt64 = 0
         while true {
-            let passed = UInt32(clamping: (host.time.monotonicNanoseconds &- start) / 1_000_000)
-            let left: UInt32 = timeoutMilliseconds > passed ? timeoutMilliseconds - passed : 1
+            let elapsedMilliseconds = UInt32(clamping: (host.time.monotonicNanoseconds &- start) / 1_000_000)
+            let remainingMilliseconds: UInt32 = timeoutMilliseconds > elapsedMilliseconds ? timeoutMilliseconds - elapsedMilliseconds : 1
             let isLast: Bool = count >= ReadCoordinator.truncationRetryLimit
             let round = Round(
-                request: request, plan: plan, level: level, timeoutMilliseconds: left, trace: trace, isLast: isLast,
-                repairDeadlineSeconds: host.time.wallSeconds + Int64(left / 1_000) + Round.repairSlackSeconds)
+                request: request, plan: plan, level: level, timeoutMilliseconds: remainingMilliseconds, trace: trace, isLast: isLast,
+                repairDeadlineSeconds: host.time.wallSeconds + Int64(remainingMilliseconds / 1_000) + Round.repairSlackSeconds)
             do {
                 if let page = try await self.page(round, policy, without: refusing | excluded) { return page }
             } catch let refusal as ReadRepairRejection {
@@ -184,7 +184,7 @@ package final class ReadCoordinator: @unchecked Sendable {
         let now: UInt64 = host.time.monotonicNanoseconds
         // Failed reads say nothing about response latency.
         if case .met = end { latencies[round.request.table, default: LatencyEstimate()].add(now &- start) }
-        for (answerer, nanoseconds) in collector.durations { scores.recordLatency(answerer, after: nanoseconds) }
+        for (replica, nanoseconds) in collector.durations { scores.recordLatency(replica, after: nanoseconds) }
         try check(end, collector, level)
         return try await resolveDigests(collector, round, policy, alive)
     }
@@ -323,45 +323,45 @@ package final class ReadCoordinator: @unchecked Sendable {
     private func resolveDigests(
         _ collector: PageResponseCollector, _ round: Round, _ policy: ReadPolicy, _ alive: UInt64
     ) async throws -> MergedPage? {
-        let answers: [(position: Int, page: ReadPage)] = collector.pages.sorted { $0.key < $1.key }.map {
+        let responses: [(position: Int, page: ReadPage)] = collector.pages.sorted { $0.key < $1.key }.map {
             ($0.key, $0.value)
         }
-        guard let data = answers.first(where: { !$0.page.isDigest })?.page else {
+        guard let data = responses.first(where: { !$0.page.isDigest })?.page else {
             throw CoordinationFailure.readFailed(
                 round.level, received: 0, required: collector.rule.needed, hasData: false, failures: collector.failures)
         }
-        if answers.allSatisfy({ $0.page.digest == data.digest && $0.page.covered == data.covered }) {
+        if responses.allSatisfy({ $0.page.digest == data.digest && $0.page.covered == data.covered }) {
             return MergedPage(pages: [data], covered: data.covered)
         }
         round.trace?.add("Digest mismatch: the replicas returned different data")
         if round.request.partitionRowLimit != nil { throw LimitedPagesDiffer() }
         if round.request.omitsDeadRows {
-            if let page = try await mergeParts(answers, collector.rule, round, policy, alive) { return page }
+            if let page = try await mergeParts(responses, collector.rule, round, policy, alive) { return page }
             var whole: Round = round
             whole.request.omitsDeadRows = false
-            let known = answers.map { ($0.position, $0.page.isWhole ? $0.page : $0.page.withoutData) }
+            let known = responses.map { ($0.position, $0.page.isWhole ? $0.page : $0.page.withoutData) }
             return try await merge(known, collector.rule, whole, policy, alive)
         }
-        return try await merge(answers, collector.rule, round, policy, alive)
+        return try await merge(responses, collector.rule, round, policy, alive)
     }
 
     /// Merges the replicas' full data and repairs those that are out of date.
     func merge(
-        _ answers: [(position: Int, page: ReadPage)], _ rule: ConsistencyRequirement, _ round: Round,
+        _ responses: [(position: Int, page: ReadPage)], _ rule: ConsistencyRequirement, _ round: Round,
         _ policy: ReadPolicy,
         _ alive: UInt64
     ) async throws -> MergedPage? {
-        var full: [(position: Int, page: ReadPage)] = try await readFully(answers, rule, round)
+        var full: [(position: Int, page: ReadPage)] = try await readFully(responses, rule, round)
         let span = TruncationSpan(full.map(\.page.truncation))
         if span.isMixed {
-            let late = full.filter { $0.page.truncation == span.newest }
-            if rule.isMet(by: late.reduce(0) { $0 | 1 << UInt64($1.position) }) {
-                full = late
-            } else if !round.isLast, unsettled[round.request.table] != span {
+            let truncated = full.filter { $0.page.truncation == span.newest }
+            if rule.isMet(by: truncated.reduce(0) { $0 | 1 << UInt64($1.position) }) {
+                full = truncated
+            } else if !round.isLast, lastingTruncationSpans[round.request.table] != span {
                 return nil
             } else {
                 // A replica has missed the truncation. Its data still counts, and it is notified.
-                unsettled[round.request.table] = span
+                lastingTruncationSpans[round.request.table] = span
                 if policy.repairs { notifyOfTruncation(full, span, round) }
             }
         }
@@ -374,11 +374,11 @@ package final class ReadCoordinator: @unchecked Sendable {
 
     /// Requests full data from the replicas that sent digests.
     private func readFully(
-        _ answers: [(position: Int, page: ReadPage)], _ rule: ConsistencyRequirement, _ round: Round
+        _ responses: [(position: Int, page: ReadPage)], _ rule: ConsistencyRequirement, _ round: Round
     ) async throws -> [(position: Int, page: ReadPage)] {
-        let digestPositions: [Int] = answers.filter(\.page.isDigest).map(\.position)
+        let digestPositions: [Int] = responses.filter(\.page.isDigest).map(\.position)
         // A replica queried by speculative retry has already sent data.
-        if digestPositions.isEmpty { return answers }
+        if digestPositions.isEmpty { return responses }
         let allPositions: UInt64 = digestPositions.reduce(0) { $0 | 1 << UInt64($1) }
         let all = ConsistencyRequirement([
             ConsistencyRequirement.Group(members: allPositions, needed: digestPositions.count)
@@ -386,7 +386,7 @@ package final class ReadCoordinator: @unchecked Sendable {
         let collector = PageResponseCollector(all, round.plan, needsData: false, host.time)
         for position in digestPositions { sendRead(position, isDigest: false, round, collector) }
         let end: PageOutcome = await self.end(of: collector, round)
-        let known: Int = answers.count - digestPositions.count
+        let known: Int = responses.count - digestPositions.count
         switch end {
         case .met: break
         case .timedOut,
@@ -401,20 +401,20 @@ package final class ReadCoordinator: @unchecked Sendable {
                 round.level, received: min(rule.needed - 1, known + collector.pages.count), required: rule.needed,
                 hasData: true, failures: collector.failures)
         }
-        let late: [(position: Int, page: ReadPage)] = collector.pages.map { ($0.key, $0.value) }
-        return (answers.filter { !$0.page.isDigest } + late).sorted { $0.position < $1.position }
+        let fetched: [(position: Int, page: ReadPage)] = collector.pages.map { ($0.key, $0.value) }
+        return (responses.filter { !$0.page.isDigest } + fetched).sorted { $0.position < $1.position }
     }
 
     /// Blocking read repair: updates every replica that was read, so that the next quorum read sees what this one saw.
     private func repair(
-        _ answers: [(position: Int, page: ReadPage)], upTo covered: ReadMark?, _ round: Round,
+        _ responses: [(position: Int, page: ReadPage)], upTo covered: ReadMark?, _ round: Round,
         _ rule: ConsistencyRequirement,
         _ alive: UInt64
     ) async throws {
         let repairs: [[[UInt8]]]
         do throws(StorageError) {
             repairs = try PageRepair.repairs(
-                of: answers.map(\.page), upTo: covered, table: round.request.table,
+                of: responses.map(\.page), upTo: covered, table: round.request.table,
                 isReversed: round.request.command.isReversed, byteLimit: node.mutationLimit)
         } catch {
             throw CoordinationFailure.readFailed(
@@ -424,20 +424,20 @@ package final class ReadCoordinator: @unchecked Sendable {
         repairCounts.attempted += 1
         if count > 0 { repairCounts.repaired += 1 }
         round.trace?.add("Read repair: sending \(count) mutations to out-of-date replicas")
-        for part in PageRepair.rounds(of: repairs) { try await deliver(part, to: answers, round, rule, alive) }
+        for part in PageRepair.rounds(of: repairs) { try await deliver(part, to: responses, round, rule, alive) }
     }
 
     private func deliver(
-        _ repairs: [[[UInt8]]], to answers: [(position: Int, page: ReadPage)], _ round: Round,
+        _ repairs: [[[UInt8]]], to responses: [(position: Int, page: ReadPage)], _ round: Round,
         _ rule: ConsistencyRequirement,
         _ alive: UInt64
     ) async throws {
         let collector = ReadRepairCollector()
-        let span = TruncationSpan(answers.map(\.page.truncation))
-        for (answer, mutations) in zip(answers, repairs) {
-            let target: NodeID = round.plan.set.node(at: answer.position)
+        let span = TruncationSpan(responses.map(\.page.truncation))
+        for (response, mutations) in zip(responses, repairs) {
+            let target: NodeID = round.plan.set.node(at: response.position)
             for mutation in mutations {
-                send(ReadRepair(span, mutation), to: target, at: answer.position, round, collector)
+                send(ReadRepair(span, mutation), to: target, at: response.position, round, collector)
             }
         }
         let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(round.timeoutMilliseconds))) {
@@ -457,12 +457,12 @@ package final class ReadCoordinator: @unchecked Sendable {
 
     /// Notifies replicas that have missed a truncation, without waiting for them.
     private func notifyOfTruncation(
-        _ answers: [(position: Int, page: ReadPage)], _ span: TruncationSpan, _ round: Round
+        _ responses: [(position: Int, page: ReadPage)], _ span: TruncationSpan, _ round: Round
     ) {
         let collector = ReadRepairCollector()
-        for answer in answers where answer.page.truncation < span.newest {
-            let target: NodeID = round.plan.set.node(at: answer.position)
-            send(ReadRepair(span, round.request.table.bytes), to: target, at: answer.position, round, collector)
+        for response in responses where response.page.truncation < span.newest {
+            let target: NodeID = round.plan.set.node(at: response.position)
+            send(ReadRepair(span, round.request.table.bytes), to: target, at: response.position, round, collector)
         }
     }
 

@@ -4,15 +4,15 @@ import Environment
 /// Waits for all mutations of a read repair. Confined to its loop; `Sendable` is unchecked for that reason.
 final class ReadRepairCollector: Awaited<Bool>, ReplyReceiver, @unchecked Sendable {
     /// The number of outstanding mutations, plus one until all have been sent.
-    private var openCount = 1
+    private var pendingCount = 1
     /// The positions of the replicas that failed other than by a timeout.
     private(set) var refusing: UInt64 = 0
 
-    func begin() { openCount += 1 }
+    func begin() { pendingCount += 1 }
 
     func end(isDone: Bool) {
-        openCount -= 1
-        if openCount == 0 || !isDone { finish(isDone) }
+        pendingCount -= 1
+        if pendingCount == 0 || !isDone { finish(isDone) }
     }
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) { end(isDone: true) }

@@ -49,7 +49,7 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
     var generation: UInt64 = 0
     var table = UUID(high: 0, low: 0)
     /// The index of its latency estimate.
-    var kind = 0
+    var latencyIndex = 0
     var startedNanoseconds: UInt64 = 0
     var isActive = false
     var speculation: SpeculativeRetry = .never
@@ -81,7 +81,7 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
     }
 
     private var hasData: Bool { !isFetched || !fetched.isEmpty }
-    private var timeOut: RowReadOutcome { .timedOut(received: agreedCount, required: group.needed, hasData: hasData) }
+    private var timeoutOutcome: RowReadOutcome { .timedOut(received: agreedCount, required: group.needed, hasData: hasData) }
     private var agreedCount: Int { (agreed & group.members).nonzeroBitCount }
 
     /// Counts a replica that agrees. Returns true once the consistency level is met.
@@ -96,14 +96,14 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
         switch end {
         case .durable: if agree(position) { reads.end(self, .agreed) }
         case .failed: reads.end(self, .unsettled)
-        case .timedOut: reads.end(self, timeOut)
+        case .timedOut: reads.end(self, timeoutOutcome)
         }
     }
 
     public func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
         guard position(tag) != nil else { return }
         guard case .timedOut = failure else { return reads.end(self, .unsettled) }
-        reads.end(self, timeOut)
+        reads.end(self, timeoutOutcome)
     }
 }
 
@@ -111,9 +111,9 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
 extension RowRead {
     /// Marks the request as a data or digest request. The first replica is asked for data, and so is a speculative one
     /// if no data has arrived.
-    func setRequestKind(_ position: Int, isLate: Bool) {
+    func setRequestKind(_ position: Int, isSpeculative: Bool) {
         if asked == 0 { askedForData = 0 }
-        let wantsData: Bool = askedForData == 0 || isLate && !hasData
+        let wantsData: Bool = askedForData == 0 || isSpeculative && !hasData
         if wantsData { askedForData |= 1 &<< UInt64(truncatingIfNeeded: position) }
         if isPageWhole == nil {
             replicaRequest.overwrite(wantsData ? RowRequest.wantsRow : 0, at: replicaRequest.count - 1)
@@ -144,8 +144,8 @@ extension RowRead {
     package var fetchedRow:
         (key: UnsafeRawBufferPointer, clustering: UnsafeRawBufferPointer, body: UnsafeRawBufferPointer?)
     {
-        let (keys, answer) = (RowRequest.keys(of: replicaRequest.unsafeBytes), fetched.unsafeBytes)
-        return (keys.key, keys.clustering, answer[16] == 0 ? nil : UnsafeRawBufferPointer(rebasing: answer[17...]))
+        let (keys, response) = (RowRequest.keys(of: replicaRequest.unsafeBytes), fetched.unsafeBytes)
+        return (keys.key, keys.clustering, response[16] == 0 ? nil : UnsafeRawBufferPointer(rebasing: response[17...]))
     }
 
     /// Decodes the agreed page. Valid only during the observer's callback.

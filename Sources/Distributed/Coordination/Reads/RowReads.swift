@@ -172,13 +172,13 @@ public final class RowReads: @unchecked Sendable {
     private func query(_ read: RowRead, _ parameters: Parameters, _ plan: ReplicaPlan, count: Int, _ alive: UInt64) {
         loop.mustBeCurrent()
         read.table = parameters.table
-        read.kind = 2 &* parameters.slot &+ (read.isPageWhole == nil ? 0 : 1)
-        while latencies.count <= read.kind { latencies.append(LatencyEstimate()) }
+        read.latencyIndex = 2 &* parameters.slot &+ (read.isPageWhole == nil ? 0 : 1)
+        while latencies.count <= read.latencyIndex { latencies.append(LatencyEstimate()) }
         read.speculation = parameters.speculation
         if case .never = parameters.speculation {} else { read.speculatesAtNanoseconds = 0 }
         var missing: Int = count
         while missing > 0, read.isActive, let next = bestReplica(read, plan, alive, now: read.startedNanoseconds) {
-            query(read, plan, next, parameters.timeoutMilliseconds, isLate: false)
+            query(read, plan, next, parameters.timeoutMilliseconds, isSpeculative: false)
             missing &-= 1
         }
         if !isSweeping, read.isActive, read.speculatesAtNanoseconds == 0 { startSweep() }
@@ -251,9 +251,9 @@ public final class RowReads: @unchecked Sendable {
     }
 
     private func query(
-        _ read: RowRead, _ plan: ReplicaPlan, _ position: Int, _ timeoutMilliseconds: UInt32, isLate: Bool
+        _ read: RowRead, _ plan: ReplicaPlan, _ position: Int, _ timeoutMilliseconds: UInt32, isSpeculative: Bool
     ) {
-        if read.isFetched { read.setRequestKind(position, isLate: isLate) }
+        if read.isFetched { read.setRequestKind(position, isSpeculative: isSpeculative) }
         read.asked |= 1 << UInt64(position)
         let link: PeerLink = plan.link(at: position, of: view.messages)
         let outcome: SendOutcome = link.begin(
@@ -293,7 +293,7 @@ public final class RowReads: @unchecked Sendable {
         var hasAnswers = true
         if case .timedOut = end { hasAnswers = false }
         if hasAnswers, read.isFetched || read.asked & (read.asked &- 1) != 0 {
-            latencies[read.kind].add(view.messages.now &- read.startedNanoseconds)
+            latencies[read.latencyIndex].add(view.messages.now &- read.startedNanoseconds)
         }
         let observer: (any RowReadObserver)? = read.observer.take()
         observer?.rowReadEnded(read, end)
@@ -318,7 +318,7 @@ public final class RowReads: @unchecked Sendable {
         for read in pool.inUse where read.isActive && read.speculatesAtNanoseconds != .max {
             if read.speculatesAtNanoseconds == 0 {
                 // There is no delay estimate yet; check again at the next sweep.
-                guard let delay = read.speculation.delay(&latencies[read.kind]) else {
+                guard let delay = read.speculation.delay(&latencies[read.latencyIndex]) else {
                     hasRemaining = true
                     continue
                 }
@@ -331,7 +331,7 @@ public final class RowReads: @unchecked Sendable {
             read.speculatesAtNanoseconds = .max
             if let next = bestReplica(read, plan, plan.alive(view.liveness), now: now) {
                 speculationCounts[read.table, default: 0] += 1
-                query(read, plan, next, RowReads.speculationTimeout, isLate: true)
+                query(read, plan, next, RowReads.speculationTimeoutMilliseconds, isSpeculative: true)
             }
         }
         return hasRemaining
@@ -347,5 +347,5 @@ public final class RowReads: @unchecked Sendable {
     }
 
     /// The first request's timeout ends the read, so this one only has to be longer.
-    private static let speculationTimeout: UInt32 = 60_000
+    private static let speculationTimeoutMilliseconds: UInt32 = 60_000
 }

@@ -34,21 +34,21 @@ public enum SpeculativeRetry: Sendable, Hashable {
     }
 
     private static func simple(_ normalized: String) -> SpeculativeRetry? {
-        for ending in ["PERCENTILE", "P"] where normalized.hasSuffix(ending) {
-            return Double(normalized.dropLast(ending.count)).map(SpeculativeRetry.percentile)
+        for suffix in ["PERCENTILE", "P"] where normalized.hasSuffix(suffix) {
+            return Double(normalized.dropLast(suffix.count)).map(SpeculativeRetry.percentile)
         }
         return normalized.hasSuffix("MS") ? Double(normalized.dropLast(2)).map(SpeculativeRetry.milliseconds) : nil
     }
 
     /// The delay in nanoseconds until there are enough latency samples.
-    private static let firstDelay: UInt64 = 50_000_000
+    private static let initialDelayNanoseconds: UInt64 = 50_000_000
 
     /// Returns the delay before the speculative retry in nanoseconds, or nil for never.
     package func delay(_ latencies: inout LatencyEstimate) -> UInt64? {
         switch self {
         case .never: return nil
         case .always: return 0
-        case .percentile(let percent): return latencies.percentile(percent) ?? SpeculativeRetry.firstDelay
+        case .percentile(let percent): return latencies.percentile(percent) ?? SpeculativeRetry.initialDelayNanoseconds
         case .milliseconds(let count): return UInt64(max(0, min(count, 3_600_000)) * 1_000_000)
         case .earlier(let a, let b):
             guard let first = a.delay(&latencies) else { return b.delay(&latencies) }

@@ -85,15 +85,15 @@ public final class DurabilityQueue {
     /// Advances time by one tick, and notifies the waiters that have timed out.
     package func passTick() {
         tick &+= 1
-        var late: [Entry] = []
+        var expired: [Entry] = []
         var kept: [Entry] = []
         for entry in entries[first...] {
-            if entry.lastTick < tick { late.append(entry) } else { kept.append(entry) }
+            if entry.lastTick < tick { expired.append(entry) } else { kept.append(entry) }
         }
-        if late.isEmpty { return }
+        if expired.isEmpty { return }
         entries = kept
         first = 0
-        for entry in late { entry.waiter.writeEnded(entry.tag, .timedOut) }
+        for entry in expired { entry.waiter.writeEnded(entry.tag, .timedOut) }
     }
 
     private func compact() {

@@ -102,12 +102,12 @@ package final class NodeReplica: Sendable {
         var command: IndexCommand = request.command
         for shard in command.partitions.shards(slices) {
             let (id, shardCommand): (UUID, IndexCommand) = (request.table, command)
-            let answer: IndexResponse = try await run(on: shard) { replica in
+            let response: IndexResponse = try await run(on: shard) { replica in
                 do throws(StorageError) {
                     return try await replica.store.table(id)?.searchIndex(shardCommand) ?? .tooMany
                 } catch { throw ReplicaError.storage(error) }
             }
-            guard case .rowKeys(let rowKeys, let isComplete, _) = answer else { return answer }
+            guard case .rowKeys(let rowKeys, let isComplete, _) = response else { return response }
             found += rowKeys
             guard isComplete else { return .rowKeys(found, isComplete: false) }
             command.rowKeyLimit -= rowKeys.count
@@ -129,10 +129,10 @@ package final class NodeReplica: Sendable {
                 } catch { throw ReplicaError.storage(error) }
             }
         }
-        var answers: [IndexResponse] = []
-        for work in tasks { answers.append(try await work.value()) }
-        let answer: IndexResponse = IndexResponse(joining: answers)
-        guard case .ranked(let rowKeys) = answer else { return answer }
+        var responses: [IndexResponse] = []
+        for work in tasks { responses.append(try await work.value()) }
+        let response: IndexResponse = IndexResponse(joining: responses)
+        guard case .ranked(let rowKeys) = response else { return response }
         return .ranked(RankedRowKey.best(rowKeys, limit: command.rowKeyLimit))
     }
 

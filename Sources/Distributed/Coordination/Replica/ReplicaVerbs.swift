@@ -27,7 +27,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
     private let pages: PartitionPages
     /// Responses that wait for the commit log, indexed by tag.
     private var waiting: ContiguousArray<(reply: ReplyAddress, position: LogPosition)?> = []
-    private var free: ContiguousArray<Int> = []
+    private var freeSlots: ContiguousArray<Int> = []
 
     private init(_ index: Int, _ messages: ShardMessages, _ node: NodeReplica, _ host: Host) {
         self.index = index
@@ -72,9 +72,9 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
 
     // MARK: Writes
 
-    private func write(_ verb: Verb, _ whole: RawSpan, _ sender: NodeID, _ reply: ReplyAddress) {
-        let body: RawSpan = whole.extracting(droppingFirst: verb == .mutation ? 0 : WriteTicket.byteCount)
-        guard let ticket = verb == .mutation ? WriteTicket(.client) : WriteTicket(whole), let id = UUID(body),
+    private func write(_ verb: Verb, _ message: RawSpan, _ sender: NodeID, _ reply: ReplyAddress) {
+        let body: RawSpan = message.extracting(droppingFirst: verb == .mutation ? 0 : WriteTicket.byteCount)
+        guard let ticket = verb == .mutation ? WriteTicket(.client) : WriteTicket(message), let id = UUID(body),
             let token = Token(ofMutation: body)
         else {
             return messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "The mutation is truncated")
@@ -86,7 +86,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         #endif
         // A traced request stays on the connection's loop, which owns its trace.
         if shard != index, !reply.isTraced {
-            return messages.pass(verb, from: sender, body: whole, reply: reply, to: shard)
+            return messages.pass(verb, from: sender, body: message, reply: reply, to: shard)
         }
         guard shard == index, ticket.origin != .batchLog, let table = replica.store.table(id) else {
             return writeLater([UInt8](copying: body), ticket, sender, reply)
@@ -96,12 +96,12 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
                 return writeLater([UInt8](copying: body), ticket, sender, reply)
             }
             if reply.isTraced { messages.trace(of: reply)?.addWrite(to: table) }
-            let tag: Int = free.last ?? waiting.count
+            let tag: Int = freeSlots.last ?? waiting.count
             guard replica.wait(for: position, self, tag: UInt64(tag)) else { return acknowledge(reply) }
             if tag == waiting.count {
                 waiting.append((reply, position))
             } else {
-                free.removeLast()
+                freeSlots.removeLast()
                 waiting[tag] = (reply, position)
             }
         } catch {
@@ -137,7 +137,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
             return
         }
         waiting[slotIndex] = nil
-        free.append(slotIndex)
+        freeSlots.append(slotIndex)
         switch end {
         case .durable: acknowledge(reply)
         case .failed(let failure): reject(reply, .storage(failure))
@@ -219,9 +219,9 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         let node: NodeReplica = self.node
         host.background.run("search an index", on: replica.store.loop) { [self] in
             do {
-                let answer: IndexResponse = try await node.searchIndex(request)
+                let response: IndexResponse = try await node.searchIndex(request)
                 guard let link = messages.beginReply(reply) else { return }
-                IndexSearchRequest.write(answer, to: &link.output)
+                IndexSearchRequest.write(response, to: &link.output)
                 link.end()
             } catch {
                 fail(reply, error)

@@ -24,10 +24,10 @@ extension RequestTrace {
     package func addSSTables(_ commands: [ReadCommand], of table: TableStore) {
         let files = table.files(for: commands)
         if !files.read.isEmpty { add("Reading \(RequestTrace.list(files.read))") }
-        for absence in SSTableSkipReason.allCases {
-            guard let names = files.skipped[absence] else { continue }
+        for skipReason in SSTableSkipReason.allCases {
+            guard let names = files.skipped[skipReason] else { continue }
             let reason: String =
-                switch absence {
+                switch skipReason {
                 case .otherTokens: "outside its token range"
                 case .noPartition: "excluded by the Bloom filter"
                 case .otherRows: "outside its clustering range"

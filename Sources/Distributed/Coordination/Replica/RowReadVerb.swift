@@ -24,7 +24,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
     private var fetched = ByteWriter.unallocated()
     /// Responses that wait for the commit log, indexed by tag.
     private var waiting: ContiguousArray<Waiting?> = []
-    private var free: ContiguousArray<Int> = []
+    private var freeSlots: ContiguousArray<Int> = []
 
     private struct Waiting {
         let digest: RowDigest
@@ -104,13 +104,13 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
     }
 
     private func wait(_ entry: Waiting) {
-        let tag: Int = free.last ?? waiting.count
+        let tag: Int = freeSlots.last ?? waiting.count
         guard replica.store.log.failure == nil else { return sendResponse(.needsPage, entry.reply) }
         guard replica.wait(for: entry.position, self, tag: UInt64(tag)) else { return sendResponse(entry) }
         if tag == waiting.count {
             waiting.append(entry)
         } else {
-            free.removeLast()
+            freeSlots.removeLast()
             waiting[tag] = entry
         }
     }
@@ -119,7 +119,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         let slotIndex = Int(truncatingIfNeeded: tag)
         guard slotIndex < waiting.count, let entry = waiting[slotIndex] else { return }
         waiting[slotIndex] = nil
-        free.append(slotIndex)
+        freeSlots.append(slotIndex)
         if case .durable = end {
             sendResponse(entry)
         } else {
@@ -189,11 +189,11 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
             case .needsCursor: return .notInMemory
             case .none:
                 let digest = try RowDigest(nil, shadow: shadow, frame, scratch: &hashed)
-                if wantsRow { keep(digest, nil) }
+                if wantsRow { encodeResponse(digest, nil) }
                 return .digest(digest, position)
             case .row(let bytes):
                 let digest = try RowDigest(unsafe RawSpan(_unsafeBytes: bytes), shadow: shadow, frame, scratch: &hashed)
-                if wantsRow { keep(digest, bytes) }
+                if wantsRow { encodeResponse(digest, bytes) }
                 return .digest(digest, position)
             }
         } catch is DecodingError {
@@ -204,7 +204,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         }
     }
 
-    private func keep(_ digest: RowDigest, _ row: UnsafeRawBufferPointer?) {
+    private func encodeResponse(_ digest: RowDigest, _ row: UnsafeRawBufferPointer?) {
         fetched.write(digest.low)
         fetched.write(digest.high)
         fetched.write(UInt8(row == nil ? 0 : 1))

@@ -65,11 +65,11 @@ package final class MetadataLag: Sendable {
         #if PLANTS
         if InjectedBug.isEnabled(.acknowledgeWhenStale) { return }
         #endif
-        let (own, now): (UInt64, UInt64) = (learned(), time.monotonicNanoseconds)
-        guard epoch > own else { return }
+        let (localEpoch, now): (UInt64, UInt64) = (learned(), time.monotonicNanoseconds)
+        guard epoch > localEpoch else { return }
         state.withLock { state in
-            if state.peerEpoch <= own || now > state.peerEpochSeenAtNanoseconds &+ MetadataLag.evidenceNanoseconds {
-                (state.peerEpoch, state.learned, state.sinceNanoseconds) = (0, own, now)
+            if state.peerEpoch <= localEpoch || now > state.peerEpochSeenAtNanoseconds &+ MetadataLag.evidenceNanoseconds {
+                (state.peerEpoch, state.learned, state.sinceNanoseconds) = (0, localEpoch, now)
             }
             state.peerEpoch = max(state.peerEpoch, epoch)
             state.peerEpochSeenAtNanoseconds = now
@@ -133,10 +133,10 @@ package final class MetadataLag: Sendable {
 
     /// Computes the status, and publishes to the shards whether their hot paths may run.
     private func evaluateStatus() -> LagStatus {
-        let (acted, failure): (UInt64, String?) = (applied.epoch, applied.failure)
+        let (appliedEpoch, failure): (UInt64, String?) = (applied.epoch, applied.failure)
         return state.withLock { state in
             let lagStatus: LagStatus = MetadataLag.evaluateStatus(
-                &state, learned: learned(), applied: acted, failure: failure, now: time.monotonicNanoseconds)
+                &state, learned: learned(), applied: appliedEpoch, failure: failure, now: time.monotonicNanoseconds)
             for fence in fences {
                 fence.isStale.store(lagStatus != .current, ordering: .relaxed)
                 fence.awakeUntilNanoseconds.store(state.awakeUntilNanoseconds, ordering: .releasing)

@@ -150,15 +150,15 @@ package final class NodeCoordination: Sendable {
         self.truncation = TruncationCoordinator(
             local: services.local, engine: engine, times: truncations, clock: services.clock, messenger: services.messages,
             liveness: services.liveness, host: host)
-        let deciders: [PaxosReplica] = zip(replica.shards, views).map { shard, view in
+        let paxosReplicas: [PaxosReplica] = zip(replica.shards, views).map { shard, view in
             let placement = PaxosPlacement(
                 view: view, tables: { tables.find($0) }, applied: services.applied, loop: shard.store.loop)
             return PaxosReplica(shard: shard, table: paxos, placement: placement, lag: lag)
         }
-        self.shards = zip(writers, deciders).map { writer, decider in
+        self.shards = zip(writers, paxosReplicas).map { writer, paxosReplica in
             let loop: any Loop = writer.replica.store.loop
             let paxos = PaxosCoordinator(
-                view: writer.view, replica: decider, hints: services.makeHintWriter(writer.replica),
+                view: writer.view, replica: paxosReplica, hints: services.makeHintWriter(writer.replica),
                 host: host, loop: loop)
             let batches = BatchCoordinator(view: writer.view, loop: loop, log: log, writes: writes, host: host)
             return ShardCoordination(
@@ -167,7 +167,7 @@ package final class NodeCoordination: Sendable {
         self.transactions = TransactionCoordinator(TransactionResolver(shards.map(\.paxos), replica.slices, host))
         self.verbs = ReplicaVerbs.register(on: services.messages.shards, replica, host)
         self.rowVerbs = RowReadVerb.register(on: services.messages.shards, replica)
-        PaxosVerbs.register(on: services.messages.shards, replica, deciders, host)
+        PaxosVerbs.register(on: services.messages.shards, replica, paxosReplicas, host)
         register()
     }
 
@@ -216,9 +216,9 @@ package final class NodeCoordination: Sendable {
     /// Discards the truncation records of dropped tables.
     package func forget(_ tables: [UUID]) async {
         let truncations: TruncationTimes = services.truncations
-        let gone: [UUID] = tables.filter { self.tables.find($0) == nil }
+        let dropped: [UUID] = tables.filter { self.tables.find($0) == nil }
         let work = LoopWork("forget tables", on: services.host.loops[0], of: services.host) {
-            try await truncations.forget(gone)
+            try await truncations.forget(dropped)
         }
         do {
             try await work.value()

@@ -33,9 +33,9 @@ package final class IntentSweeper: Sendable {
     /// Sets the configured timeouts. No client is waiting, so values below the defaults are ignored.
     package func configure(_ timeouts: PaxosTimeouts) {
         let defaults: PaxosTimeouts = PaxosTimeouts()
-        let own: PaxosTimeouts = PaxosTimeouts(
+        let effective: PaxosTimeouts = PaxosTimeouts(
             contention: max(defaults.contention, timeouts.contention), write: max(defaults.write, timeouts.write))
-        state.withLock { $0.timeouts = own }
+        state.withLock { $0.timeouts = effective }
     }
 
     /// - Parameter report: called when a shard first has unresolved transactions, or cannot scan for them.
@@ -91,18 +91,18 @@ package final class IntentSweeper: Sendable {
 
     private func sweep(_ paxos: PaxosCoordinator) async -> [any Error] {
         let now: UInt64 = resolver.host.time.monotonicNanoseconds
-        var left: ArraySlice<OpenIntents.Entry> =
+        var remaining: ArraySlice<OpenIntents.Entry> =
             paxos.replica.openIntents.seen(before: now - min(now, IntentSweeper.resolutionDelayNanoseconds))[...]
         var failures: [any Error] = []
-        while !left.isEmpty, !Task.isCancelled {
+        while !remaining.isEmpty, !Task.isCancelled {
             // Intents of the same transaction share one resolution.
             let since: Int64 = paxos.view.clock.next()
-            let tasks: [LoopWork<Void, any Error>] = left.prefix(IntentSweeper.concurrency).map { entry in
+            let tasks: [LoopWork<Void, any Error>] = remaining.prefix(IntentSweeper.concurrency).map { entry in
                 LoopWork("resolve an intent", on: paxos.loop, of: resolver.host) { [self] in
                     try await resolve(entry, since: since, paxos)
                 }
             }
-            left = left.dropFirst(tasks.count)
+            remaining = remaining.dropFirst(tasks.count)
             for work in tasks {
                 do { try await work.value() } catch { failures.append(error) }
             }

@@ -50,7 +50,7 @@ extension PaxosCoordinator {
             return false
         }
         // LOCAL_SERIAL must not depend on another datacenter: its clients may be here because it is down.
-        if run.request.serial == .localSerial, let home = record.datacenter, home != run.plan.set.local.datacenter {
+        if run.request.serial == .localSerial, let datacenter = record.datacenter, datacenter != run.plan.set.local.datacenter {
             return false
         }
         try await resolve(record, of: last, run)

@@ -119,7 +119,7 @@ package final class TransactionCoordinator: Sendable {
             votes = try await resolver.map(indexes.map { (parts[$0], effects[$0]) }, by: \.0.token) { pair, _ in
                 await pair.0.propose(pair.1, record)
             }
-        } catch { throw unknown(request) }
+        } catch { throw unknownOutcome(request) }
         if try await verdict(votes, of: voters, record, request, since: since) == .aborted { return .aborted }
         do {
             _ = try await each(voters) { try await $0.commit() }
@@ -161,12 +161,12 @@ package final class TransactionCoordinator: Sendable {
         guard !findings.isEmpty, findings.allSatisfy({ $0 == .absent(isCertain: true) }),
             let undisturbed = try? await each(parts, { $0.isUndisturbed }), undisturbed.contains(true)
         else {
-            throw unknown(request)
+            throw unknownOutcome(request)
         }
         return .aborted
     }
 
-    private func unknown(_ request: TransactionRequest) -> CoordinationFailure {
+    private func unknownOutcome(_ request: TransactionRequest) -> CoordinationFailure {
         .outcomeUnknown(request.serial, received: 0, required: 1)
     }
 

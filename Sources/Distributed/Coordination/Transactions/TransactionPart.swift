@@ -51,13 +51,13 @@ final class TransactionPart: @unchecked Sendable {
         guard let plan = paxos.replica.placement?.plan(of: partition.table, partition.token),
             let first = partition.reads.first
         else { throw ReplicaError.unknownTable(partition.table) }
-        let own: PaxosRequest = PaxosRequest(
+        let paxosRequest: PaxosRequest = PaxosRequest(
             key: partition.key, plan: plan, serial: request.serial, commit: request.commit, read: first.firstPage,
             timeouts: request.timeouts, trace: request.trace)
         (token, self.partition, schemaEpoch, self.paxos) = (partition.token, partition, request.schemaEpoch, paxos)
         localDatacenter = plan.set.local.datacenter
-        run = PaxosRun(own, isRead: false, since: since, deadline: deadline, paxos)
-        try paxos.checkCommitLevel(of: own)
+        run = PaxosRun(paxosRequest, isRead: false, since: since, deadline: deadline, paxos)
+        try paxos.checkCommitLevel(of: paxosRequest)
         _ = try paxos.participants(run)
     }
 
@@ -72,7 +72,7 @@ final class TransactionPart: @unchecked Sendable {
     func prepare() async throws -> PartitionSnapshot {
         change.take()?.end()
         round = nil
-        let pauseCount: Int = run.contentionCount
+        let initialContentionCount: Int = run.contentionCount
         var ballotCount: Int = 0
         while true {
             ballotCount += 1
@@ -89,7 +89,7 @@ final class TransactionPart: @unchecked Sendable {
             renewPriority(promised)
             return PartitionSnapshot(
                 pages: pages, outcome: promised.latestCommit?.outcome, participant: participant,
-                wasContended: ballotCount > 1 || run.contentionCount > pauseCount)
+                wasContended: ballotCount > 1 || run.contentionCount > initialContentionCount)
         }
     }
 
@@ -99,9 +99,9 @@ final class TransactionPart: @unchecked Sendable {
             renewPriority(promised)
             paxos.host.background.run("keep a transaction's turn", on: paxos.loop) { [self] in
                 guard round?.ballot == promised.ballot else { return }
-                var nothing: PageRequest = run.request.read
-                nothing.command.slices = []
-                _ = await paxos.prepareRound(promised.ballot, nothing, promised.asked, run)
+                var emptyRead: PageRequest = run.request.read
+                emptyRead.command.slices = []
+                _ = await paxos.prepareRound(promised.ballot, emptyRead, promised.asked, run)
             }
         }
     }
@@ -132,8 +132,8 @@ final class TransactionPart: @unchecked Sendable {
     /// Returns whether the ballot is still the greatest, so that nothing has been decided since the read.
     func validate() async throws -> Bool {
         guard let promised = round.take() else { return false }
-        let nothing: PaxosProposal = PaxosProposal(ballot: promised.ballot, ancestors: promised.lineage, mutation: [])
-        return try await paxos.propose(nothing, promised, run).isChosen
+        let emptyProposal: PaxosProposal = PaxosProposal(ballot: promised.ballot, ancestors: promised.lineage, mutation: [])
+        return try await paxos.propose(emptyProposal, promised, run).isChosen
     }
 
     func propose(_ effect: PartitionEffect, _ record: TransactionRecord) async -> Vote {
@@ -147,8 +147,8 @@ final class TransactionPart: @unchecked Sendable {
         } catch { return .refused(error) }
         intent = proposal
         do {
-            let answers: ProposeRound = try await paxos.propose(proposal, promised, run)
-            return answers.isChosen ? .chosen : answers.mayBeAccepted ? .unknown : .refused(nil)
+            let responses: ProposeRound = try await paxos.propose(proposal, promised, run)
+            return responses.isChosen ? .chosen : responses.mayBeAccepted ? .unknown : .refused(nil)
         } catch let failure as CoordinationFailure {
             // These are thrown before anything is sent.
             return .refused(failure)
@@ -179,11 +179,11 @@ final class TransactionPart: @unchecked Sendable {
 
     /// Whether the partition has not been truncated, dropped or moved since it was read.
     var isUndisturbed: Bool {
-        let present: PartitionVersion = PartitionVersion(
+        let current: PartitionVersion = PartitionVersion(
             replicas: paxos.replica.placement?.plan(of: partition.table, token)?.set.fingerprint,
             incarnation: paxos.replica.incarnation(of: partition.table),
             truncation: paxos.replica.shard.admission.truncations?.announced(partition.table) ?? 0)
-        return versionAtRead == present
+        return versionAtRead == current
     }
 
     /// Call only after the transaction has committed.

@@ -79,8 +79,8 @@ package final class TruncationCoordinator: Sendable {
     package func register() {
         messenger.handle(.truncate) { [self] incoming in
             let (table, stamp): (UUID, Int64) = try TruncationCoordinator.request(incoming.body)
-            if let fault = clock.futureSkewReason {
-                throw Refusal(code: TruncationCoordinator.failureCode, reason: fault)
+            if let skewReason = clock.futureSkewReason {
+                throw Refusal(code: TruncationCoordinator.failureCode, reason: skewReason)
             }
             do throws(LocalFailure) {
                 guard let known = try await truncateLocally(table, stamp) else { return [] }
@@ -141,8 +141,8 @@ package final class TruncationCoordinator: Sendable {
         let aliveCount: Int = members.count { liveness.isAlive($0.id) }
         guard aliveCount == members.count else { throw .unavailable(required: members.count, alive: aliveCount) }
         // Hints and Paxos values up to the stamp are discarded, so a stamp in the future would discard later ones too.
-        if members.count > 1, let fault = clock.futureSkewReason, let own = members.first(where: { $0.id == local }) {
-            throw .failed(at: own.internode, reason: fault)
+        if members.count > 1, let skewReason = clock.futureSkewReason, let localMember = members.first(where: { $0.id == local }) {
+            throw .failed(at: localMember.internode, reason: skewReason)
         }
         let start: UInt64 = host.time.monotonicNanoseconds
         let resume: (@Sendable () async -> Void)?
@@ -174,8 +174,8 @@ package final class TruncationCoordinator: Sendable {
         for _ in 0..<TruncationCoordinator.attemptLimit {
             // After the timeout, the client may have truncated again and written new rows.
             guard Duration.nanoseconds(host.time.monotonicNanoseconds &- start) < timeout else { break }
-            let (next, isTooLarge) = newest.addingReportingOverflow(1)
-            let stamp: Int64 = max(clock.next(), isTooLarge ? newest : next)
+            let (next, overflows) = newest.addingReportingOverflow(1)
+            let stamp: Int64 = max(clock.next(), overflows ? newest : next)
             newest = try await truncate(table, stamp: stamp, members: members, timeout: timeout)
             if newest < stamp { return }
         }
@@ -203,19 +203,19 @@ package final class TruncationCoordinator: Sendable {
         var receivedCount = 0
         var newest: Int64 = 0
         var failure: TruncationFailure?
-        var isLate = false
+        var hasTimedOut = false
         for result in await requests.results() {
             // A request that did not complete counts as timed out.
             switch result.mapError({ $0 as? TruncationFailure ?? .timedOut(received: 0) }) {
             case .success(let known):
                 receivedCount += 1
                 newest = max(newest, known ?? 0)
-            case .failure(.timedOut): isLate = true
+            case .failure(.timedOut): hasTimedOut = true
             case .failure(let known): failure = failure ?? known
             }
         }
         if let failure { throw failure }
-        if isLate { throw .timedOut(received: receivedCount) }
+        if hasTimedOut { throw .timedOut(received: receivedCount) }
         return newest
     }
 
@@ -235,17 +235,17 @@ package final class TruncationCoordinator: Sendable {
         writer.write(table.high)
         writer.write(table.low)
         writer.write(stamp)
-        let answer: [UInt8]
+        let response: [UInt8]
         do throws(MessageFailure) {
-            answer = try await messenger.request(.truncate, writer.array(), to: member.id, timeout: timeout)
+            response = try await messenger.request(.truncate, writer.array(), to: member.id, timeout: timeout)
         } catch {
             guard case .refused(_, _, let reason) = error else { throw .timedOut(received: 0) }
             throw .failed(at: member.internode, reason: reason)
         }
-        if answer.isEmpty { return nil }
+        if response.isEmpty { return nil }
         // Only an empty response means that the member truncated the table.
         do throws(DecodingError) {
-            var reader = ByteReader(answer.span.bytes)
+            var reader = ByteReader(response.span.bytes)
             let known: Int64 = try reader.readInt64()
             guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
             return known

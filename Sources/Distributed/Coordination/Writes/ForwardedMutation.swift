@@ -53,7 +53,7 @@ final class MutationRelay: ReplyReceiver {
     private let time: any TimeSource
     /// The destinations of the responses, indexed by tag.
     private var waiting: ContiguousArray<ReplyAddress?> = []
-    private var free: ContiguousArray<Int> = []
+    private var freeSlots: ContiguousArray<Int> = []
 
     init(_ messages: ShardMessages, _ time: any TimeSource) {
         self.messages = messages
@@ -69,8 +69,8 @@ final class MutationRelay: ReplyReceiver {
         for _ in 0..<(try reader.readUInt8()) {
             let high: UInt64 = try reader.readUInt64()
             let node = NodeID(UUID(high: high, low: try reader.readUInt64()))
-            let own: ReplyAddress = reply.forRequest(try reader.readUInt64())
-            forward(verb, mutation, to: node, own, messages.trace(of: reply), milliseconds)
+            let relayReply: ReplyAddress = reply.forRequest(try reader.readUInt64())
+            forward(verb, mutation, to: node, relayReply, messages.trace(of: reply), milliseconds)
         }
     }
 
@@ -85,7 +85,7 @@ final class MutationRelay: ReplyReceiver {
             return messages.fail(
                 reply, code: ReplicaFailure.nodeDown.rawValue, reason: "The node is not a known member")
         }
-        let tag: Int = free.last ?? waiting.count
+        let tag: Int = freeSlots.last ?? waiting.count
         let link: PeerLink = messages.link(to: node, lane: .data)
         let outcome: SendOutcome = link.begin(
             verb, for: self, tag: UInt64(tag), timeoutMilliseconds: milliseconds, trace: trace)
@@ -98,7 +98,7 @@ final class MutationRelay: ReplyReceiver {
         if tag == waiting.count {
             waiting.append(reply)
         } else {
-            free.removeLast()
+            freeSlots.removeLast()
             waiting[tag] = reply
         }
     }
@@ -107,7 +107,7 @@ final class MutationRelay: ReplyReceiver {
         let slotIndex = Int(truncatingIfNeeded: tag)
         guard slotIndex < waiting.count, let reply = waiting[slotIndex] else { return nil }
         waiting[slotIndex] = nil
-        free.append(slotIndex)
+        freeSlots.append(slotIndex)
         return reply
     }
 

@@ -15,7 +15,7 @@ public protocol HintSink: AnyObject {
     func keepDurably(
         _ mutation: RawSpan, for node: NodeID, createdAtMicroseconds: Int64, _ stored: @escaping @Sendable () -> Void)
     /// Records that this node, as a replica, failed to apply a mutation. It must get the data from its peers.
-    func missedHere(_ mutation: RawSpan)
+    func noteLocalMiss(_ mutation: RawSpan)
     /// Like `keep`, for a hint received from another node, whose sender must be notified of a failure.
     func forward(_ mutation: RawSpan, to node: NodeID, createdAtMicroseconds: Int64, graceSeconds: UInt32, sent: WriteTicket?)
     /// Like `keep`, for a hint that must expire before its table's grace period.
@@ -376,7 +376,7 @@ public final class WriteCoordinator: @unchecked Sendable {
 
     func hint(_ node: NodeID, _ operation: WriteOperation) {
         guard node != view.local else {
-            return operation.mutation.withUnsafeBytes { hints.missedHere(unsafe RawSpan(_unsafeBytes: $0)) }
+            return operation.mutation.withUnsafeBytes { hints.noteLocalMiss(unsafe RawSpan(_unsafeBytes: $0)) }
         }
         if let change = operation.change, operation.level != .any { return change.missingReplicas.append(node) }
         operation.trace?.add("Writing hint for \(view.messages.traceText(of: node))")
@@ -429,10 +429,10 @@ public final class WriteCoordinator: @unchecked Sendable {
         _ = replica.store.loop.schedule(after: WriteCoordinator.sweepInterval) { [self] in
             let now: UInt64 = self.replica.host.time.monotonicNanoseconds
             // Finished operations leave the pool's list, so iterate over a copy of the overdue ones.
-            let late: [WriteOperation] = self.operations.inUse.filter {
+            let overdue: [WriteOperation] = self.operations.inUse.filter {
                 $0.isActive && $0.deadlineNanoseconds < now
             }
-            for operation in late where operation.isActive && operation.deadlineNanoseconds < now {
+            for operation in overdue where operation.isActive && operation.deadlineNanoseconds < now {
                 operation.deadlinePassed()
             }
             // A write that an observer started above must not start a second timer.

@@ -50,7 +50,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     /// Whether a replica knows of a newer placement.
     private var isStale = false
     /// Whether too few replicas are reachable, and only the local write is still awaited.
-    private var isTooLate = false
+    private var hasDeferredTimeout = false
     /// Whether a write at ANY is past its timeout, and waits for the hints of its silent replicas to be stored.
     private var awaitsHint: Bool = false
 
@@ -79,7 +79,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         self.generation &+= 1
         self.relayed = 0
         self.isStale = false
-        self.isTooLate = false
+        self.hasDeferredTimeout = false
         self.awaitsHint = false
     }
 
@@ -208,8 +208,8 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         if level == .any, !awaitsHint, !quorum.isDecided, quorum.silent & ~plan.localBit != 0 || !failures.isEmpty {
             awaitsHint = true
             deadlineNanoseconds = now &+ WriteOperation.hintWaitNanoseconds
-        } else if quorum.deadlinePassed() || isTooLate {
-            notifyObserver(timeOut)
+        } else if quorum.deadlinePassed() || hasDeferredTimeout {
+            notifyObserver(timeoutFailure)
         }
         var silent: UInt64 = quorum.silent
         while silent != 0 {
@@ -226,15 +226,15 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         case .undecided: break
         case .succeeded: notifyObserver(nil)
         // Wait for the local commit log, so that the local write counts among the reported responses.
-        case .failed where failures.areAllUnresponsive && isLocalWritePending: isTooLate = true
-        case .failed where failures.areAllUnresponsive || isStale: notifyObserver(timeOut)
+        case .failed where failures.areAllUnresponsive && isLocalWritePending: hasDeferredTimeout = true
+        case .failed where failures.areAllUnresponsive || isStale: notifyObserver(timeoutFailure)
         case .failed:
             notifyObserver(
                 CoordinationFailure.writeFailed(
                     kind, level, received: quorum.rule.received(quorum.confirmed), required: quorum.rule.needed,
                     failures: failures))
         }
-        if isTooLate, !isLocalWritePending { notifyObserver(timeOut) }
+        if hasDeferredTimeout, !isLocalWritePending { notifyObserver(timeoutFailure) }
         releaseIfComplete()
     }
 
@@ -243,7 +243,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         return quorum.silent >> UInt64(position) & 1 != 0
     }
 
-    private var timeOut: CoordinationFailure {
+    private var timeoutFailure: CoordinationFailure {
         .writeTimedOut(kind, level, received: quorum.rule.received(quorum.confirmed), required: quorum.rule.needed)
     }
 

@@ -28,11 +28,11 @@ import Testing
     @Test func answersAreJoinedAsFarAsAllHaveLooked() {
         for isInOrder in [true, false] {
             let collector = Self.collector(isInOrder: isInOrder)
-            collector.answer(0, .rowKeys([Self.rowKey(1), Self.rowKey(3)], isComplete: false))
+            collector.receive(0, .rowKeys([Self.rowKey(1), Self.rowKey(3)], isComplete: false))
             #expect(collector.end == nil)
-            collector.answer(1, .rowKeys([Self.rowKey(2), Self.rowKey(9)], isComplete: true))
+            collector.receive(1, .rowKeys([Self.rowKey(2), Self.rowKey(9)], isComplete: true))
             let wanted: [Int64] = isInOrder ? [1, 2, 3] : [1, 2, 3, 9]
-            #expect(collector.answer == .rowKeys(wanted.map { Self.rowKey($0) }, isComplete: false))
+            #expect(collector.response == .rowKeys(wanted.map { Self.rowKey($0) }, isComplete: false))
         }
     }
 
@@ -44,31 +44,31 @@ import Testing
             let body: [UInt8] = writer.array()
             collector.replied(UInt64(position), from: NodeID(UUID(high: 0, low: 1)), body: body.span.bytes)
         }
-        #expect(collector.answer == .rowKeys([Self.rowKey(1)], isComplete: false, horizon: 2.5))
+        #expect(collector.response == .rowKeys([Self.rowKey(1)], isComplete: false, horizon: 2.5))
     }
 
     @Test func whoHasNoIndexYetIsReplaced() {
         let collector = Self.collector(spare: [2], isInOrder: true)
         var asked: [Int] = []
         collector.sendRequest = { asked.append($0) }
-        collector.answer(0, .rowKeys([Self.rowKey(1)], isComplete: true))
-        collector.answer(1, .notReady)
+        collector.receive(0, .rowKeys([Self.rowKey(1)], isComplete: true))
+        collector.receive(1, .notReady)
         #expect(collector.end == nil && asked == [2])
-        collector.answer(2, .rowKeys([], isComplete: true))
-        #expect(collector.answer == .rowKeys([Self.rowKey(1)], isComplete: true))
+        collector.receive(2, .rowKeys([], isComplete: true))
+        #expect(collector.response == .rowKeys([Self.rowKey(1)], isComplete: true))
         #expect(collector.unready == [1])
         // Whoever was asked instead is gone: the table can still be read.
         let instead = Self.collector(spare: [2], isInOrder: true)
-        instead.answer(0, .rowKeys([], isComplete: true))
-        instead.answer(1, .notReady)
+        instead.receive(0, .rowKeys([], isComplete: true))
+        instead.receive(1, .notReady)
         instead.fail(2, .nodeDown)
         if case .met? = instead.end {} else { Issue.record("two of three have answered") }
-        #expect(instead.answer == .tooMany)
+        #expect(instead.response == .tooMany)
         // Nobody else is left.
         let last = Self.collector(isInOrder: true)
-        last.answer(0, .notReady)
-        last.answer(1, .rowKeys([], isComplete: true))
+        last.receive(0, .notReady)
+        last.receive(1, .rowKeys([], isComplete: true))
         #expect(last.end != nil)
-        if case .rowKeys = last.answer { Issue.record("what one replica has not looked at is not known") }
+        if case .rowKeys = last.response { Issue.record("what one replica has not looked at is not known") }
     }
 }

@@ -80,7 +80,7 @@ import Testing
             test.machines[0].disk.faults.failureProbability = 1
             try await node.write("a", "new", at: test.time, .quorum)
             await test.pause(.seconds(1))
-            #expect(node.hints.missedHereCount == 1)
+            #expect(node.hints.localMissCount == 1)
             #expect(node.hints.kept.isEmpty)
         }
     }

@@ -313,7 +313,7 @@ final class StoredHints: HintSink, @unchecked Sendable {
         self.host = host
     }
 
-    func missedHere(_ mutation: RawSpan) {}
+    func noteLocalMiss(_ mutation: RawSpan) {}
 
     func keep(_ mutation: RawSpan, for node: NodeID, createdAtMicroseconds: Int64) {
         do {

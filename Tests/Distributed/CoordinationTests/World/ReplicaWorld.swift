@@ -343,9 +343,9 @@ final class AwaitedWrite: WriteObserver, @unchecked Sendable {
 final class KeptHints: HintSink, @unchecked Sendable {
     private(set) var kept: [NodeID: Int] = [:]
     /// How often the node itself has missed something.
-    private(set) var missedHereCount = 0
+    private(set) var localMissCount = 0
 
-    func missedHere(_ mutation: RawSpan) { missedHereCount += 1 }
+    func noteLocalMiss(_ mutation: RawSpan) { localMissCount += 1 }
 
     func keep(_ mutation: RawSpan, for node: NodeID, createdAtMicroseconds: Int64) { kept[node, default: 0] += 1 }
 

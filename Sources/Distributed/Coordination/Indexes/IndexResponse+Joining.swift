@@ -4,23 +4,23 @@ import Storage
 extension IndexResponse {
     /// Combines the responses of shards or nodes to a search that is not in token order. If one of them could not
     /// search, its response is the result.
-    init(joining answers: [IndexResponse]) {
-        if answers.count == 1 {
-            self = answers[0]
+    init(joining responses: [IndexResponse]) {
+        if responses.count == 1 {
+            self = responses[0]
             return
         }
         var rowKeys: Set<IndexedRowKey> = []
-        var (isAll, horizon): (Bool, Float) = (true, .infinity)
+        var (areAllComplete, horizon): (Bool, Float) = (true, .infinity)
         var ranked: [RankedRowKey]?
         var statistics: TextStatistics?
-        for answer in answers {
-            switch answer {
+        for response in responses {
+            switch response {
             case .tooMany, .notReady:
-                self = answer
+                self = response
                 return
-            case .rowKeys(let found, let isComplete, let reach):
+            case .rowKeys(let found, let isComplete, let responseHorizon):
                 rowKeys.formUnion(found)
-                (isAll, horizon) = (isAll && isComplete, min(horizon, reach))
+                (areAllComplete, horizon) = (areAllComplete && isComplete, min(horizon, responseHorizon))
             case .ranked(let found): ranked = (ranked ?? []) + found
             case .statistics(let part): if statistics == nil { statistics = part } else { statistics?.add(part) }
             }
@@ -29,6 +29,6 @@ extension IndexResponse {
             .sorted { ByteOrder.precedes($0.bytes, $1.bytes) }
         self =
             statistics.map(IndexResponse.statistics) ?? ranked.map(IndexResponse.ranked)
-            ?? .rowKeys(ordered.map(\.rowKey), isComplete: isAll, horizon: horizon)
+            ?? .rowKeys(ordered.map(\.rowKey), isComplete: areAllComplete, horizon: horizon)
     }
 }
