@@ -152,12 +152,10 @@ extension LocalCluster {
     func withDirectoryLock<Value: Sendable>(
         _ work: () async throws(ClusterFailure) -> Value
     ) async throws(ClusterFailure) -> Value {
-        var isLocked = false
         var failure: ClusterFailure?
         let endedInTime: Bool = await waitUntil(within: timeouts.lock) {
             do throws(DiskError) {
                 try await host.disk.lockDirectory(folder)
-                isLocked = true
             } catch {
                 if case .locked = error { return false }
                 failure = ClusterFailure(SmallFile.message(error))
@@ -165,7 +163,7 @@ extension LocalCluster {
             return true
         }
         if let failure { throw failure }
-        guard endedInTime, isLocked else {
+        guard endedInTime else {
             throw ClusterFailure(
                 "Another command is using the cluster in \(folder): try again when it has finished.")
         }

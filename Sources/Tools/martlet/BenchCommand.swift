@@ -152,7 +152,7 @@ struct BenchCommand: AsyncParsableCommand {
 
     func run() async throws {
         var plan: BenchPlan = try makePlan()
-        plan.credentials = try knownCredentials()
+        plan.credentials = try LoginArguments.credentials(of: login.find())
         var program = BenchProgram(plan: plan, target: target)
         program.threads = threads
         program.against = against
@@ -163,11 +163,6 @@ struct BenchCommand: AsyncParsableCommand {
             format == .json ? ComparisonText.json(results) + "\n" : ComparisonText.text(results)
         }
         if !results.allSatisfy(\.isClean) { throw ExitCode(1) }
-    }
-
-    /// Prompts for the password if only a user is given. Returns nil if there is no user.
-    private func knownCredentials() throws -> Credentials? {
-        try LoginArguments.credentials(of: login.find())
     }
 
     private func makePlan() throws -> BenchPlan {

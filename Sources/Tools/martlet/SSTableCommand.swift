@@ -55,7 +55,7 @@ struct SSTableCommand: AsyncParsableCommand {
         for path in paths {
             var resolvedPath: String = path
             if !path.hasPrefix("/"), !path.hasPrefix("-"), let folder = LocalProcess.workingDirectory,
-                (try? await disk.kind(of: path)) ?? nil != nil
+                (try? await disk.kind(of: path)) != nil
             {
                 resolvedPath = "\(folder)/\(path)"
             }

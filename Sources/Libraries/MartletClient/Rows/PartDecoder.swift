@@ -89,11 +89,6 @@ struct OrderedParts: UnkeyedDecodingContainer {
     let codingPath: [any CodingKey]
     private(set) var currentIndex = 0
 
-    init(parts: [ValuePart], codingPath: [any CodingKey]) {
-        self.parts = parts
-        self.codingPath = codingPath
-    }
-
     var count: Int? { parts.count }
     var isAtEnd: Bool { currentIndex >= parts.count }
 

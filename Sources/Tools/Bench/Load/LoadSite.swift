@@ -65,8 +65,11 @@ struct LoadSite: Sendable {
         let connection: CQLConnection = try await target.connect(options, on: host)
         defer { connection.close() }
         for text in texts {
-            _ = text.hasPrefix("USE ") ? try await connection.query(text) : nil
-            if !text.hasPrefix("USE ") { _ = try await connection.prepare(text) }
+            if text.hasPrefix("USE ") {
+                _ = try await connection.query(text)
+            } else {
+                _ = try await connection.prepare(text)
+            }
         }
     }
 

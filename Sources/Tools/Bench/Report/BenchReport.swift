@@ -340,11 +340,11 @@ extension VerificationCounts {
 extension BenchReport.Sample {
     /// An array of seconds, requests/s, errors/s, p50, p99, p99.9, maximum, server CPUs and client CPUs.
     fileprivate var json: String {
-        let metrics: [Double?] = [
+        let metrics: [Double] = [
             seconds, requestsPerSecond, errorsPerSecond, latencies.percentile50, latencies.percentile99,
             latencies.percentile999, latencies.longest,
         ]
-        let parts: [String] = metrics.map { $0.map { DecimalText.of($0, places: 1) } ?? "null" }
+        let parts: [String] = metrics.map { DecimalText.of($0, places: 1) }
         let shares: [String] = [serverCPUs, clientCPUs].map { share in
             share.map { DecimalText.of($0, places: 2) } ?? "null"
         }

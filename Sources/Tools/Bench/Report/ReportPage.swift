@@ -18,9 +18,7 @@ package enum ReportPage {
     /// - Parameter runs: the `BenchReport.json` of each run, oldest first.
     package static func page(of runs: [String]) -> String {
         // Escape "<" so that the data cannot close its script element.
-        let data: String = runs.map { run in
-            run.split(separator: "<", omittingEmptySubsequences: false).joined(separator: "\\u003c")
-        }.joined(separator: ",\n")
+        let data: String = runs.map { $0.replacing("<", with: "\\u003c") }.joined(separator: ",\n")
         return template.replacing(#"<script id="runs" type="application/json">[]</script>"#, with: start + data + end)
     }
 

@@ -49,7 +49,7 @@ package struct StressPlan: Sendable {
         }
         try parsePopulation(&parser, size)
         try parseInsert(&parser)
-        try parseRate(&parser, size)
+        try parseRate(&parser)
         try parseMode(&parser)
         try parseNodes(&parser, readFile)
         try parseTransport(&parser, readFile)
@@ -293,7 +293,7 @@ package struct StressPlan: Sendable {
 
     // MARK: Rate and connections
 
-    private mutating func parseRate(_ parser: inout StressArguments, _ size: Int64) throws(BenchError) {
+    private mutating func parseRate(_ parser: inout StressArguments) throws(BenchError) {
         for name in ["throttle", "fixed"] {
             // A rate of 0 means no limit.
             guard let text = parser.consume(name, of: "rate"), text != "0/s", text != "0" else { continue }

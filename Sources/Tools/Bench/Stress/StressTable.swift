@@ -16,10 +16,6 @@ struct StressTable: Sendable {
     /// The timestamp of all writes; nil for the current time.
     var timestamp: Int64?
 
-    init(isCounter: Bool) {
-        self.isCounter = isCounter
-    }
-
     var name: String { isCounter ? "counter1" : "standard1" }
 
     /// Parses `factor=3` or `strategy=NetworkTopologyStrategy,dc1=3`.

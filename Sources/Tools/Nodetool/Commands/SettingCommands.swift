@@ -111,13 +111,13 @@ enum SettingCommands {
                 let setting: JSONValue = try await value(rate.setting, call)
                 let valueText: String = SettingValue.inUnit(
                     setting["value"].plainText, rate.unit, isPrecise: call.has("-d"))
-                let shown: String = valueText == "0" ? "unlimited" : [valueText, rate.unit].joined(separator: " ")
-                let text: String = shown.hasSuffix(" ") ? "\(valueText) links/s" : shown
+                let unit: String = rate.unit.isEmpty ? "links/s" : rate.unit
+                let text: String = valueText == "0" ? "unlimited" : "\(valueText) \(unit)"
                 return NodetoolOutput(setting, "\(rate.title): \(text)\n")
             },
             NodetoolCommand(
                 "set" + rate.commandName, "Limit \(rate.subject); 0 for no limit",
-                operands: rate.unit.isEmpty ? "N" : "\(rate.unit)",
+                operands: rate.unit.isEmpty ? "N" : rate.unit,
                 1...1,
                 options: [
                     .init(["-m", "--mib"], "Ignored: the unit is fixed."),

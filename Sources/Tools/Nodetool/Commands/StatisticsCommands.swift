@@ -51,7 +51,7 @@ enum StatisticsCommands {
             .tables(operands)
             + .given(["duration": duration, "size": call.value("-s"), "top": call.value("-k")])
         // The node responds only after the sampling period.
-        let client = try await call.withTimeout(for: duration)
+        let client = call.withTimeout(for: duration)
         let json: JSONValue = try await client.get("/toppartitions", query)
         let samplers: [String] = ["READS", "WRITES", "WRITE_SIZE"]
         let requested: [String] = call.value("-a").map { $0.split(separator: ",").map { $0.uppercased() } } ?? samplers
@@ -116,7 +116,7 @@ enum StatisticsCommands {
 
 extension NodetoolCall {
     /// Returns the same call with a timeout that exceeds the given duration in milliseconds.
-    func withTimeout(for milliseconds: String?) async throws(AdminClientError) -> NodetoolCall {
+    func withTimeout(for milliseconds: String?) -> NodetoolCall {
         let duration: Int = milliseconds.flatMap { Int($0) } ?? 10_000
         return NodetoolCall(
             client: client.withTimeout(for: .milliseconds(max(0, min(duration, 600_000)) + 30_000)),

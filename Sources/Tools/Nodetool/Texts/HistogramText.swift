@@ -60,7 +60,7 @@ enum PartitionText {
             ("WRITE_SIZE", "write_size", "Bytes written by partition"),
         ]
         return titles.filter { samplers.contains($0.sampler) }.map { _, key, title in
-            var text = title + ":\n"
+            let text: String = title + ":\n"
             let entries: [JSONValue] = json[key]["partitions"].elements
             if entries.isEmpty { return text + "   Nothing recorded during sampling period...\n\n" }
             var table = TextTable(separator: "  ")
@@ -70,8 +70,7 @@ enum PartitionText {
                     "   \(entry["keyspace"].plainText).\(entry["table"].plainText)", entry["partition"].plainText,
                     entry["count"].plainText, entry["error"].plainText)
             }
-            text += table.text()
-            return text + "\n"
+            return text + table.text() + "\n"
         }.joined()
     }
 }

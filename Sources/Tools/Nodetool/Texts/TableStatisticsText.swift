@@ -43,7 +43,7 @@ struct TableSelection {
         }
         let shown = tables.prefix(limit ?? tables.count).map { JSONValue.Member(name: $0.name, value: $0.metrics) }
         return .record([
-            "total_number_of_tables": json["total_number_of_tables"], "tables_sorted": .object(Array(shown)),
+            "total_number_of_tables": json["total_number_of_tables"], "tables_sorted": .object(shown),
         ])
     }
 }

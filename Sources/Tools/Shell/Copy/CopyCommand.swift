@@ -73,8 +73,7 @@ private enum CopyLexeme: Equatable {
     private static func takeQuoted(_ rest: inout Substring.UnicodeScalarView, _ quote: Unicode.Scalar) -> String {
         var inner = ""
         rest = rest.dropFirst()
-        while let character = rest.first {
-            rest = rest.dropFirst()
+        while let character = rest.popFirst() {
             if character == quote {
                 guard rest.first == quote else { break }
                 rest = rest.dropFirst()

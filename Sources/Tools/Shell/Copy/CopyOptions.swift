@@ -204,8 +204,7 @@ package struct CopyOptions: Equatable, Sendable {
         let digitCounts: [Character: Int] = ["x": 2, "u": 4, "U": 8]
         var result = ""
         var rest = Substring(text)
-        while let first = rest.first {
-            rest = rest.dropFirst()
+        while let first = rest.popFirst() {
             guard first == "\\", let letter = rest.first else {
                 result.append(first)
                 continue

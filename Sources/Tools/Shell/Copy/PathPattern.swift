@@ -2,11 +2,7 @@ import Environment
 
 /// Expands glob patterns with `*`, `?` and `[abc]`.
 struct PathPattern {
-    private let disk: any Disk
-
-    init(disk: any Disk) {
-        self.disk = disk
-    }
+    let disk: any Disk
 
     /// Expands a comma-separated list of paths and patterns, as cqlsh does.
     ///

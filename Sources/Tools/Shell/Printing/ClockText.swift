@@ -32,7 +32,7 @@ package enum ClockText {
         String(nanoseconds / 1_000_000) + (hasFraction ? "." + padded(Int64(nanoseconds / 1_000 % 1_000), 3) : "")
     }
 
-    private static func padded(_ number: Int64, _ width: Int) -> String {
+    static func padded(_ number: Int64, _ width: Int) -> String {
         let digits = String(number)
         return String(repeating: "0", count: max(0, width - digits.count)) + digits
     }

@@ -29,8 +29,7 @@ package struct TimeFormat: Equatable, Sendable {
         guard (1...9_999).contains(date.year) || pattern.contains("%s") else { return nil }
         var shown = ""
         var rest = Substring(pattern)
-        while let first = rest.first {
-            rest = rest.dropFirst()
+        while let first = rest.popFirst() {
             guard first == "%", let letter = rest.first else {
                 shown.append(first)
                 continue
@@ -45,30 +44,25 @@ package struct TimeFormat: Equatable, Sendable {
     private static func part(_ letter: Character, _ date: CivilDate, _ ofDay: Int64, zoneMinutes: Int64 = 0) -> String {
         let seconds: Int64 = ofDay / 1_000
         return switch letter {
-        case "Y": padded(Int64(date.year), 4)
-        case "y": padded(Int64(date.year % 100), 2)
-        case "m": padded(Int64(date.month), 2)
-        case "d": padded(Int64(date.day), 2)
-        case "H": padded(seconds / 3_600, 2)
-        case "I": padded((seconds / 3_600 + 11) % 12 + 1, 2)
+        case "Y": ClockText.padded(Int64(date.year), 4)
+        case "y": ClockText.padded(Int64(date.year % 100), 2)
+        case "m": ClockText.padded(Int64(date.month), 2)
+        case "d": ClockText.padded(Int64(date.day), 2)
+        case "H": ClockText.padded(seconds / 3_600, 2)
+        case "I": ClockText.padded((seconds / 3_600 + 11) % 12 + 1, 2)
         case "p": seconds < 43_200 ? "AM" : "PM"
-        case "M": padded(seconds / 60 % 60, 2)
-        case "S": padded(seconds % 60, 2)
-        case "f": padded(ofDay % 1_000, 3)
+        case "M": ClockText.padded(seconds / 60 % 60, 2)
+        case "S": ClockText.padded(seconds % 60, 2)
+        case "f": ClockText.padded(ofDay % 1_000, 3)
         case "Z" where zoneMinutes == 0: "UTC"
         case "z", "Z":
-            (zoneMinutes < 0 ? "-" : "+") + padded(abs(zoneMinutes) / 60, 2) + padded(abs(zoneMinutes) % 60, 2)
+            (zoneMinutes < 0 ? "-" : "+") + ClockText.padded(abs(zoneMinutes) / 60, 2) + ClockText.padded(abs(zoneMinutes) % 60, 2)
         case "F": part("Y", date, ofDay) + "-" + part("m", date, ofDay) + "-" + part("d", date, ofDay)
         case "T": part("H", date, ofDay) + ":" + part("M", date, ofDay) + ":" + part("S", date, ofDay)
         case "s": String(Int64(date.daysSinceEpoch) * 86_400 + seconds - zoneMinutes * 60)
         case "%": "%"
         default: "%" + String(letter)
         }
-    }
-
-    private static func padded(_ number: Int64, _ width: Int) -> String {
-        let digits = String(number)
-        return String(repeating: "0", count: max(0, width - digits.count)) + digits
     }
 
     /// Parses the output of `text(milliseconds:)`. Returns nil if the format differs or a field is out of range.
@@ -82,8 +76,7 @@ package struct TimeFormat: Equatable, Sendable {
         var remainingPattern = Substring(
             pattern.split(separator: "%F", omittingEmptySubsequences: false).joined(separator: "%Y-%m-%d")
                 .split(separator: "%T", omittingEmptySubsequences: false).joined(separator: "%H:%M:%S"))
-        while let first = remainingPattern.first {
-            remainingPattern = remainingPattern.dropFirst()
+        while let first = remainingPattern.popFirst() {
             guard first == "%", let letter = remainingPattern.first else {
                 guard rest.first == first else { return nil }
                 rest = rest.dropFirst()

@@ -286,9 +286,6 @@ package struct LineEditor: Sendable {
             text = stash
             cursor = text.count
             return false
-        case .interrupt:
-            search = nil
-            return true
         default:
             search = nil
             return true

@@ -53,8 +53,7 @@ package struct LineScreen: Sendable {
     /// Moves the cursor to the row below the line.
     package mutating func finish() -> String {
         let down: Int = lastRow - cursorRow
-        cursorRow = 0
-        lastRow = 0
+        reset()
         return (down > 0 ? "\u{1B}[\(down)B" : "") + "\r\n"
     }
 

@@ -44,8 +44,7 @@ package struct KeyDecoder {
 
     /// Takes the invalid byte that preceded the last key, if any.
     package mutating func takeInvalidByte() -> UInt8? {
-        defer { invalidByte = nil }
-        return invalidByte
+        invalidByte.take()
     }
 
     /// Consumes a byte. Returns nil until a key is complete.

@@ -23,8 +23,7 @@ extension ShellOptions {
         if let word = file["connection", "ssl"] {
             // A misspelled value must not cause a password to be sent in plaintext.
             guard let isOn = ShellConfiguration.boolean(word) else {
-                throw ConfigurationFault(
-                    message: "'\(word)' is not a valid value for ssl in section [connection] of cqlshrc")
+                throw ShellOptions.invalidValue(word, "connection", "ssl")
             }
             usesTLS = isOn
         }

@@ -79,6 +79,6 @@ actor SchemaNames {
 
     private func names(_ text: String, _ values: [String]) async -> [String] {
         guard let result = try? await client?.query(text, values: values) else { return [] }
-        return result.rows.compactMap { (try? $0[0, as: String.self]) ?? nil }
+        return result.rows.compactMap { try? $0[0, as: String.self] }
     }
 }

@@ -25,9 +25,8 @@ struct TraceReader {
     func awaitTrace(_ identifier: UUID, isPartial: Bool) async throws -> Trace? {
         let start: UInt64 = time.monotonicNanoseconds
         var pause: Duration = .milliseconds(3)
-        var found: Trace?
         while true {
-            found = try await readTrace(identifier)
+            let found: Trace? = try await readTrace(identifier)
             if found?.microseconds != nil || isPartial { return found }
             let elapsed = Duration.nanoseconds(Int64(clamping: time.monotonicNanoseconds &- start))
             if elapsed >= waitLimit { return found }
@@ -62,8 +61,7 @@ struct TraceReader {
             ]
         }
         var rows: [[StyledText]] = [line(trace.request, started, trace.coordinator, 0)]
-        let events: [Row] = try await client.query(text).rows.map { $0 }
-        for row in events {
+        for row in try await client.query(text).rows {
             let activity: String = try row["activity", as: String.self] ?? ""
             let thread: String = try row["thread", as: String.self] ?? ""
             let time: Int64 = try row["event_id", as: UUID.self].map { TraceReader.microseconds(of: $0) } ?? 0
