@@ -62,7 +62,7 @@ package struct GossipMessage: Hashable, Sendable {
         }
         let stateCount: Int = try GossipMessage.readCount(&reader, limit: GossipMessage.maximumNodeCount)
         for _ in 0..<stateCount { states.append(try GossipMessage.readState(&reader)) }
-        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
+        try reader.end()
     }
 
     private static func write(_ heartbeat: Heartbeat, to writer: inout ByteWriter) {
@@ -79,8 +79,7 @@ package struct GossipMessage: Hashable, Sendable {
         for entry in state.entries {
             writer.write(entry.key.rawValue)
             writer.write(entry.version)
-            writer.writeLength(entry.value.utf8.count)
-            writer.writeUTF8(entry.value)
+            writer.writeText(entry.value)
         }
     }
 

@@ -123,10 +123,7 @@ package struct LocalNodeFile: Sendable {
         var writer = ByteWriter()
         writer.write(version)
         writer.write(node.hostID.bytes)
-        for text in [node.clusterName, node.dataCenter, node.rack] {
-            writer.writeLength(text.utf8.count)
-            writer.writeUTF8(text)
-        }
+        for text in [node.clusterName, node.dataCenter, node.rack] { writer.writeText(text) }
         writer.write(node.firstStartedAtMicroseconds)
         writer.write(node.generation)
         writer.writeLength(node.tokens.count)
@@ -155,7 +152,7 @@ package struct LocalNodeFile: Sendable {
         }
         var tokens: [Token] = []
         for _ in 0..<count { tokens.append(Token(try reader.readInt64())) }
-        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
+        try reader.end()
         return LocalNode(
             hostID: hostID, names: texts, tokens: tokens, firstStart: firstStart,
             generation: generation)

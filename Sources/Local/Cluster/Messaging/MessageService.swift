@@ -41,10 +41,7 @@ package final class MessageService: Messenger, Sendable {
 
     /// Stops listening, closes all connections, and fails pending requests with `.closed`.
     package func stop() async {
-        let former: (any Listener)? = listener.withLock { listener in
-            defer { listener = nil }
-            return listener
-        }
+        let former: (any Listener)? = listener.withLock { $0.take() }
         await former?.close()
         // The hook may retain this service.
         context.memberIsAhead.set { _ in }
@@ -196,9 +193,7 @@ private final class PendingResponse: ReplyReceiver {
     }
 
     private func finish(_ outcome: Outcome) {
-        let waiting: UnsafeContinuation<Outcome, Never>? = continuation
-        continuation = nil
-        waiting?.resume(returning: outcome)
+        continuation.take()?.resume(returning: outcome)
         guard let ownLink else { return }
         ownLink.close(.closed)
         ownLink.shard.remove(ownLink)

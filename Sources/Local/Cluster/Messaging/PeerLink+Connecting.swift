@@ -63,8 +63,7 @@ extension PeerLink {
         if state == .open {
             // Reconnect without backoff, unless the connection broke right after it was established.
             if shard.now &- openedAtNanoseconds >= 1_000_000_000 {
-                failureCount = 0
-                retryAtNanoseconds = 0
+                resetBackoff()
             } else {
                 backOff()
             }

@@ -68,14 +68,14 @@ package final class AppliedEpoch: Sendable {
             }
             if isReached { return continuation.resume(returning: true) }
             // Schedule the timer only after registering, or it could fire without finding the waiter.
-            timer = loop.schedule(after: limit) { [self] in end(number, false) }
+            timer = loop.schedule(after: limit) { [self] in timeOut(number) }
         }
         timer?.cancel()
         return isReached
     }
 
-    private func end(_ number: UInt64, _ isReached: Bool) {
+    private func timeOut(_ number: UInt64) {
         let ended: Waiter? = state.withLock { $0.waiters.removeValue(forKey: number) }
-        ended?.continuation.resume(returning: isReached)
+        ended?.continuation.resume(returning: false)
     }
 }

@@ -86,11 +86,7 @@ extension RingChange.Kind {
 /// The steps of ring changes. Each step derives the next metadata from the current one.
 extension ClusterMetadata {
     /// The distinct replication strategies of the non-local keyspaces, ordered by keyspace name.
-    package var strategies: [ReplicationStrategy] {
-        var strategies: [ReplicationStrategy] = []
-        for (strategy, _) in keyspacesByStrategy where !strategies.contains(strategy) { strategies.append(strategy) }
-        return strategies
-    }
+    package var strategies: [ReplicationStrategy] { keyspacesByStrategy.map(\.strategy) }
 
     /// Keyspaces whose data may be lost. Ring changes do not wait for them.
     package static let expendableKeyspaces: Set<String> = ["system_traces", "system_distributed"]

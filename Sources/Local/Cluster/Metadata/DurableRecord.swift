@@ -192,7 +192,7 @@ package struct DurableRecord: Sendable {
             guard stored == computed else {
                 throw .checksumMismatch(offset: reader.offset, stored: stored, computed: computed)
             }
-            guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
+            try reader.end()
             return payload
         } catch {
             throw .corrupt(path: path, reason: "\(error)")

@@ -27,8 +27,7 @@ package enum MemberCodec {
     }
 
     package static func decode(_ bytes: [UInt8]) throws(DecodingError) -> Member {
-        let span: RawSpan = bytes.span.bytes
-        var reader = ByteReader(span)
+        var reader = ByteReader(bytes.span.bytes)
         let id = NodeID(try reader.readUUID())
         let internode: SocketAddress = try address(&reader)
         let native: SocketAddress = try address(&reader)

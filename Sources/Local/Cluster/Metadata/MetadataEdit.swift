@@ -71,8 +71,7 @@ package enum MetadataCodec {
 
     package static func decodeEdit(_ bytes: [UInt8]) throws(DecodingError) -> MetadataEdit {
         let body: [UInt8] = try verifiedBody(bytes, limit: MetadataEdit.maximumByteCount)
-        let span: RawSpan = body.span.bytes
-        var reader = ByteReader(span)
+        var reader = ByteReader(body.span.bytes)
         try checkVersion(&reader)
         let epoch: UInt64 = try reader.readUInt64()
         let id: UUID = try reader.readUUID()
@@ -132,8 +131,7 @@ package enum MetadataCodec {
         _ bytes: [UInt8]
     ) throws(DecodingError) -> (entries: MetadataEntries, epoch: UInt64) {
         let body: [UInt8] = try verifiedBody(bytes, limit: MetadataEntries.maximumByteCount)
-        let span: RawSpan = body.span.bytes
-        var reader = ByteReader(span)
+        var reader = ByteReader(body.span.bytes)
         try checkVersion(&reader)
         let epoch: UInt64 = try reader.readUInt64()
         guard epoch > 0 else { throw .invalid(offset: 1, what: "metadata before the first epoch") }

@@ -130,8 +130,7 @@ extension MetadataEntries {
     }
 
     private static func placementEpoch(_ bytes: [UInt8]) throws(DecodingError) -> UInt64 {
-        let span: RawSpan = bytes.span.bytes
-        var reader = ByteReader(span)
+        var reader = ByteReader(bytes.span.bytes)
         let epoch: UInt64 = try reader.readUInt64()
         try reader.end()
         return epoch
@@ -140,8 +139,7 @@ extension MetadataEntries {
     static let mismatch = DecodingError.invalid(offset: 0, what: "metadata under the key of something else")
 
     private static func cluster(_ bytes: [UInt8]) throws(DecodingError) -> (id: UUID, name: String) {
-        let span: RawSpan = bytes.span.bytes
-        var reader = ByteReader(span)
+        var reader = ByteReader(bytes.span.bytes)
         let id: UUID = try reader.readUUID()
         let name: String = try reader.readText(limit: maximumKeyByteCount)
         try reader.end()
@@ -149,8 +147,7 @@ extension MetadataEntries {
     }
 
     private static func voters(_ bytes: [UInt8]) throws(DecodingError) -> [NodeID] {
-        let span: RawSpan = bytes.span.bytes
-        var reader = ByteReader(span)
+        var reader = ByteReader(bytes.span.bytes)
         let count: Int = try reader.readCount(ofAtLeast: 16, limit: VoterChoice.maximumCount)
         var voters: [NodeID] = []
         for _ in 0..<count {
@@ -165,8 +162,7 @@ extension MetadataEntries {
     }
 
     static func schemaVersion(_ bytes: [UInt8]) throws(DecodingError) -> Schema {
-        let span: RawSpan = bytes.span.bytes
-        var reader = ByteReader(span)
+        var reader = ByteReader(bytes.span.bytes)
         var schema = Schema()
         schema.epoch = try reader.readUInt64()
         schema.version = try reader.readUUID()

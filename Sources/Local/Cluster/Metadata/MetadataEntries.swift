@@ -21,8 +21,10 @@ import Primitives
 ///
 /// A map is validated when it is decoded: every part must be present, match its key, and be consistent with the others.
 struct MetadataEntries: Hashable, Sendable {
+    typealias Entry = (key: String, value: [UInt8])
+
     /// Sorted bytewise by key, without duplicates.
-    private(set) var entries: [(key: String, value: [UInt8])] = []
+    private(set) var entries: [Entry] = []
 
     /// Read before all other keys, because a later release may have written keys that are unknown here.
     static let formatsKey = "formats"
@@ -50,8 +52,8 @@ struct MetadataEntries: Hashable, Sendable {
         self.init(metadata.schema, metadata.access, besides: MetadataEntries.clusterEntries(metadata))
     }
 
-    init(_ schema: Schema, _ access: AccessRules, besides others: [(key: String, value: [UInt8])] = []) {
-        var entries: [(key: String, value: [UInt8])] = others + AccessEntries.all(of: access)
+    init(_ schema: Schema, _ access: AccessRules, besides others: [Entry] = []) {
+        var entries: [Entry] = others + AccessEntries.all(of: access)
         for keyspace in schema.keyspaces.values {
             entries.append(MetadataEntries.definition(of: keyspace))
             entries += MetadataEntries.types(of: keyspace)
@@ -61,7 +63,7 @@ struct MetadataEntries: Hashable, Sendable {
         self.init(unsorted: entries)
     }
 
-    private init(unsorted entries: [(key: String, value: [UInt8])]) {
+    private init(unsorted entries: [Entry]) {
         self.entries = entries.sorted { MetadataEntries.precedes($0.key, $1.key) }
     }
 
@@ -69,8 +71,8 @@ struct MetadataEntries: Hashable, Sendable {
     ///
     /// Only the parts that differ are encoded, because most changes affect one table among thousands.
     static func changes(from before: ClusterMetadata, to after: ClusterMetadata) -> [MetadataEdit.Change] {
-        var old: [(key: String, value: [UInt8])] = clusterEntries(before)
-        var new: [(key: String, value: [UInt8])] = clusterEntries(after)
+        var old: [Entry] = clusterEntries(before)
+        var new: [Entry] = clusterEntries(after)
         let access = AccessEntries.changes(from: before.access, to: after.access)
         old += access.old
         new += access.new
@@ -81,10 +83,8 @@ struct MetadataEntries: Hashable, Sendable {
     }
 
     /// Returns the entries of a keyspace, omitting the types, functions and tables that are the same in `other`.
-    private static func differing(
-        _ keyspace: KeyspaceDefinition, from other: KeyspaceDefinition?
-    ) -> [(key: String, value: [UInt8])] {
-        var entries: [(key: String, value: [UInt8])] = [definition(of: keyspace)]
+    private static func differing(_ keyspace: KeyspaceDefinition, from other: KeyspaceDefinition?) -> [Entry] {
+        var entries: [Entry] = [definition(of: keyspace)]
         if keyspace.types != other?.types { entries += types(of: keyspace) }
         for (signature, function) in keyspace.functions where other?.functions[signature] != function {
             entries.append(entry(of: function, in: keyspace))
@@ -95,19 +95,15 @@ struct MetadataEntries: Hashable, Sendable {
         return entries
     }
 
-    private static func definition(of keyspace: KeyspaceDefinition) -> (key: String, value: [UInt8]) {
+    private static func definition(of keyspace: KeyspaceDefinition) -> Entry {
         ("keyspace/\(keyspace.name)", SchemaCodec.encodeDefinition(of: keyspace))
     }
 
-    private static func entry(
-        of table: TableDefinition, in keyspace: KeyspaceDefinition
-    ) -> (key: String, value: [UInt8]) {
+    private static func entry(of table: TableDefinition, in keyspace: KeyspaceDefinition) -> Entry {
         ("table/\(keyspace.name)/\(table.name)", SchemaCodec.encode(table))
     }
 
-    private static func entry(
-        of function: FunctionDefinition, in keyspace: KeyspaceDefinition
-    ) -> (key: String, value: [UInt8]) {
+    private static func entry(of function: FunctionDefinition, in keyspace: KeyspaceDefinition) -> Entry {
         ("function/\(keyspace.name)/\(id(of: function))", SchemaCodec.encode(function))
     }
 
@@ -115,7 +111,7 @@ struct MetadataEntries: Hashable, Sendable {
         UUID.named(digest: MD5.digest(Array(function.signature.description.utf8))).description
     }
 
-    private static func types(of keyspace: KeyspaceDefinition) -> [(key: String, value: [UInt8])] {
+    private static func types(of keyspace: KeyspaceDefinition) -> [Entry] {
         if keyspace.types.isEmpty { return [] }
         let nesting: [String: Int] = keyspace.typeNesting
         return keyspace.types.values.map { type in
@@ -127,11 +123,11 @@ struct MetadataEntries: Hashable, Sendable {
     }
 
     /// Returns the entries other than schema definitions and access rules.
-    private static func clusterEntries(_ metadata: ClusterMetadata) -> [(key: String, value: [UInt8])] {
+    private static func clusterEntries(_ metadata: ClusterMetadata) -> [Entry] {
         var writer = ByteWriter()
         writer.write(metadata.clusterID.bytes)
         writer.writeText(metadata.clusterName)
-        var entries: [(key: String, value: [UInt8])] = [("cluster", writer.array())]
+        var entries: [Entry] = [("cluster", writer.array())]
         writer.removeAll()
         writer.writeLength(metadata.voters.count)
         for voter in metadata.voters { writer.write(voter.uuid.bytes) }
@@ -179,7 +175,7 @@ struct MetadataEntries: Hashable, Sendable {
     }
 
     mutating func apply(_ edit: MetadataEdit) {
-        var merged: [(key: String, value: [UInt8])] = []
+        var merged: [Entry] = []
         merged.reserveCapacity(entries.count + edit.changes.count)
         var index = 0
         for change in edit.changes {

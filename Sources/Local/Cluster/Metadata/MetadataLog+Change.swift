@@ -185,9 +185,7 @@ extension MetadataLog {
                 let body: [UInt8] = MetadataMessages.encode(message)
                 for voter in voters { requestVote(voter, .metadataAccept, body, .accepting, number, clusterID) }
             case .end(let outcome):
-                let waiting = attempt?.continuation
-                attempt?.continuation = nil
-                waiting?.resume(returning: outcome)
+                attempt?.continuation.take()?.resume(returning: outcome)
             }
         }
     }

@@ -41,7 +41,7 @@ extension MetadataLog {
         await lock(.propose)
         defer { unlock(.propose) }
         var before: ClusterMetadata = try await newestAmongSurvivors(lost)
-        try MetadataLog.requireLostMajority(of: lost, in: before)
+        guard before.hasLostMajority(without: lost) else { throw VoterRecoveryRefused.hasMajority }
         guard formats >= .replicationChanges else { throw VoterRecoveryRefused.olderRelease }
         // The lost voters may have chosen this edit and told a client.
         if let edit = try await acceptedBySurvivors(lost, before) { before = try before.applying(edit) }
@@ -62,10 +62,6 @@ extension MetadataLog {
         if !lost.isDisjoint(with: after.voters) { after.voters = [after.survivors(lost).first ?? identity.id] }
         try await adopt(after)
         await waitForDelivery(after.epoch)
-    }
-
-    private static func requireLostMajority(of lost: Set<NodeID>, in metadata: ClusterMetadata) throws(VoterRecoveryRefused) {
-        guard metadata.hasLostMajority(without: lost) else { throw .hasMajority }
     }
 
     private func newestAmongSurvivors(_ lost: Set<NodeID>) async throws -> ClusterMetadata {

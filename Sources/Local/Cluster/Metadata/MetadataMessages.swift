@@ -58,8 +58,7 @@ enum MetadataMessages {
     }
 
     static func decodePrepare(_ bytes: [UInt8]) throws(DecodingError) -> Prepare {
-        let span: RawSpan = bytes.span.bytes
-        var reader = ByteReader(span)
+        var reader = ByteReader(bytes.span.bytes)
         let cluster: UUID = try reader.readUUID()
         let epoch: UInt64 = try reader.readUInt64()
         let ballot = try MetadataBallot.read(&reader)
@@ -75,8 +74,7 @@ enum MetadataMessages {
     }
 
     static func decodeAccept(_ bytes: [UInt8]) throws(DecodingError) -> Accept {
-        let span: RawSpan = bytes.span.bytes
-        var reader = ByteReader(span)
+        var reader = ByteReader(bytes.span.bytes)
         let cluster: UUID = try reader.readUUID()
         let proposal: AcceptedEdit = try readProposal(&reader)
         try reader.end()
@@ -91,8 +89,7 @@ enum MetadataMessages {
     }
 
     static func decodeCommit(_ bytes: [UInt8]) throws(DecodingError) -> Commit {
-        let span: RawSpan = bytes.span.bytes
-        var reader = ByteReader(span)
+        var reader = ByteReader(bytes.span.bytes)
         let cluster: UUID = try reader.readUUID()
         let edit: MetadataEdit = try readEdit(&reader)
         try reader.end()
@@ -107,8 +104,7 @@ enum MetadataMessages {
     }
 
     static func decodeFetch(_ bytes: [UInt8]) throws(DecodingError) -> Fetch {
-        let span: RawSpan = bytes.span.bytes
-        var reader = ByteReader(span)
+        var reader = ByteReader(bytes.span.bytes)
         let cluster: UUID = try reader.readUUID()
         let after: UInt64 = try reader.readUInt64()
         try reader.end()
@@ -132,8 +128,7 @@ enum MetadataMessages {
     }
 
     static func decodeFetched(_ bytes: [UInt8]) throws(DecodingError) -> Fetched {
-        let span: RawSpan = bytes.span.bytes
-        var reader = ByteReader(span)
+        var reader = ByteReader(bytes.span.bytes)
         switch try reader.readUInt8() {
         case 0:
             try reader.end()
@@ -173,8 +168,7 @@ enum MetadataMessages {
     }
 
     static func decodeVoteResponse(_ bytes: [UInt8]) throws(DecodingError) -> EpochAcceptor.VoteResponse {
-        let span: RawSpan = bytes.span.bytes
-        var reader = ByteReader(span)
+        var reader = ByteReader(bytes.span.bytes)
         let answer: EpochAcceptor.VoteResponse
         switch try reader.readUInt8() {
         case 1: answer = .promised(nil)

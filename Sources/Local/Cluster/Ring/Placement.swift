@@ -63,7 +63,7 @@ public final class Placement: Sendable {
 
     /// Returns the ranges of which a node is a natural replica or, with `isPending`, a pending replica.
     package func ranges(of node: NodeID, pending isPending: Bool = false) -> [RingRange] {
-        ranges.filter { ($0.isHeld(by: node, pending: isPending)) }.map(\.range)
+        ranges.filter { (isPending ? $0.replicas.pending : $0.replicas.natural).contains(node) }.map(\.range)
     }
 
     /// The fraction of the data that each node holds: the effective ownership in `nodetool status`.
@@ -73,11 +73,5 @@ public final class Placement: Sendable {
             for node in placed.replicas.natural { shares[node, default: 0] += placed.range.share }
         }
         return shares
-    }
-}
-
-extension PlacedRange {
-    fileprivate func isHeld(by node: NodeID, pending isPending: Bool) -> Bool {
-        isPending ? replicas.pending.contains(node) : replicas.natural.contains(node)
     }
 }

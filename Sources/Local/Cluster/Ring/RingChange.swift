@@ -129,8 +129,7 @@ enum RingChangeCodec {
     }
 
     static func decode(_ bytes: [UInt8]) throws(DecodingError) -> RingChange {
-        let span: RawSpan = bytes.span.bytes
-        var reader = ByteReader(span)
+        var reader = ByteReader(bytes.span.bytes)
         let id: UUID = try reader.readUUID()
         guard let kind = RingChange.Kind(rawValue: try reader.readUInt8()) else {
             throw .invalid(offset: reader.offset, what: "an unknown kind of ring change")

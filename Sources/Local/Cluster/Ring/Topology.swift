@@ -210,11 +210,7 @@ package final class Topology: Sendable {
         case .simple(let factor): return .next(factor)
         case .everywhere: return .all
         case .local: return .only(local)
-        case .networkTopology(let factors):
-            let byDatacenter: [Int] = datacenters.map { name in
-                factors.first { $0.datacenter == name }?.factor ?? 0
-            }
-            return .perDatacenter(byDatacenter)
+        case .networkTopology: return .perDatacenter(datacenters.map { strategy.factor(in: $0) ?? 0 })
         }
     }
 

@@ -125,13 +125,7 @@ public final class DataClock: Sendable {
     /// Records that this process or an earlier one has already assigned timestamps up to `timestamp`.
     package func resume(after timestamp: Int64) {
         guard timestamp > now else { return }
-        var known: Int64 = aheadUntilMicroseconds.load(ordering: .relaxed)
-        while timestamp > known {
-            let (exchanged, original): (Bool, Int64) = aheadUntilMicroseconds.weakCompareExchange(
-                expected: known, desired: timestamp, ordering: .relaxed)
-            if exchanged { return }
-            known = original
-        }
+        aheadUntilMicroseconds.max(timestamp, ordering: .relaxed)
     }
 
     /// The latest timestamp that may have been assigned, or 0 before the first.

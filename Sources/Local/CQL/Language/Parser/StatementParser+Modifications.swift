@@ -18,9 +18,7 @@ extension StatementParser {
         let columns = try commaSeparated { parser throws(CQLSyntaxError) in try parser.columnName() }
         try expect(.rightParenthesis)
         try expect(.values)
-        try expect(.leftParenthesis)
-        let values = try commaSeparated { parser throws(CQLSyntaxError) in try parser.term() }
-        try expect(.rightParenthesis)
+        let values: [Term] = try tupleTerms()
         let ifNotExists = try ifNotExists()
         let using = try usingClause()
         return .insert(

@@ -39,7 +39,7 @@ extension CQLPrinter {
             let insertionIndex = min(expression.precedingRelationCount + count, parts.count)
             parts.insert("expr(" + name(expression.index) + ", " + term(expression.term) + ")", at: insertionIndex)
         }
-        return joined(parts, " AND ") { $0 }
+        return parts.joined(separator: " AND ")
     }
 
     func relation(_ relation: Relation) -> String {
@@ -112,7 +112,7 @@ extension CQLPrinter {
         // Print bind markers in their original order, so that they keep their indexes.
         let markers: [Int] = parts.map(\.marker).filter { $0 >= 0 }
         if markers != markers.sorted() { parts.sort { $0.marker < $1.marker } }
-        return parts.isEmpty ? "" : " USING " + joined(parts.map(\.text), " AND ") { $0 }
+        return parts.isEmpty ? "" : " USING " + parts.map(\.text).joined(separator: " AND ")
     }
 
     func update(_ statement: UpdateStatement) -> String {

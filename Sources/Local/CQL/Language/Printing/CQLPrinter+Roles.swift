@@ -38,11 +38,11 @@ extension CQLPrinter {
     }
 
     func dropRole(_ statement: DropRoleStatement) -> String {
-        "DROP ROLE " + (statement.ifExists ? "IF EXISTS " : "") + nameQuotedAsKeyword(statement.role)
+        "DROP ROLE " + ifExists(statement.ifExists) + nameQuotedAsKeyword(statement.role)
     }
 
     func dropUser(_ statement: DropRoleStatement) -> String {
-        "DROP USER " + (statement.ifExists ? "IF EXISTS " : "") + string(statement.role)
+        "DROP USER " + ifExists(statement.ifExists) + string(statement.role)
     }
 
     func membership(_ verb: String, _ preposition: String, _ statement: RoleMembershipStatement) -> String {
@@ -92,12 +92,12 @@ extension CQLPrinter {
     }
 
     func addIdentity(_ statement: AddIdentityStatement) -> String {
-        "ADD IDENTITY " + (statement.ifNotExists ? "IF NOT EXISTS " : "") + string(statement.identity) + " TO ROLE "
+        "ADD IDENTITY " + ifNotExists(statement.ifNotExists) + string(statement.identity) + " TO ROLE "
             + string(statement.role)
     }
 
     func dropIdentity(_ statement: DropIdentityStatement) -> String {
-        "DROP IDENTITY " + (statement.ifExists ? "IF EXISTS " : "") + string(statement.identity)
+        "DROP IDENTITY " + ifExists(statement.ifExists) + string(statement.identity)
     }
 
     func describe(_ statement: DescribeStatement) -> String {

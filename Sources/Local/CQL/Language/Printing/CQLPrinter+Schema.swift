@@ -22,7 +22,7 @@ extension CQLPrinter {
     }
 
     func with(_ parts: [String]) -> String {
-        parts.isEmpty ? "" : " WITH " + joined(parts, " AND ") { $0 }
+        parts.isEmpty ? "" : " WITH " + parts.joined(separator: " AND ")
     }
 
     func createKeyspace(_ statement: CreateKeyspaceStatement) -> String {

@@ -33,12 +33,7 @@ struct CQLPrinter {
     }
 
     func joined<Element>(_ elements: [Element], _ separator: String, _ text: (Element) -> String) -> String {
-        var result = ""
-        for (index, element) in elements.enumerated() {
-            if index > 0 { result += separator }
-            result += text(element)
-        }
-        return result
+        elements.map(text).joined(separator: separator)
     }
 
     func names(_ names: [String]) -> String { list(names, name) }

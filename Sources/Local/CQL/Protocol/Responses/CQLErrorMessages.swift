@@ -71,12 +71,7 @@ extension CQLError {
     }
 
     public static func unprepared(statementID: [UInt8]) -> CQLError {
-        let digits: [Character] = Array("0123456789abcdef")
-        var text = ""
-        for byte in statementID {
-            text.append(digits[Int(byte >> 4)])
-            text.append(digits[Int(byte & 15)])
-        }
+        let text: String = statementID.span.bytes.hexadecimal
         return .unprepared(
             message: "Prepared query with ID \(text) not found (either the query was not prepared on this host "
                 + "(maybe the host has been restarted?) or you have prepared too many queries and it has "

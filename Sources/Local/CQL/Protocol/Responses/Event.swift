@@ -45,17 +45,8 @@ public struct SchemaChange: Hashable, Sendable {
         case .type(let name):
             writeStart("TYPE", into: &writer)
             writer.writeString(name)
-        case .function, .aggregate:
-            guard version.hasFunctionEvents else {
-                SchemaChange(.updated, keyspace: keyspace).write(into: &writer, version: version)
-                return
-            }
-            writeCallable(into: &writer)
-        }
-    }
-
-    private func writeCallable(into writer: inout ByteWriter) {
-        switch target {
+        case .function where !version.hasFunctionEvents, .aggregate where !version.hasFunctionEvents:
+            SchemaChange(.updated, keyspace: keyspace).write(into: &writer, version: version)
         case .function(let name, let argumentTypes):
             writeStart("FUNCTION", into: &writer)
             writer.writeString(name)
@@ -64,7 +55,6 @@ public struct SchemaChange: Hashable, Sendable {
             writeStart("AGGREGATE", into: &writer)
             writer.writeString(name)
             writer.writeStringList(argumentTypes)
-        default: break
         }
     }
 

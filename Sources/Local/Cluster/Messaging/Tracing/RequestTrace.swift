@@ -16,11 +16,6 @@ public final class RequestTrace: Sendable {
         /// The number of messages that have no response yet.
         var openCount = 0
         var waiter: UnsafeContinuation<Void, Never>?
-
-        mutating func takeWaiting() -> UnsafeContinuation<Void, Never>? {
-            defer { waiter = nil }
-            return waiter
-        }
     }
 
     /// The trace session ID.
@@ -95,7 +90,7 @@ public final class RequestTrace: Sendable {
     func messageEnded() {
         let waiter: UnsafeContinuation<Void, Never>? = state.withLock { state in
             state.openCount -= 1
-            return state.openCount == 0 ? state.takeWaiting() : nil
+            return state.openCount == 0 ? state.waiter.take() : nil
         }
         waiter?.resume()
     }
@@ -106,7 +101,7 @@ public final class RequestTrace: Sendable {
     package func settle(within limit: Duration, on loop: any Loop) async {
         guard hasOpenMessages else { return }
         let timer: any LoopTimer = loop.schedule(after: limit) { [self] in
-            state.withLock { $0.takeWaiting() }?.resume()
+            state.withLock { $0.waiter.take() }?.resume()
         }
         await withUnsafeContinuation { continuation in
             let isSettled: Bool = state.withLock { state in
