@@ -148,7 +148,7 @@ final class Block: CachedPart, @unchecked Sendable {
     }
 
     /// The first row of the block; nil when it has none.
-    var firstPosition: BlockRowPosition? { position(after: -1, lastRow: 0) }
+    var firstPosition: BlockRowPosition? { firstRowPosition(after: -1) }
 
     /// Returns the row after `position`, crossing segment boundaries, or nil at the end of the block.
     func position(after position: BlockRowPosition) -> BlockRowPosition? {
@@ -157,10 +157,10 @@ final class Block: CachedPart, @unchecked Sendable {
             return BlockRowPosition(
                 segment: position.segment, row: position.row + 1, body: segment.body(of: position.row + 1))
         }
-        return self.position(after: position.segment, lastRow: 0)
+        return firstRowPosition(after: position.segment)
     }
 
-    private func position(after segmentIndex: Int, lastRow: Int) -> BlockRowPosition? {
+    private func firstRowPosition(after segmentIndex: Int) -> BlockRowPosition? {
         var index: Int = segmentIndex + 1
         while index < segmentCount {
             let segment: BlockSegment = self.segment(index)

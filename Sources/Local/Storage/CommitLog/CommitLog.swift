@@ -50,12 +50,8 @@ public final class CommitLog: Sendable {
             options, host: host, firstID: firstSegment, location: location, health: health, onSpacePressure: onSpacePressure)
         try await segments.prepareFirst()
         let start: LogPosition = max(replayed.lastPosition, flushed).startOfNextRun
-        var shards: [CommitLogShard] = []
-        for loop in host.loops {
-            let shard = CommitLogShard(
-                index: loop.index, loop: loop, segments: segments, start: start,
-                firstSegment: firstSegment)
-            shards.append(shard)
+        let shards: [CommitLogShard] = host.loops.map {
+            CommitLogShard(index: $0.index, loop: $0, segments: segments, start: start, firstSegment: firstSegment)
         }
         let writer = LogWriter(segments: segments, shards: shards)
         for shard in shards { shard.writer = writer.groups }
@@ -92,10 +88,7 @@ public final class CommitLog: Sendable {
     /// Removes the segments of earlier processes. Call it after their mutations are flushed.
     package func discardReplayed() async throws(StorageError) {
         if segments.withLock({ $0.listed == nil }) { try await segments.updateLocationFile() }
-        let paths: [String] = replayedPaths.withLock { paths in
-            defer { paths = [] }
-            return paths
-        }
+        let paths: [String] = replayedPaths.withLock { exchange(&$0, with: []) }
         guard !paths.isEmpty else { return }
         do throws(DiskError) {
             // Make each removal durable in order: after a crash, a gap between segments counts as data loss.
@@ -127,10 +120,7 @@ public final class CommitLog: Sendable {
             outcome = .failure(error)
         }
         writer.stop()
-        let tasks: [any BackgroundWork] = background.withLock { tasks in
-            defer { tasks = [] }
-            return tasks
-        }
+        let tasks: [any BackgroundWork] = background.withLock { exchange(&$0, with: []) }
         segments.withLock { $0.isClosed = true }
         segments.work.signal()
         segments.readiness.signal()

@@ -81,7 +81,9 @@ struct ChunkHeader: Equatable {
     var previousEnd: Int
     /// The size of the segment file. 0 in logs from older releases, which also did not remove segments in order.
     var segmentByteCount: Int
+}
 
+extension ChunkHeader {
     func write(to writer: inout ByteWriter) {
         let start: Int = writer.count
         writer.write(ChunkHeader.magic)
@@ -138,22 +140,5 @@ struct ChunkHeader: Equatable {
         let computed: UInt32 = Checksum.crc32c(bytes.extracting(0..<60))
         let stored: UInt32 = try reader.readUInt32()
         guard stored == computed else { throw .checksumMismatch(offset: 60, stored: stored, computed: computed) }
-    }
-
-    init(
-        kind: Kind, segment: UInt64, trustedFrom: UInt64, durableBefore: Int, byteCount: Int,
-        firstPosition: LogPosition, shard: Int, recordCount: Int, extent: Int, previousEnd: Int, segmentByteCount: Int
-    ) {
-        self.kind = kind
-        self.segment = segment
-        self.trustedFrom = trustedFrom
-        self.durableBefore = durableBefore
-        self.byteCount = byteCount
-        self.firstPosition = firstPosition
-        self.shard = shard
-        self.recordCount = recordCount
-        self.extent = extent
-        self.previousEnd = previousEnd
-        self.segmentByteCount = segmentByteCount
     }
 }

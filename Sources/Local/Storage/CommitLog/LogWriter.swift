@@ -93,10 +93,7 @@ final class LogWriter: Sendable {
     }
 
     private func wakeWaiting() {
-        let waiting: [UnsafeContinuation<Void, Never>] = state.withLock { state in
-            defer { state.waiting = [] }
-            return state.waiting
-        }
+        let waiting: [UnsafeContinuation<Void, Never>] = state.withLock { exchange(&$0.waiting, with: []) }
         for continuation in waiting { continuation.resume() }
     }
 

@@ -35,7 +35,9 @@ struct SyncMark: Equatable {
     var ends: [SegmentOffset]
 
     var slotOffset: Int { Int(number & 1) * SyncMark.slotByteCount }
+}
 
+extension SyncMark {
     func write(to writer: inout ByteWriter) {
         let start: Int = writer.count
         writer.write(SyncMark.magic)
@@ -52,17 +54,6 @@ struct SyncMark: Equatable {
         }
         let checksum: UInt32 = Checksum.crc32c(writer.span.extracting(start..<writer.count))
         writer.write(checksum)
-    }
-
-    init(
-        segment: UInt64, trustedFrom: UInt64, number: UInt64, headersDurableBefore: Int, previousEnd: Int, ends: [SegmentOffset]
-    ) {
-        self.segment = segment
-        self.trustedFrom = trustedFrom
-        self.number = number
-        self.headersDurableBefore = headersDurableBefore
-        self.previousEnd = previousEnd
-        self.ends = ends
     }
 
     /// Reads a slot. Throws if it holds no valid mark of this segment.

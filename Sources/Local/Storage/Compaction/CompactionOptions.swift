@@ -48,6 +48,15 @@ package struct CompactionOptions: Sendable, Equatable {
         isEnabled = reader.boolean("enabled") { "enabled should either be 'true' or 'false', not \($0)" } ?? true
     }
 
+    /// Returns the single-SSTable tombstone compactions of the SSTables that are in none of `plans`.
+    func tombstonePlans(
+        _ files: [CompactionCandidate], excluding plans: [CompactionPlan], _ context: CompactionContext
+    ) -> [CompactionPlan] {
+        let planned: Set<UInt64> = Set(plans.flatMap(\.generations))
+        let rest: [CompactionCandidate] = files.filter { !planned.contains($0.generation) }
+        return tombstoneCandidates(rest, among: files, context).map { CompactionPlan([$0], .tombstones) }
+    }
+
     /// Returns the SSTables that merit a tombstone compaction, highest droppable tombstone ratio first.
     ///
     /// - Parameter all: every live SSTable, including those that are not eligible.

@@ -105,7 +105,7 @@ final class Compactor: @unchecked Sendable {
             if part.isLast { break }
             if yieldsToLockWaiters, table.compactionLock.isAwaited {
                 result.count(pass)
-                notifyCompacted(
+                onCompacted?(
                     CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
                 return false
             }
@@ -114,7 +114,7 @@ final class Compactor: @unchecked Sendable {
         result.count(pass)
         table.counters.compactionCount += 1
         whenDone(result)
-        notifyCompacted(CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
+        onCompacted?(CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
         return true
     }
 
@@ -203,10 +203,6 @@ final class Compactor: @unchecked Sendable {
         return .timeBased(timestamp: UInt64(bitPattern: ticks), low: shard.host.entropy.next() | 0x0000_0100_0000_0000)
     }
 
-    private func notifyCompacted(_ record: CompactionRecord) {
-        onCompacted?(record)
-    }
-
     var compactions: [CompactionProgress] {
         shard.tableIDs.compactMap { shard.table($0) }.flatMap { table in
             table.compaction.active.map { running in
@@ -253,8 +249,6 @@ final class ActiveCompaction: @unchecked Sendable {
     }
 
     func resumeWaiters() {
-        let waiters: [UnsafeContinuation<Void, Never>] = waiting
-        waiting.removeAll()
-        for continuation in waiters { continuation.resume() }
+        for continuation in exchange(&waiting, with: []) { continuation.resume() }
     }
 }

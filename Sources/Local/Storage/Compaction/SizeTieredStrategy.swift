@@ -73,9 +73,7 @@ package struct SizeTieredStrategy: CompactionStrategy, Equatable {
     package func plans(_ files: [CompactionCandidate], _ context: CompactionContext) -> [CompactionPlan] {
         guard common.isEnabled else { return [] }
         let plans: [CompactionPlan] = sizePlans(files)
-        let picked: Set<UInt64> = Set(plans.flatMap(\.generations))
-        let rest: [CompactionCandidate] = files.filter { !picked.contains($0.generation) }
-        return plans + common.tombstoneCandidates(rest, among: files, context).map { CompactionPlan([$0], .tombstones) }
+        return plans + common.tombstonePlans(files, excluding: plans, context)
     }
 
     /// Returns the compactions of similarly sized SSTables.

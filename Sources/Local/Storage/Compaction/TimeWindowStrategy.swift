@@ -50,14 +50,10 @@ package struct TimeWindowStrategy: CompactionStrategy, Equatable {
         var windows: [Int64: [CompactionCandidate]] = [:]
         for file in files { windows[window(of: file), default: []].append(file) }
         var plans: [CompactionPlan] = []
-        var picked: Set<UInt64> = []
         for (index, entry) in windows.sorted(by: { $0.key > $1.key }).enumerated() {
-            let windowPlans: [CompactionPlan] = index == 0 ? sizes.sizePlans(entry.value) : pastWindowPlans(entry.value)
-            plans += windowPlans
-            for plan in windowPlans { picked.formUnion(plan.generations) }
+            plans += index == 0 ? sizes.sizePlans(entry.value) : pastWindowPlans(entry.value)
         }
-        let rest: [CompactionCandidate] = files.filter { !picked.contains($0.generation) }
-        return plans + common.tombstoneCandidates(rest, among: files, context).map { CompactionPlan([$0], .tombstones) }
+        return plans + common.tombstonePlans(files, excluding: plans, context)
     }
 
     /// Returns the compactions for a past window: one for each set of overlapping SSTables.

@@ -57,22 +57,15 @@ package struct UnifiedStrategy: CompactionStrategy, Equatable {
         var levels: [Int: [CompactionCandidate]] = [:]
         for file in files { levels[level(density: file.density, context), default: []].append(file) }
         var plans: [CompactionPlan] = []
-        var picked: Set<UInt64> = []
         for (level, members) in levels.sorted(by: { $0.key < $1.key }) {
             for set in OverlapSet.sets(members) where set.depth >= scaling(of: level).threshold {
-                let plan = CompactionPlan(limited(set.files), .similarSizes)
-                plans.append(plan)
-                picked.formUnion(plan.generations)
+                plans.append(CompactionPlan(limited(set.files), .similarSizes))
             }
         }
-        if plans.isEmpty, context.isQuiet, let plan = quietPlan(files) {
-            plans = [plan]
-            picked = Set(plan.generations)
-        }
+        if plans.isEmpty, context.isQuiet, let plan = quietPlan(files) { plans = [plan] }
         // Deepest overlap first, because it hurts reads most. Ties go to the smallest compaction.
         plans.sort { ($1.depth, $0.byteCount, $0.generations[0]) < ($0.depth, $1.byteCount, $1.generations[0]) }
-        let rest: [CompactionCandidate] = files.filter { !picked.contains($0.generation) }
-        return plans + common.tombstoneCandidates(rest, among: files, context).map { CompactionPlan([$0], .tombstones) }
+        return plans + common.tombstonePlans(files, excluding: plans, context)
     }
 
     /// Picks enough of the smallest overlapping SSTables to reduce the overlap to `quietDepth`.

@@ -179,23 +179,15 @@ final class BackgroundScrubber: @unchecked Sendable {
     // MARK: Restarts
 
     private func load() async {
-        do throws(StorageError) {
-            guard let bytes = try await file.read() else { return }
-            let known: ScrubCycle
-            do throws(DecodingError) { known = try ScrubCycle(decoding: bytes, at: now) } catch { return }
-            cycle = known
-        } catch {
-            // If the file is unreadable, the cycle starts over.
-        }
+        // If the file is unreadable, the cycle starts over.
+        guard let bytes = try? await file.read(), let saved = try? ScrubCycle(decoding: bytes, at: now) else { return }
+        cycle = saved
     }
 
     private func save() async {
         savedMicroseconds = now
-        do throws(StorageError) {
-            try await file.write(cycle.encoded())
-        } catch {
-            // The next periodic save retries.
-        }
+        // If this fails, the next periodic save retries.
+        try? await file.write(cycle.encoded())
     }
 }
 

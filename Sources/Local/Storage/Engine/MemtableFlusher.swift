@@ -271,8 +271,6 @@ final class MemtableFlusher: @unchecked Sendable {
 extension FrozenMemtable {
     /// Resumes all tasks that are waiting for a flush attempt.
     func resumeWaiters(_ failure: StorageError?) {
-        let waiters: [UnsafeContinuation<StorageError?, Never>] = waiting
-        waiting.removeAll()
-        for continuation in waiters { continuation.resume(returning: failure) }
+        for continuation in exchange(&waiting, with: []) { continuation.resume(returning: failure) }
     }
 }

@@ -117,14 +117,11 @@ final class ShardDirectory: @unchecked Sendable {
 
     func discard(_ files: [LiveSSTable], of table: TableStore) async {
         for index in table.indexes { retire(index.remove(files.map(\.generation))) }
-        for file in files {
-            await file.table.close()
-            await removeUnlisted(file.generation)
-        }
+        await closeAndRemove(files)
     }
 
     /// Closes and removes SSTables that were never live.
-    func discardIngested(_ files: [LiveSSTable]) async {
+    func closeAndRemove(_ files: [LiveSSTable]) async {
         for file in files {
             await file.table.close()
             await removeUnlisted(file.generation)
@@ -152,11 +149,8 @@ final class ShardDirectory: @unchecked Sendable {
         lingeringIDs[path] = nil
         guard retired.contains(path) else { return }
         defer { retired.remove(path) }
-        do throws(DiskError) {
-            try await host.disk.remove(path)
-        } catch {
-            // No manifest lists the file: it is removed at the next start.
-        }
+        // If this fails, the next start removes the file, because no manifest lists it.
+        try? await host.disk.remove(path)
     }
 
     /// Whether disk space is about to be freed.
@@ -180,11 +174,8 @@ final class ShardDirectory: @unchecked Sendable {
                 host.background.run("remove a file of an index", on: loop) {
                     await handle.close()
                     if isReplaced { return }
-                    do throws(DiskError) {
-                        try await host.disk.remove(path)
-                    } catch {
-                        // The next start removes it.
-                    }
+                    // If this fails, the next start removes the file.
+                    try? await host.disk.remove(path)
                 }
             }
         }
@@ -192,17 +183,12 @@ final class ShardDirectory: @unchecked Sendable {
 
     /// Removes an SSTable that is not in the manifest and not open.
     func removeUnlisted(_ generation: UInt64) async {
-        do throws(DiskError) {
-            try await host.disk.remove(folder + "/" + SSTableName.file(generation))
-        } catch {
-            // Usually the file does not exist. Otherwise the next start removes it.
-        }
+        // A failure usually means that the file does not exist. Otherwise the next start removes it.
+        try? await host.disk.remove(folder + "/" + SSTableName.file(generation))
     }
 
     /// Removes compaction outputs that no manifest can list anymore. The caller has just written the current manifest.
     private func removeStrays() async {
-        let gone: [UInt64] = strays
-        strays = []
-        for generation in gone { await removeUnlisted(generation) }
+        for generation in exchange(&strays, with: []) { await removeUnlisted(generation) }
     }
 }

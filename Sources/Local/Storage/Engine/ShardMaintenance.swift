@@ -28,11 +28,8 @@ final class ShardMaintenance {
     /// closed.
     func stop() async {
         scheduler.cancelAll()
-        do throws(StorageError) {
-            try await flusher.flushAll()
-        } catch {
-            // Unflushed data is still in the commit log.
-        }
+        // If this fails, the unflushed data is still in the commit log.
+        try? await flusher.flushAll()
         await flusher.waitUntilStopped()
         await scheduler.waitUntilStopped()
         for search in deadRowSearches.values { await search.wait() }

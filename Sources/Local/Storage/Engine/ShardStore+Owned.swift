@@ -122,8 +122,7 @@ extension ShardStore {
         _ file: LiveSSTable, in runs: [ClosedRange<Token>]
     ) async throws(StorageError) -> Bool {
         for run in runs {
-            let command = ReadCommand(
-                partitions: .range(start: .before(run.lowerBound), end: .after(run.upperBound)), slices: [])
+            let command = ReadCommand(partitions: PartitionRange(run), slices: [])
             let cursor: SSTableCursor = file.table.makeCursor(command, cache: cache)
             lookup: while true {
                 switch try cursor.nextPartition() {

@@ -28,23 +28,13 @@ extension StorageEngine {
     /// - Returns: the number of SSTables that were rewritten or removed.
     @discardableResult
     package func cleanup(tables: [UUID]? = nil) async throws(StorageError) -> Int {
-        let calls: [LoopCall<Int>] = shards.map { shard in
-            LoopCall<Int>("clean up tables", on: shard.loop, of: host) { () throws(StorageError) in
-                var count = 0
-                for id in tables ?? shard.tableIDs {
-                    if let table = shard.table(id) { count += try await shard.clean(table) }
-                }
-                return count
+        let counts: [Int] = try await fromEachShardAsync("clean up tables") { (shard) throws(StorageError) in
+            var count = 0
+            for id in tables ?? shard.tableIDs {
+                if let table = shard.table(id) { count += try await shard.clean(table) }
             }
+            return count
         }
-        var count = 0
-        var failure: StorageError?
-        for call in calls {
-            do throws(StorageError) {
-                count += try await call.value()
-            } catch { failure = failure ?? error }
-        }
-        if let failure { throw failure }
-        return count
+        return counts.reduce(0, +)
     }
 }

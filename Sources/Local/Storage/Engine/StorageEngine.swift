@@ -210,11 +210,8 @@ public final class StorageEngine: Sendable {
                 await shard.maintenance.corruption.scrubber?.stop()
                 await shard.close()
             }
-            do throws(StorageError) {
-                try await call.value()
-            } catch {
-                // Unflushed data is still in the commit log.
-            }
+            // If this fails, the unflushed data is still in the commit log.
+            try? await call.value()
         }
         do throws(StorageError) {
             try await commitLog.close()
@@ -235,17 +232,6 @@ public final class StorageEngine: Sendable {
     func onEachShard(
         _ name: StaticString, _ body: @escaping @Sendable (ShardStore) async throws(StorageError) -> Void
     ) async throws(StorageError) {
-        let calls: [LoopCall<Void>] = shards.map { shard in
-            LoopCall<Void>(name, on: shard.loop, of: host) { () throws(StorageError) in try await body(shard) }
-        }
-        var failure: StorageError?
-        for call in calls {
-            do throws(StorageError) {
-                try await call.value()
-            } catch {
-                failure = failure ?? error
-            }
-        }
-        if let failure { throw failure }
+        _ = try await fromEachShardAsync(name, body)
     }
 }

@@ -36,7 +36,6 @@ extension TableStore {
             let others: [LiveSSTable] = sstables.filter { other in
                 other.generation != file.generation && other.table.tokens?.overlaps(tokens) ?? false
             }
-            let memtables: [Memtable] = (memtable.map { [$0] } ?? []) + frozen.map(\.memtable)
             return StoredTombstones(
                 file: file.table.path.split(separator: "/").suffix(2).joined(separator: "/"), tokens: tokens,
                 count: statistics.tombstoneCount, times: statistics.tombstoneDropTimes,

@@ -116,7 +116,6 @@ extension TableStore {
     private func mayShadow(_ file: LiveSSTable, ignoring dropped: Set<UInt64>) -> Bool {
         if !rangeState.lostFiles.isEmpty { return true }
         let timestamp: Int64 = file.table.statistics.maxTimestamp
-        let memtables: [Memtable] = (memtable.map { [$0] } ?? []) + frozen.map(\.memtable)
         if memtables.contains(where: { !$0.isEmpty && $0.statistics.minimumTimestamp <= timestamp }) { return true }
         return sstables.contains { other in
             !dropped.contains(other.generation) && other.entry.tokens.overlaps(file.entry.tokens)

@@ -84,11 +84,8 @@ struct IndexFileWriter {
     private func remove(_ runs: [SSTable]) async {
         for run in runs {
             await run.close()
-            do throws(DiskError) {
-                try await shard.host.disk.remove(run.path)
-            } catch {
-                // The file is removed at the next startup.
-            }
+            // If this fails, the next start removes the file.
+            try? await shard.host.disk.remove(run.path)
         }
     }
 

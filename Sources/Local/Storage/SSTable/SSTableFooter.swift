@@ -29,7 +29,9 @@ struct SSTableFooter: Equatable {
     static func byteCount(_ format: SSTableFormat) -> Int {
         format == .first ? largestByteCount - locationByteCount : largestByteCount
     }
+}
 
+extension SSTableFooter {
     func write(to writer: inout ByteWriter, at offset: Int) {
         let start: Int = writer.count
         let none = BlockLocation(offset: 0, storedByteCount: 0)
@@ -107,19 +109,5 @@ struct SSTableFooter: Equatable {
             throw .invalid(offset: reader.offset, what: "an impossible offset")
         }
         return count == 0 ? nil : BlockLocation(offset: Int(offset), storedByteCount: Int(count))
-    }
-
-    init(
-        format: SSTableFormat, dictionary: BlockLocation?, dataRoot: BlockLocation, deletionsRoot: BlockLocation?,
-        filter: BlockLocation?, statistics: BlockLocation, dataHeight: UInt8, deletionsHeight: UInt8
-    ) {
-        self.format = format
-        self.dictionary = dictionary
-        self.dataRoot = dataRoot
-        self.deletionsRoot = deletionsRoot
-        self.filter = filter
-        self.statistics = statistics
-        self.dataHeight = dataHeight
-        self.deletionsHeight = deletionsHeight
     }
 }

@@ -296,11 +296,8 @@ package final class SSTableWriter {
     package func abort() async {
         isFinished = true
         await file.close()
-        do throws(DiskError) {
-            try await disk.remove(path + SSTableName.temporarySuffix)
-        } catch {
-            // Temporary files are never read, and the engine deletes leftovers when it opens.
-        }
+        // Temporary files are never read, and the engine deletes leftovers when it opens.
+        try? await disk.remove(path + SSTableName.temporarySuffix)
     }
 
     private func writeTail() {

@@ -98,7 +98,7 @@ struct DuplicateTextDetector {
 
     private static func has(_ source: Source, _ rowKey: IndexedRowKey) async throws(StorageError) -> Bool {
         guard source.file.entry.tokens.contains(rowKey.token) else { return false }
-        let row: ClusteringSlice = ClusteringSlice(start: rowKey.bytes, end: rowKey.bytes + [0])
+        let row: ClusteringSlice = .row(rowKey.bytes)
         for segment in source.segments where segment.summary.tokens.contains(rowKey.token) {
             if try await !segment.documents(in: row).isEmpty { return true }
         }

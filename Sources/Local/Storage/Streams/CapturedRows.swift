@@ -101,8 +101,7 @@ package final class CapturedRows: @unchecked Sendable {
             guard let rest = position.command(in: piece.run) else { return nil }
             command = rest
         } else {
-            let (first, last): (Token, Token) = (piece.run.lowerBound, piece.run.upperBound)
-            command = ReadCommand(partitions: .range(start: .before(first), end: .after(last)))
+            command = ReadCommand(partitions: PartitionRange(piece.run))
         }
         let sources: [any SourceCursor] = piece.part.rowSources.compactMap { file in
             guard let tokens = file.tokens, tokens.overlaps(piece.run) else { return nil }

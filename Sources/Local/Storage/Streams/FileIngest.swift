@@ -163,10 +163,7 @@ package final class FileIngest: @unchecked Sendable {
                 // At most one of the two names exists. A leftover file is deleted at the next startup.
             }
         }
-        do throws(StorageError) {
-            try await call.value()
-        } catch {
-            // The call above never throws.
-        }
+        // The closure never throws.
+        try? await call.value()
     }
 }

@@ -82,7 +82,7 @@ final class RowIngest: @unchecked Sendable {
             await writer.abort()
             await shard.directory.removeUnlisted(generation)
         }
-        await shard.directory.discardIngested(files)
+        await shard.directory.closeAndRemove(files)
         files = []
     }
 

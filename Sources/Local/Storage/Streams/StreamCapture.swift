@@ -135,31 +135,19 @@ extension StorageEngine {
     package func capture(
         table id: UUID, ranges: TokenRanges, wholeByteCount: Int = 256 << 10
     ) async throws(StorageError) -> StreamCapture? {
-        let calls: [LoopCall<ShardCapture?>] = shards.map { shard in
-            LoopCall<ShardCapture?>("capture a table", on: shard.loop, of: host) { () throws(StorageError) in
-                guard let table = shard.table(id) else { return nil }
-                guard ranges.intersects(shard.tokens) else {
-                    return ShardCapture(of: shard)
-                }
-                try await shard.maintenance.flusher.flush(table)
-                for generation in table.rangeState.corruptSSTables.keys.sorted() {
-                    try await shard.maintenance.corruption.examine(generation, of: table)
-                }
-                // The table may have been dropped, or even recreated, during the flush.
-                guard let current = shard.table(id) else { return nil }
-                return ShardCapture(current, ranges, wholeByteCount: wholeByteCount)
+        let perShard: [ShardCapture?] = try await fromEachShardAsync("capture a table") {
+            (shard) throws(StorageError) in
+            guard let table = shard.table(id) else { return nil }
+            guard ranges.intersects(shard.tokens) else { return ShardCapture(of: shard) }
+            try await shard.maintenance.flusher.flush(table)
+            for generation in table.rangeState.corruptSSTables.keys.sorted() {
+                try await shard.maintenance.corruption.examine(generation, of: table)
             }
+            // The table may have been dropped, or even recreated, during the flush.
+            guard let current = shard.table(id) else { return nil }
+            return ShardCapture(current, ranges, wholeByteCount: wholeByteCount)
         }
-        var parts: [ShardCapture] = []
-        var failure: StorageError?
-        for call in calls {
-            do throws(StorageError) {
-                if let part = try await call.value() { parts.append(part) }
-            } catch {
-                failure = failure ?? error
-            }
-        }
-        if let failure { throw failure }
+        let parts: [ShardCapture] = perShard.compactMap(\.self)
         guard parts.count == shards.count else { return nil }
         return StreamCapture(id, ranges, parts, host: host)
     }

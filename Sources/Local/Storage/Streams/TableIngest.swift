@@ -161,11 +161,8 @@ package final class TableIngest: Sendable {
     /// Discards all ingested data.
     package func abort() async {
         for index in shards.indices {
-            do throws(StorageError) {
-                try await on(index) { (part) throws(StorageError) in await part.discardAll(except: []) }
-            } catch {
-                // The call above never throws.
-            }
+            // The closure never throws.
+            try? await on(index) { (part) throws(StorageError) in await part.discardAll(except: []) }
         }
     }
 
@@ -223,7 +220,7 @@ final class ShardIngest: @unchecked Sendable {
         // Do not discard the SSTables if the manifest edit fails, because it may be on disk anyway.
         files = []
         let outcome: TableIngest.Outcome = try await shard.addFiles(finished, of: self, origin: origin)
-        if outcome != .live { await shard.directory.discardIngested(finished) }
+        if outcome != .live { await shard.directory.closeAndRemove(finished) }
         return outcome
     }
 
@@ -233,7 +230,7 @@ final class ShardIngest: @unchecked Sendable {
         fingerprints = fingerprints.filter { kept.contains($0.value) }
         let discarded: [LiveSSTable] = files.filter { fingerprints[$0.generation] == nil }
         files.removeAll { fingerprints[$0.generation] == nil }
-        await shard.directory.discardIngested(discarded)
+        await shard.directory.closeAndRemove(discarded)
     }
 
     /// Links the imported files that overlap this shard's tokens into its directory.
