@@ -101,7 +101,7 @@ package struct FolderSearch {
                 throw SSTableToolError(
                     "\(first) would be skipped. Name each directory to import, or move that one away.")
             }
-            if ignoresLinks, folders.isEmpty { try await forgetLinkedSnapshots() }
+            if ignoresLinks, folders.isEmpty { try await dropLinkedSnapshots() }
             // A copied snapshot may still be nested in its original directories.
             let isOneSnapshot: Bool = Set(snapshots.map { $0.split(separator: "/").last }).count == 1
             if folders.isEmpty, isOneSnapshot {
@@ -121,7 +121,7 @@ package struct FolderSearch {
         }
     }
 
-    private mutating func forgetLinkedSnapshots() async throws(SSTableToolError) {
+    private mutating func dropLinkedSnapshots() async throws(SSTableToolError) {
         let disk: any Disk = disk
         var kept: [String] = []
         for path in snapshots {
@@ -166,7 +166,7 @@ package struct FolderSearch {
         if names.contains("layout") || names.contains(where: LinkedSnapshot.isManifest) { ignoresLinks = true }
         let leftovers: Set<String> = try await CassandraTransactionLogs.leftovers(names, in: path, on: disk)
         let others: [String] = folder.addSSTables(among: names, except: leftovers)
-        if others.contains("manifest") { folder.martlet = try await live(in: path) }
+        if others.contains("manifest") { folder.martlet = try await liveSSTables(in: path) }
         let manifest: String? = withEmptyTables ? try manifestName(among: names, in: path) : nil
         if let manifest { try await requireListedFiles(of: manifest, in: path, names) }
         if !folder.isEmpty {
@@ -177,12 +177,12 @@ package struct FolderSearch {
         var holdsSnapshots: Bool = depth == 0 && (path.hasSuffix("/snapshots") || path == "snapshots")
         if holdsSnapshots, try await isKeyspace(path) { holdsSnapshots = false }
         for name in others {
-            let inner = "\(path)/\(name)"
-            guard try await onDisk({ () throws(DiskError) in try await disk.kind(of: inner) }) == .directory else {
+            let childPath = "\(path)/\(name)"
+            guard try await onDisk({ () throws(DiskError) in try await disk.kind(of: childPath) }) == .directory else {
                 continue
             }
             var isArchive: Bool = FolderSearch.archiveNames.contains(name)
-            if isArchive, folder.isEmpty, try await isKeyspace(inner) { isArchive = false }
+            if isArchive, folder.isEmpty, try await isKeyspace(childPath) { isArchive = false }
             // Incremental backups that were copied next to a snapshot belong to it.
             if name == "backups", folder.isEmpty, CassandraFolderName(path) == nil,
                 !names.contains("layout"), !names.contains("snapshots")
@@ -190,15 +190,15 @@ package struct FolderSearch {
                 isArchive = false
             }
             if holdsSnapshots {
-                snapshots.append(inner)
+                snapshots.append(childPath)
             } else if isArchive {
-                let kept: [String] = try await onDisk { () throws(DiskError) in try await disk.list(inner) }
-                snapshots += kept.map { "\(inner)/\($0)" }
+                let kept: [String] = try await onDisk { () throws(DiskError) in try await disk.list(childPath) }
+                snapshots += kept.map { "\(childPath)/\($0)" }
                 let isBesideLive: Bool =
                     names.contains("layout") || !folder.cassandra.isEmpty || CassandraFolderName(path) != nil
-                if !kept.isEmpty, !isBesideLive { skipped.append(inner) }
+                if !kept.isEmpty, !isBesideLive { skipped.append(childPath) }
             } else if !FolderSearch.systemNames.contains(name) {
-                try await visit(inner, schemaPath: folder.schemaPath, depth: depth + 1)
+                try await visit(childPath, schemaPath: folder.schemaPath, depth: depth + 1)
             }
         }
     }
@@ -255,7 +255,7 @@ package struct FolderSearch {
     }
 
     /// Returns a shard's live SSTables according to its manifest.
-    private func live(in path: String) async throws(SSTableToolError) -> [SSTableFolder.MartletFile] {
+    private func liveSSTables(in path: String) async throws(SSTableToolError) -> [SSTableFolder.MartletFile] {
         let file = ManifestFile(path: "\(path)/manifest", magic: ShardManifest.magic, disk: disk)
         do {
             guard let bytes = try await file.read() else { return [] }

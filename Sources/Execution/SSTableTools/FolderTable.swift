@@ -181,8 +181,8 @@ package struct FolderTable: Sendable {
         var folder: Substring = path[...]
         for _ in 0..<4 {
             let metadata = "\(folder)/metadata"
-            if let kept = try await ClusterMetadata.load(in: metadata, on: disk) {
-                return kept.schema.sortedKeyspaces.flatMap(\.sortedTables)
+            if let loaded = try await ClusterMetadata.load(in: metadata, on: disk) {
+                return loaded.schema.sortedKeyspaces.flatMap(\.sortedTables)
             }
             guard let slash = folder.lastIndex(of: "/"), slash != folder.startIndex else { return [] }
             folder = folder[..<slash]

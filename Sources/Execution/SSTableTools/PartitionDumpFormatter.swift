@@ -63,8 +63,8 @@ package struct PartitionDumpFormatter {
         var reader = ByteReader(bound.span.bytes)
         let values: [String] = try clustering(&reader)
         // A bound after the prefix is exclusive as a start and inclusive as an end.
-        let isBehind: Bool = !reader.isAtEnd
-        let type: String = isStart == isBehind && !values.isEmpty ? "exclusive" : "inclusive"
+        let isAfterPrefix: Bool = !reader.isAtEnd
+        let type: String = isStart == isAfterPrefix && !values.isEmpty ? "exclusive" : "inclusive"
         return "\"type\":\"\(type)\",\"clustering\":[\(values.joined(separator: ","))]"
     }
 
@@ -122,8 +122,8 @@ package struct PartitionDumpFormatter {
         var type: CQLType = column.type
         if isElement {
             let path: [UInt8] = body.slice(cell.pathOffset, cell.pathByteCount)
-            let kept: [UInt8]? = written[HiddenColumn.path(of: path, in: cell.column)]
-            let element: (path: String, type: CQLType) = try self.element(path, kept, column.type)
+            let writtenKey: [UInt8]? = written[HiddenColumn.path(of: path, in: cell.column)]
+            let element: (path: String, type: CQLType) = try self.element(path, writtenKey, column.type)
             text += ",\"path\":[\(element.path)]"
             type = element.type
         }

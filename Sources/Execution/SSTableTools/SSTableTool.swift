@@ -40,8 +40,8 @@ package struct SSTableTool: Sendable {
             let types: [String: [CQLType]] = schema == nil ? await columnTypes(in: folders) : [:]
             for file in folders.flatMap(\.splitByFile) {
                 do {
-                    let known: [CQLType] = types[file.path] ?? []
-                    for table in try await FolderTable.tables(in: file, schema: schema, types: known, on: disk) {
+                    let folderTypes: [CQLType] = types[file.path] ?? []
+                    for table in try await FolderTable.tables(in: file, schema: schema, types: folderTypes, on: disk) {
                         for file in table.files {
                             do { try await run(action, file, of: table) } catch {
                                 await file.close()
@@ -92,8 +92,8 @@ package struct SSTableTool: Sendable {
     }
 
     private func dump(_ file: TableFile, _ table: FolderTable) async throws {
-        let text = PartitionDumpFormatter(table.definition, nowSeconds: nowSeconds)
-        try await read(file, table) { write(try text.line($0.bytes) + "\n") }
+        let formatter = PartitionDumpFormatter(table.definition, nowSeconds: nowSeconds)
+        try await read(file, table) { write(try formatter.line($0.bytes) + "\n") }
     }
 
     private func verify(_ file: TableFile, _ table: FolderTable) async throws -> String {
@@ -127,26 +127,26 @@ package struct SSTableTool: Sendable {
         func seconds(_ value: Int64) -> String { value == .max || value == .min ? "never" : String(value) }
         switch file {
         case .martlet(let sstable):
-            let known: SSTableStatistics = sstable.statistics
+            let metadata: SSTableStatistics = sstable.statistics
             lines += [
                 ("Format", "martlet"), ("Bytes", "\(sstable.byteCount)"),
-                ("Minimum timestamp", "\(known.minTimestamp)"), ("Maximum timestamp", "\(known.maxTimestamp)"),
-                ("SSTable min local deletion time", seconds(known.minLocalDeletionSeconds)),
-                ("SSTable max local deletion time", seconds(known.maxLocalDeletionSeconds)),
-                ("SSTable Level", "\(known.level)"), ("Repaired at", "\(known.repairedAtSeconds)"),
-                ("Partitions", "\(known.partitionCount)"), ("Rows", "\(known.rowCount)"),
-                ("Cells", "\(known.cellCount)"), ("Tombstones", "\(known.tombstoneCount)"),
+                ("Minimum timestamp", "\(metadata.minTimestamp)"), ("Maximum timestamp", "\(metadata.maxTimestamp)"),
+                ("SSTable min local deletion time", seconds(metadata.minLocalDeletionSeconds)),
+                ("SSTable max local deletion time", seconds(metadata.maxLocalDeletionSeconds)),
+                ("SSTable Level", "\(metadata.level)"), ("Repaired at", "\(metadata.repairedAtSeconds)"),
+                ("Partitions", "\(metadata.partitionCount)"), ("Rows", "\(metadata.rowCount)"),
+                ("Cells", "\(metadata.cellCount)"), ("Tombstones", "\(metadata.tombstoneCount)"),
             ]
         case .cassandra(let cassandra):
-            let known: CassandraStatistics = cassandra.statistics
+            let metadata: CassandraStatistics = cassandra.statistics
             lines += [
                 ("Format", "\(cassandra.name.version)-\(cassandra.name.format)"),
-                ("Minimum timestamp", "\(known.minimumTimestamp)"), ("Maximum timestamp", "\(known.maximumTimestamp)"),
-                ("SSTable min local deletion time", seconds(known.minimumDeletionSeconds)),
-                ("SSTable max local deletion time", seconds(known.maximumDeletionSeconds)),
-                ("Compression ratio", "\(known.compressionRatio)"), ("TTL min", "\(known.minimumTTL)"),
-                ("TTL max", "\(known.maximumTTL)"), ("SSTable Level", "\(known.level)"),
-                ("Repaired at", "\(known.repairedAt)"), ("Partitions", "\(known.partitionCount)"),
+                ("Minimum timestamp", "\(metadata.minimumTimestamp)"), ("Maximum timestamp", "\(metadata.maximumTimestamp)"),
+                ("SSTable min local deletion time", seconds(metadata.minimumDeletionSeconds)),
+                ("SSTable max local deletion time", seconds(metadata.maximumDeletionSeconds)),
+                ("Compression ratio", "\(metadata.compressionRatio)"), ("TTL min", "\(metadata.minimumTTL)"),
+                ("TTL max", "\(metadata.maximumTTL)"), ("SSTable Level", "\(metadata.level)"),
+                ("Repaired at", "\(metadata.repairedAt)"), ("Partitions", "\(metadata.partitionCount)"),
                 ("Columns", (cassandra.header.statics + cassandra.header.regulars).map(\.name).joined(separator: ", ")),
             ]
         }

@@ -95,8 +95,8 @@ package struct SchemaText {
 
     private mutating func registerUserTypes(_ type: CQLType) {
         for part in type.parts { registerUserTypes(part) }
-        guard case .userDefined(let found, _) = type else { return }
-        if found.fieldNames.count > knownTypes[found.name]?.fieldNames.count ?? 0 { knownTypes[found.name] = found }
+        guard case .userDefined(let userType, _) = type else { return }
+        if userType.fieldNames.count > knownTypes[userType.name]?.fieldNames.count ?? 0 { knownTypes[userType.name] = userType }
     }
 
     private mutating func apply(_ statement: Statement, _ keyspace: String) throws(SSTableToolError) {
@@ -125,7 +125,7 @@ package struct SchemaText {
     }
 
     private mutating func createType(_ create: CreateTypeStatement, in keyspace: String) throws(SSTableToolError) {
-        makeKeyspace(keyspace)
+        ensureKeyspace(keyspace)
         // Cassandra 3 repeats a type that is used both frozen and unfrozen.
         guard schema.keyspaces[keyspace]?.types[create.type.name]?.fieldNames != create.fields.map(\.name) else {
             return
@@ -135,16 +135,16 @@ package struct SchemaText {
         guard typeDepth <= MarshalClassName.maximumDepth else {
             throw SSTableToolError("\(path) nests its types too deeply.")
         }
-        for field in create.fields { try supplyTypes(of: field.type, in: keyspace) }
+        for field in create.fields { try createMissingTypes(of: field.type, in: keyspace) }
         try change(.createType(create), keyspace)
     }
 
     private mutating func createTable(_ create: CreateTableStatement, in keyspace: String) throws(SSTableToolError) {
         // Medusa's schema.cql has the system tables too.
         if FolderSearch.isSystem(keyspace) { return }
-        makeKeyspace(keyspace)
+        ensureKeyspace(keyspace)
         if create.isCompactStorage { compactNames.insert("\(keyspace).\(create.table.name)") }
-        for column in create.columns { try supplyTypes(of: column.type, in: keyspace) }
+        for column in create.columns { try createMissingTypes(of: column.type, in: keyspace) }
         for case .function(let name, _)? in create.columns.map(\.mask) {
             if name.keyspace ?? "system" == "system", MaskDefinition.Function(rawValue: name.name) != nil { continue }
             omitted["\(keyspace).\(create.table.name)", default: []].append(
@@ -164,13 +164,13 @@ package struct SchemaText {
     }
 
     /// Creates the user-defined types that a declaration uses and the text has not created.
-    private mutating func supplyTypes(of type: TypeName, in keyspace: String) throws(SSTableToolError) {
+    private mutating func createMissingTypes(of type: TypeName, in keyspace: String) throws(SSTableToolError) {
         switch type {
         case .native, .custom: return
         case .list(let part), .set(let part), .frozen(let part), .vector(let part, _):
-            try supplyTypes(of: part, in: keyspace)
-        case .map(let key, let value): try supplyTypes(of: .tuple([key, value]), in: keyspace)
-        case .tuple(let parts): for part in parts { try supplyTypes(of: part, in: keyspace) }
+            try createMissingTypes(of: part, in: keyspace)
+        case .map(let key, let value): try createMissingTypes(of: .tuple([key, value]), in: keyspace)
+        case .tuple(let parts): for part in parts { try createMissingTypes(of: part, in: keyspace) }
         case .userDefined(let name):
             guard schema.keyspaces[keyspace]?.types[name.name] == nil else { return }
             if let later = declaredTypes.removeValue(forKey: QualifiedName(keyspace: keyspace, name: name.name)) {
@@ -191,7 +191,7 @@ package struct SchemaText {
         }
     }
 
-    private mutating func makeKeyspace(_ name: String) {
+    private mutating func ensureKeyspace(_ name: String) {
         guard schema.keyspaces[name] == nil else { return }
         schema.keyspaces[name] = KeyspaceDefinition(name: name, replication: [:])
     }

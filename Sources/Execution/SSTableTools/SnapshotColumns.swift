@@ -55,18 +55,18 @@ package enum SnapshotColumns {
     }
 
     /// Checks Cassandra's SSTables, whose types `TableTranslation` compares only by position.
-    static func requireFieldOrder(of found: FolderTable, in table: TableDefinition) throws {
-        for case .cassandra(let file) in found.files {
+    static func requireFieldOrder(of folderTable: FolderTable, in table: TableDefinition) throws {
+        for case .cassandra(let file) in folderTable.files {
             // The statements take precedence: fields may have been renamed since the file was written.
             let source: TableDefinition? =
-                found.hasDeclaredTypes
-                ? found.definition
+                folderTable.hasDeclaredTypes
+                ? folderTable.definition
                 : SchemaInference.definition(keyspace: "", name: "", id: table.id, headers: [file.header])
             for column in source?.columns ?? [] {
                 guard let liveColumn = counterpart(of: column, in: table), hasReorderedFields(liveColumn.type, column.type),
                     file.statistics.maximumTimestamp > droppedAt(liveColumn, in: table) ?? .min
                 else { continue }
-                throw mismatch(column, table, path: found.path)
+                throw mismatch(column, table, path: folderTable.path)
             }
         }
     }

@@ -147,59 +147,59 @@ package struct TableImport: Sendable {
 
     /// - Parameter startedTableIDs: the IDs of the tables that earlier directories were imported into, by name.
     private func importTable(
-        _ found: FolderTable, in folder: SSTableFolder, _ outcome: inout Outcome, _ startedTableIDs: inout [String: UUID]
+        _ folderTable: FolderTable, in folder: SSTableFolder, _ outcome: inout Outcome, _ startedTableIDs: inout [String: UUID]
     ) async throws {
-        let name = "\(found.definition.keyspace).\(found.definition.name)"
+        let name = "\(folderTable.definition.keyspace).\(folderTable.definition.name)"
         outcome.table = targetTable.map { "\($0.keyspace).\($0.name)" } ?? name
-        if SystemKeyspaceNames.isSystem(found.definition.keyspace) || FolderSearch.isSystem(found.definition.keyspace) {
+        if SystemKeyspaceNames.isSystem(folderTable.definition.keyspace) || FolderSearch.isSystem(folderTable.definition.keyspace) {
             throw SSTableToolError(
                 "\(name) is a system keyspace or table and cannot be imported. Recreate roles and permissions with CQL."
             )
         }
         // A table that was dropped after an earlier directory was imported must not be recreated by this one.
         if let earlier = startedTableIDs[name] { try await target.begin(earlier) }
-        var table: TableDefinition = try targetTable ?? existingTable(found) ?? found.definition
-        let exists: Bool = try targetTable != nil || existingTable(found) != nil
+        var table: TableDefinition = try targetTable ?? existingTable(folderTable) ?? folderTable.definition
+        let exists: Bool = try targetTable != nil || existingTable(folderTable) != nil
         if exists { try await SnapshotColumns.require(of: folder, in: table, on: disk) }
-        if exists { try SnapshotColumns.requireFieldOrder(of: found, in: table) }
-        if !folder.cassandra.isEmpty { try found.requireReaddedColumns(in: table) }
-        if exists { try await target.begin(table.id) } else { try checkCanBeCreated(found) }
+        if exists { try SnapshotColumns.requireFieldOrder(of: folderTable, in: table) }
+        if !folder.cassandra.isEmpty { try folderTable.requireReaddedColumns(in: table) }
+        if exists { try await target.begin(table.id) } else { try checkCanBeCreated(folderTable) }
         progress.note("\(outcome.table ?? name) from \(folder.path)")
         if verifies {
-            for file in found.files { try await read(file, table, found) { _ in } }
+            for file in folderTable.files { try await read(file, table, folderTable) { _ in } }
         }
         if !exists {
-            outcome.warning = try await create(found, named: name, from: folder)
-            guard let created = try existingTable(found) else {
+            outcome.warning = try await create(folderTable, named: name, from: folder)
+            guard let created = try existingTable(folderTable) else {
                 throw SSTableToolError("The table \(name) was dropped during the import.")
             }
             table = created
             // The new table uses the user-defined types that the keyspace already had.
             try await SnapshotColumns.require(of: folder, in: table, on: disk)
-            try SnapshotColumns.requireFieldOrder(of: found, in: table)
+            try SnapshotColumns.requireFieldOrder(of: folderTable, in: table)
             // A concurrent import that also creates the table briefly drops its re-added columns.
-            if !folder.cassandra.isEmpty { try found.requireReaddedColumns(in: table) }
+            if !folder.cassandra.isEmpty { try folderTable.requireReaddedColumns(in: table) }
             try await target.begin(table.id)
         }
         startedTableIDs[name] = table.id
         // Import the newest first, so that no reader sees a row before the tombstone that deletes it.
-        for file in found.files.sorted(by: { $0.latestTimestamp > $1.latestTimestamp }) {
-            try await write(file, table, found, &outcome)
+        for file in folderTable.files.sorted(by: { $0.latestTimestamp > $1.latestTimestamp }) {
+            try await write(file, table, folderTable, &outcome)
             outcome.fileCount += 1
         }
     }
 
     /// - Returns: a warning that lists what was omitted.
-    private func create(_ found: FolderTable, named name: String, from folder: SSTableFolder) async throws -> String? {
-        var table: TableDefinition = found.definition
-        var omissions: [String] = found.omissions
+    private func create(_ folderTable: FolderTable, named name: String, from folder: SSTableFolder) async throws -> String? {
+        var table: TableDefinition = folderTable.definition
+        var omissions: [String] = folderTable.omissions
         var warnings: [String] = []
         // Cassandra's rows also fit an ordinary table. Cassandra 3 allowed more in compact tables than Cassandra 5
         // does.
-        if found.declaresCompactStorage, !table.isCompact {
+        if folderTable.declaresCompactStorage, !table.isCompact {
             if !target.allowsCompactTables {
                 warnings.append("\(name) was created without COMPACT STORAGE, which needs a finished upgrade.")
-            } else if found.isNamed, let compact = try? CompactLayout.applied(to: table) {
+            } else if folderTable.isNamed, let compact = try? CompactLayout.applied(to: table) {
                 table = compact
             } else {
                 omissions.append("COMPACT STORAGE")
@@ -217,9 +217,9 @@ package struct TableImport: Sendable {
     /// Rejects a table from a `schema.cql` above the table's directory if the directory is named after another table.
     /// Cassandra's SSTables do not name their table, so those of a view or of another keyspace may fit it. The file may
     /// rename a table, as long as it does not merge several.
-    private func requireMatch(of found: FolderTable, with folder: SSTableFolder, among folders: [SSTableFolder]) throws
+    private func requireMatch(of folderTable: FolderTable, with folder: SSTableFolder, among folders: [SSTableFolder]) throws
     {
-        let table: TableDefinition = found.definition
+        let table: TableDefinition = folderTable.definition
         guard !folder.cassandra.isEmpty, let folderName = CassandraFolderName(folder.path),
             let path = folder.schemaPath,
             CassandraFolderName(path) != folderName, !folderName.hasID(of: table)
@@ -236,22 +236,22 @@ package struct TableImport: Sendable {
             return other.table == folderName.table
                 ? other.keyspace != folderName.keyspace && other.id != folderName.id : isRenamed
         }
-        guard combinesTables || isRenamed && found.mayBeView else { return }
+        guard combinesTables || isRenamed && folderTable.mayBeView else { return }
         throw SSTableToolError(
             "\(path) does not create the table \(keyspace).\(folderName.table). Move its directory away if it is a materialized "
                 + "view. Otherwise add the table to that file, or name it: nodetool import KEYSPACE TABLE DIRECTORY.")
     }
 
     /// Returns the cluster's table that a directory's SSTables belong to.
-    private func existingTable(_ found: FolderTable) throws -> TableDefinition? {
-        try target.table(found.definition.keyspace, found.definition.name)
+    private func existingTable(_ folderTable: FolderTable) throws -> TableDefinition? {
+        try target.table(folderTable.definition.keyspace, folderTable.definition.name)
     }
 
-    private func checkCanBeCreated(_ found: FolderTable) throws(SSTableToolError) {
-        let (keyspace, name) = (found.definition.keyspace, found.definition.name)
+    private func checkCanBeCreated(_ folderTable: FolderTable) throws(SSTableToolError) {
+        let (keyspace, name) = (folderTable.definition.keyspace, folderTable.definition.name)
         guard !keyspace.isEmpty, !name.isEmpty else {
             throw SSTableToolError(
-                "Cannot determine the table of the SSTables in \(found.path): there is no schema.cql, and the "
+                "Cannot determine the table of the SSTables in \(folderTable.path): there is no schema.cql, and the "
                     + "directory is not named KEYSPACE/TABLE-ID. Create the table and name it: nodetool import "
                     + "KEYSPACE TABLE DIRECTORY.")
         }
@@ -291,12 +291,12 @@ package struct TableImport: Sendable {
     }
 
     private func write(
-        _ file: TableFile, _ table: TableDefinition, _ found: FolderTable, _ outcome: inout Outcome
+        _ file: TableFile, _ table: TableDefinition, _ folderTable: FolderTable, _ outcome: inout Outcome
     ) async throws {
         var batch: [PartitionPiece] = []
         var byteCount = 0
         var counts = PieceCounts()
-        try await read(file, table, found) { piece in
+        try await read(file, table, folderTable) { piece in
             batch.append(piece)
             byteCount += piece.bytes.count
             counts.add(piece.counts)

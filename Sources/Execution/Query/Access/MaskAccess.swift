@@ -42,9 +42,9 @@ extension RequestContext {
             column.mask != nil && compared.contains { $0 === column }
         }
         try check(masked, of: work.table, access)
-        var shown: PartitionWork = work
-        shown.showsMasks = true
-        return shown
+        var maskedWork: PartitionWork = work
+        maskedWork.showsMasks = true
+        return maskedWork
     }
 
     func check(

@@ -5,12 +5,12 @@ package import DataModel
 ///
 /// A signature that cannot be resolved needs none here, because the statement then fails with that error.
 extension RequiredPermission {
-    /// - Parameter used: the state function and final function of an aggregate.
+    /// - Parameter calledFunctions: the state function and final function of an aggregate.
     static func creating(
-        _ name: QualifiedName, _ types: [TypeName], orReplace: Bool, using used: [(String?, [TypeName])] = [],
-        _ session: String?, _ schema: Schema
+        _ name: QualifiedName, _ types: [TypeName], orReplace: Bool, using calledFunctions: [(String?, [TypeName])] = [],
+        _ sessionKeyspace: String?, _ schema: Schema
     ) -> [RequiredPermission] {
-        guard let keyspace = name.keyspace ?? session else { return [] }
+        guard let keyspace = name.keyspace ?? sessionKeyspace else { return [] }
         func requirement(_ permission: Permission, _ name: String?, _ types: [TypeName]) -> RequiredPermission? {
             guard let name, let definition = schema.keyspaces[keyspace],
                 let signature = try? definition.signature(name, types), definition[function: signature] != nil
@@ -19,13 +19,13 @@ extension RequiredPermission {
         }
         let alter: RequiredPermission? = orReplace ? requirement(.alter, name.name, types) : nil
         return [alter ?? RequiredPermission(permission: .create, resource: .functions(keyspace: keyspace))]
-            + used.compactMap { requirement(.execute, $0.0, $0.1) }
+            + calledFunctions.compactMap { requirement(.execute, $0.0, $0.1) }
     }
 
     static func dropping(
-        _ drop: DropFunctionStatement, isAggregate: Bool, _ session: String?, _ schema: Schema
+        _ drop: DropFunctionStatement, isAggregate: Bool, _ sessionKeyspace: String?, _ schema: Schema
     ) -> [RequiredPermission] {
-        guard let keyspace = drop.function.keyspace ?? session,
+        guard let keyspace = drop.function.keyspace ?? sessionKeyspace,
             let function = try? schema.keyspaces[keyspace]?.target(of: drop, isAggregate: isAggregate)
         else { return [] }
         return [RequiredPermission(permission: .drop, resource: function.signature.resource(in: keyspace))]

@@ -47,7 +47,7 @@ struct ReplicaAvailability {
             let all: [Quorum] = demand.parts.flatMap { quorums(of: $0, at: level) }
             guard let worst = all.min(by: { $0.spareCount < $1.spareCount }) else { return nil }
             let positions: [Int] = (0..<worst.set.count).filter { worst.group.members >> $0 & 1 != 0 }
-            let (isAvailable, note): (Bool?, String?) = verdict(level, hasReplicas: worst.spareCount >= 0)
+            let (isAvailable, note): (Bool?, String?) = availability(level, hasReplicas: worst.spareCount >= 0)
             var row: NodeStateTables.Row = common
             row["consistency"] = .text(level.name)
             row["required"] = .int(worst.group.needed)
@@ -77,7 +77,7 @@ struct ReplicaAvailability {
     }
 
     /// Returns whether the level is available (nil if unknown), and any reason other than the replica count.
-    private func verdict(_ level: Consistency, hasReplicas: Bool) -> (Bool?, String?) {
+    private func availability(_ level: Consistency, hasReplicas: Bool) -> (Bool?, String?) {
         guard hasReplicas else {
             return level == .any ? (nil, "ANY succeeds only if the coordinator can store a hint.") : (false, nil)
         }

@@ -23,13 +23,13 @@ struct ReplicaDemand {
 
     /// - Throws: INVALID when the text does not determine the replicas.
     init(_ statement: PreparedStatement, on executor: ShardExecutor) throws {
-        guard statement.markerNames.isEmpty else { throw ReplicaDemand.unknown("it has bind markers") }
+        guard statement.markerNames.isEmpty else { throw ReplicaDemand.unknownReplicasError("it has bind markers") }
         switch statement.plan {
         case .select(let plan): try add(plan, executor)
         case .explain(let explained): try add(explained.plan, executor)
         case .modification(let plan): try add([plan], kind: nil, executor)
         case .batch(let batch): try add(batch.plans, kind: batch.kind, executor)
-        default: throw ReplicaDemand.unknown("it is not a SELECT, INSERT, UPDATE, DELETE or BATCH")
+        default: throw ReplicaDemand.unknownReplicasError("it is not a SELECT, INSERT, UPDATE, DELETE or BATCH")
         }
     }
 
@@ -68,12 +68,12 @@ struct ReplicaDemand {
 
     private static func check(_ table: CompiledTable, _ restrictions: Restrictions) throws(CQLError) {
         if table.isComputed || SystemKeyspaceNames.isLocal(table.keyspace) {
-            throw unknown("its table is not replicated")
+            throw unknownReplicasError("its table is not replicated")
         }
-        if restrictions.hasVolatilePartitions { throw unknown("its partition key differs for each execution") }
+        if restrictions.hasVolatilePartitions { throw unknownReplicasError("its partition key differs for each execution") }
     }
 
-    private static func unknown(_ reason: String) -> CQLError {
+    private static func unknownReplicasError(_ reason: String) -> CQLError {
         .invalid(message: "Cannot determine the replicas of the statement: \(reason)")
     }
 }

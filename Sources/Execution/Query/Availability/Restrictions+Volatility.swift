@@ -22,34 +22,34 @@ extension Restrictions {
     }
 
     /// Replaces each expression that restricts a column of the primary key.
-    func mappingKeys(_ change: (Expression) throws -> Expression) rethrows -> Restrictions {
+    func mappingKeys(_ transform: (Expression) throws -> Expression) rethrows -> Restrictions {
         var copy: Restrictions = self
-        copy.partitionKey = try partitionKey.map { try $0.mapping(change) }
-        copy.clustering = try clustering.map { try $0.mapping(change) }
-        if let tail = clusteringTuples { copy.clusteringTuples?.parts = try tail.parts.map { try $0.mapping(change) } }
-        if let lower = clusteringRange?.lower { copy.clusteringRange?.lower?.values = try lower.values.map(change) }
-        if let upper = clusteringRange?.upper { copy.clusteringRange?.upper?.values = try upper.values.map(change) }
+        copy.partitionKey = try partitionKey.map { try $0.mapping(transform) }
+        copy.clustering = try clustering.map { try $0.mapping(transform) }
+        if let tail = clusteringTuples { copy.clusteringTuples?.parts = try tail.parts.map { try $0.mapping(transform) } }
+        if let lower = clusteringRange?.lower { copy.clusteringRange?.lower?.values = try lower.values.map(transform) }
+        if let upper = clusteringRange?.upper { copy.clusteringRange?.upper?.values = try upper.values.map(transform) }
         return copy
     }
 }
 
 extension KeyRestriction {
-    fileprivate func mapping(_ change: (Expression) throws -> Expression) rethrows -> KeyRestriction {
+    fileprivate func mapping(_ transform: (Expression) throws -> Expression) rethrows -> KeyRestriction {
         switch self {
-        case .equal(let value): .equal(try change(value))
-        case .isIn(.expressions(let values)): .isIn(.expressions(try values.map(change)))
-        case .isIn(.list(let value, let element)): .isIn(.list(try change(value), element: element))
+        case .equal(let value): .equal(try transform(value))
+        case .isIn(.expressions(let values)): .isIn(.expressions(try values.map(transform)))
+        case .isIn(.list(let value, let element)): .isIn(.list(try transform(value), element: element))
         }
     }
 }
 
 extension ClusteringPart {
-    fileprivate func mapping(_ change: (Expression) throws -> Expression) rethrows -> ClusteringPart {
+    fileprivate func mapping(_ transform: (Expression) throws -> Expression) rethrows -> ClusteringPart {
         switch self {
-        case .column(let restriction): return .column(try restriction.mapping(change))
+        case .column(let restriction): return .column(try restriction.mapping(transform))
         case .tuples(var tuples):
-            tuples.choices = try tuples.choices.map { try $0.map(change) }
-            tuples.list = try tuples.list.map(change)
+            tuples.choices = try tuples.choices.map { try $0.map(transform) }
+            tuples.list = try tuples.list.map(transform)
             return .tuples(tuples)
         }
     }

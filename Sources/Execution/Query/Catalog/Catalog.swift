@@ -21,9 +21,9 @@ package final class Catalog: Sendable {
         self.schema = schema
         var tables: [String: [String: CompiledTable]] = [:]
         for (name, keyspace) in schema.keyspaces {
-            let known: [String: CompiledTable] = previous?.tables[name] ?? [:]
+            let previousTables: [String: CompiledTable] = previous?.tables[name] ?? [:]
             if let previous, previous.schema.keyspaces[name] == keyspace {
-                tables[name] = known
+                tables[name] = previousTables
                 continue
             }
             let replicas = ReplicaCounts(replication: keyspace.replication, localDatacenter: localDatacenter)
@@ -37,11 +37,11 @@ package final class Catalog: Sendable {
                 let hasImages: Bool =
                     keyspace.changeLog(of: definition) != nil
                     && (definition.options.changes.hasImages || definition.isCounter)
-                if let same = known[definition.name], same.definition == definition, same.replicas == replicas,
-                    same.replication == keyspace.replication, functions.hasMaskFunctions(of: same), same.views == views,
-                    same.hasChangeImages == hasImages
+                if let existing = previousTables[definition.name], existing.definition == definition, existing.replicas == replicas,
+                    existing.replication == keyspace.replication, functions.hasMaskFunctions(of: existing), existing.views == views,
+                    existing.hasChangeImages == hasImages
                 {
-                    return same
+                    return existing
                 }
                 let isComputed: Bool = keyspace.isVirtual || SystemTables.isComputed(name, definition.name)
                 return CompiledTable(
@@ -64,10 +64,10 @@ package final class Catalog: Sendable {
             throw .invalid(
                 message: "No keyspace has been specified. USE a keyspace, or explicitly specify keyspace.tablename")
         }
-        guard let inside = tables[keyspace] else {
+        guard let keyspaceTables = tables[keyspace] else {
             throw .invalid(message: "keyspace \(keyspace) does not exist")
         }
-        guard let table = inside[name], !table.definition.isChangeLog else {
+        guard let table = keyspaceTables[name], !table.definition.isChangeLog else {
             throw .invalid(message: "table \(name) does not exist")
         }
         return table
@@ -77,10 +77,10 @@ package final class Catalog: Sendable {
 
     /// The replication of each stored table, by table ID.
     package var replications: [UUID: TableReplication] {
-        var found: [UUID: TableReplication] = [:]
-        for inside in tables.values {
-            for table in inside.values where !table.isComputed { found[table.definition.id] = table.tableReplication }
+        var byID: [UUID: TableReplication] = [:]
+        for keyspaceTables in tables.values {
+            for table in keyspaceTables.values where !table.isComputed { byID[table.definition.id] = table.tableReplication }
         }
-        return found
+        return byID
     }
 }

@@ -162,17 +162,17 @@ public final class CompiledTable: Sendable {
         var byName: [String: CompiledColumn] = [:]
         for column in columns { byName[column.name] = column }
         self.byName = byName
-        self.indexes = definition.indexes.compactMap { found in
-            byName[found.column.name].map { CompiledIndex(found, $0, of: definition) }
+        self.indexes = definition.indexes.compactMap { columnIndex in
+            byName[columnIndex.column.name].map { CompiledIndex(columnIndex, $0, of: definition) }
         }
     }
 
     /// The result metadata that has only the `[applied]` column. It is encoded on first use.
     var appliedMetadata: ResultMetadata {
-        cachedAppliedMetadata.withLock { held in
-            let verdict = held ?? ResultMetadata(columns: [specification(named: "[applied]", type: .boolean)])
-            held = verdict
-            return verdict
+        cachedAppliedMetadata.withLock { cached in
+            let metadata = cached ?? ResultMetadata(columns: [specification(named: "[applied]", type: .boolean)])
+            cached = metadata
+            return metadata
         }
     }
 

@@ -9,9 +9,9 @@ struct ChangeValues {
     let bindings: Bindings
 
     static func object(_ members: [(name: String, value: String)]) -> String {
-        var text: JSONObjectWriter = JSONObjectWriter()
-        text.add(members)
-        return text.finish()
+        var writer: JSONObjectWriter = JSONObjectWriter()
+        writer.add(members)
+        return writer.finish()
     }
 
     static func json(_ bytes: [UInt8]?, as type: CQLType) -> String {
@@ -59,9 +59,9 @@ struct ChangeValues {
     }
 
     func object(_ columns: [CompiledColumn], in row: CurrentPosition) throws -> String {
-        var text: JSONObjectWriter = JSONObjectWriter()
-        for column in columns where !isHidden(column) { text.add(column.name, try json(row.array(column), of: column)) }
-        return text.finish()
+        var writer: JSONObjectWriter = JSONObjectWriter()
+        for column in columns where !isHidden(column) { writer.add(column.name, try json(row.array(column), of: column)) }
+        return writer.finish()
     }
 
     /// Formats the primary key identically for every change of a row. Deletions do not record the scale of decimals.

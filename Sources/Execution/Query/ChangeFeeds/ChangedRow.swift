@@ -81,59 +81,59 @@ struct ChangedRow {
     ///   - key: the primary key as it was written, if that differs from the column `key`.
     ///   - leading: the first members.
     func details(_ row: CurrentPosition, key: String?, leading: [(String, String)]) throws -> String {
-        var text: JSONObjectWriter = JSONObjectWriter()
-        text.add(leading)
-        text.add(marker)
-        if let expiredInsert { text.add("expired", "\(expiredInsert)") }
-        if let key { text.add("key", key) }
-        text.beginArray("cells")
+        var writer: JSONObjectWriter = JSONObjectWriter()
+        writer.add(leading)
+        writer.add(marker)
+        if let expiredInsert { writer.add("expired", "\(expiredInsert)") }
+        if let key { writer.add("key", key) }
+        writer.beginArray("cells")
         var lastMasked: CompiledColumn?
         // The cells of a write usually have the same times.
         var times: (of: (Int64, UInt32, Int64), members: [Member]) = ((0, 0, 0), [])
         for (cell, column) in cells where lastMasked !== column {
-            text.beginElement()
-            text.add("column", JSONValue.quoted(column.name))
+            writer.beginElement()
+            writer.add("column", JSONValue.quoted(column.name))
             if column.isMultiCell, values.isMasked(column) {
                 // A mask applies to the entire collection. Even its number of elements stays hidden.
-                text.add("masked", "true")
-                text.endElement()
+                writer.add("masked", "true")
+                writer.endElement()
                 lastMasked = column
                 continue
             }
             if cell.flags.contains(.path) {
-                text.add(try element(cell, of: column))
+                writer.add(try element(cell, of: column))
             } else if !cell.isTombstone || values.isMasked(column) {
-                text.add("value", try values.json(row.array(column), of: column))
+                writer.add("value", try values.json(row.array(column), of: column))
             }
             if values.table.isCounter, !cell.isTombstone, !values.isMasked(column), try row.array(column) != nil {
-                try ChangedRow.addShards(of: counterContexts[cell.column] ?? value(cell), to: &text)
+                try ChangedRow.addShards(of: counterContexts[cell.column] ?? value(cell), to: &writer)
             }
-            if cell.isTombstone, !values.isMasked(column) { text.add("deleted", "true") }
+            if cell.isTombstone, !values.isMasked(column) { writer.add("deleted", "true") }
             if case let cellTimes = (cell.timestamp, cell.ttl, cell.seconds), times.members.isEmpty || times.of != cellTimes {
                 times = (cellTimes, ChangedRow.times(cell.timestamp, cell.ttl, cell.seconds))
             }
-            text.add(times.members)
-            text.endElement()
+            writer.add(times.members)
+            writer.endElement()
         }
-        text.endArray()
-        return text.finish()
+        writer.endArray()
+        return writer.finish()
     }
 
     /// Clocks are hexadecimal text, because they exceed the integers that many JSON parsers keep exact.
-    private static func addShards(of context: [UInt8], to text: inout JSONObjectWriter) throws(DecodingError) {
+    private static func addShards(of context: [UInt8], to writer: inout JSONObjectWriter) throws(DecodingError) {
         var reader: ByteReader = ByteReader(context.span.bytes)
-        text.beginArray("shards")
+        writer.beginArray("shards")
         while !reader.isAtEnd {
             let id: [UInt8] = try reader.readArray(16)
             let clock: [UInt8] = try reader.readArray(8)
             let count: Int64 = try reader.readInt64()
-            text.beginElement()
-            text.add("id", JSONValue.quoted(id.span.bytes.hexadecimal))
-            text.add("clock", JSONValue.quoted(clock.span.bytes.hexadecimal))
-            text.add("count", "\(count)")
-            text.endElement()
+            writer.beginElement()
+            writer.add("id", JSONValue.quoted(id.span.bytes.hexadecimal))
+            writer.add("clock", JSONValue.quoted(clock.span.bytes.hexadecimal))
+            writer.add("count", "\(count)")
+            writer.endElement()
         }
-        text.endArray()
+        writer.endArray()
     }
 
     private static func times(_ timestamp: Int64, _ ttl: UInt32, _ expires: Int64) -> [Member] {

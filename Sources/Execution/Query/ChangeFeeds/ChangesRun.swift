@@ -23,7 +23,7 @@ struct ChangesRun {
     }
 
     func run(_ bindings: Bindings) async throws -> QueryResult {
-        guard executor.replica.changes?.log(of: plan.table.definition.id) != nil else { throw missingFeed }
+        guard executor.replica.changes?.log(of: plan.table.definition.id) != nil else { throw missingFeedError }
         var request: FeedRequest = try plan.request(bindings)
         if let state = context.pagingState { try resume(&request, from: state) }
         if case .time(let time) = request.start { try checkFeedExisted(at: time) }
@@ -39,9 +39,9 @@ struct ChangesRun {
         let access: MaskAccess = try renewedContext().maskAccess(on: table)
         try checkMaskedKeys(of: table, access, request, page.position)
         // Values may have expired during the wait. A wrong clock would omit live values from a snapshot forever.
-        var present: Bindings = bindings
-        if context.nowSeconds == nil { present.nowMicroseconds = executor.replica.trustedMicroseconds }
-        let text: ChangeText = ChangeText(ChangeValues(table: table, showsMasks: access != .clear, bindings: present))
+        var currentBindings: Bindings = bindings
+        if context.nowSeconds == nil { currentBindings.nowMicroseconds = executor.replica.trustedMicroseconds }
+        let text: ChangeText = ChangeText(ChangeValues(table: table, showsMasks: access != .clear, bindings: currentBindings))
         return QueryResult(.rows(try await rows(of: page, text, remaining: remaining)))
     }
 
@@ -146,7 +146,7 @@ struct ChangesRun {
             message: "A snapshot of \(name) needs the UNMASK permission, because its primary key is masked")
     }
 
-    private var missingFeed: CQLError {
+    private var missingFeedError: CQLError {
         let isPossible: Bool = !plan.table.definition.isView && !SystemKeyspaceNames.isSystem(plan.table.keyspace)
         let advice: String =
             isPossible

@@ -30,10 +30,10 @@ package struct CellTimes: Sendable {
         let steps: [Step] = steps.map { step in
             switch step {
             case .field(let index, let part): .field(index, part.masked)
-            case .element(let whole, let type, let key, let part):
-                .element(whole.masked, type, key: key, part: part.masked)
-            case .slice(let whole, let type, let from, let to, let part):
-                .slice(whole.masked, type, from: from, to: to, part: part.masked)
+            case .element(let collection, let type, let key, let part):
+                .element(collection.masked, type, key: key, part: part.masked)
+            case .slice(let collection, let type, let from, let to, let part):
+                .slice(collection.masked, type, from: from, to: to, part: part.masked)
             }
         }
         return CellTimes(attribute: attribute, column: column, steps: steps)
@@ -93,18 +93,18 @@ package struct CellTimes: Sendable {
                 return try SelectorEvaluation.value(part, position, bindings, []) == nil ? .none : times
             }
             return all.indices.contains(index) ? .one(all[index]) : .none
-        case .element(let whole, let type, let key, let part):
+        case .element(let collection, let type, let key, let part):
             let keyValue = try SelectorEvaluation.value(key, position, bindings, [])
             // Evaluating the part rejects a null or unset key.
             if keyValue == nil { _ = try SelectorEvaluation.value(part, position, bindings, []) }
-            guard let range = try elementIndexes(whole, type, keyValue, keyValue, position, bindings) else { return .none }
+            guard let range = try elementIndexes(collection, type, keyValue, keyValue, position, bindings) else { return .none }
             guard case .many(let all) = times else { return times }
             return all.indices.contains(range.lowerBound) ? .one(all[range.lowerBound]) : .none
-        case .slice(let whole, let type, let from, let to, let part):
+        case .slice(let collection, let type, let from, let to, let part):
             let lower = try SelectorEvaluation.value(from, position, bindings, [])
             let upper = try SelectorEvaluation.value(to, position, bindings, [])
             if lower == nil || upper == nil { _ = try SelectorEvaluation.value(part, position, bindings, []) }
-            guard let range = try elementIndexes(whole, type, lower, upper, position, bindings) else { return .none }
+            guard let range = try elementIndexes(collection, type, lower, upper, position, bindings) else { return .none }
             guard case .many(let all) = times else { return times }
             return .many(Array(all[range.clamped(to: 0..<all.count)]))
         }
@@ -112,16 +112,16 @@ package struct CellTimes: Sendable {
 
     /// Returns the indexes of the elements between two keys, or nil if there are none.
     private func elementIndexes(
-        _ whole: CompiledSelector, _ type: CQLType, _ from: [UInt8]?, _ to: [UInt8]?, _ position: CurrentPosition,
+        _ collection: CompiledSelector, _ type: CQLType, _ from: [UInt8]?, _ to: [UInt8]?, _ position: CurrentPosition,
         _ bindings: Bindings
     ) throws -> Range<Int>? {
-        guard let value = try SelectorEvaluation.value(whole, position, bindings, []), let keyType = type.parts.first
+        guard let value = try SelectorEvaluation.value(collection, position, bindings, []), let keyType = type.parts.first
         else { return nil }
         let keys: [[UInt8]] =
             type.kind == .map ? try ScalarFunction.entries(value).map(\.key) : try Membership.elements(value)
         let form = ByteComparableEncoding(keyType)
-        let inside: [Int] = keys.indices.filter { ScalarFunction.isBetween(keys[$0], from, to, form) }
-        guard let first = inside.first, let last = inside.last else { return nil }
+        let matching: [Int] = keys.indices.filter { ScalarFunction.isBetween(keys[$0], from, to, form) }
+        guard let first = matching.first, let last = matching.last else { return nil }
         return first..<(last + 1)
     }
 }

@@ -23,12 +23,12 @@ enum ColumnChecks {
     private static func check(_ value: [UInt8], _ check: ColumnCheck, _ column: CompiledColumn) throws(CQLError) {
         let comparison: ComparisonOperator = ComparisonOperator(rawValue: check.comparison) ?? .equal
         let constraintText: String = check.text(for: column.definition)
-        let start = "Column value does not satisfy value constraint for column '\(column.name)'. "
+        let messagePrefix = "Column value does not satisfy value constraint for column '\(column.name)'. "
         switch check.subject {
         case .notNull: return
         case .value:
             guard !Filter.holds(comparison, column.form.order(value, check.value)) else { return }
-            throw .invalid(message: start + "It should be \(constraintText)")
+            throw .invalid(message: messagePrefix + "It should be \(constraintText)")
         case .json:
             do throws(InvalidValue) {
                 _ = try JSONValue(parsing: String(decoding: value, as: UTF8.self))
@@ -37,12 +37,12 @@ enum ColumnChecks {
                     message: "Value for column '\(column.name)' violated JSON constraint as it is not a valid JSON.")
             }
         case .length, .octetLength:
-            let isCounted: Bool = check.subject == .length && column.type != .blob
-            let length: Int = isCounted ? String(decoding: value, as: UTF8.self).utf16.count : value.count
+            let countsCharacters: Bool = check.subject == .length && column.type != .blob
+            let length: Int = countsCharacters ? String(decoding: value, as: UTF8.self).utf16.count : value.count
             let limit: Int = check.value.reduce(0) { $0 << 8 | Int($1) }
             guard !Filter.holds(comparison, length - limit) else { return }
             throw .invalid(
-                message: start + "It has a length of \(length) and it should be \(check.comparison) \(limit)")
+                message: messagePrefix + "It has a length of \(length) and it should be \(check.comparison) \(limit)")
         case .regexp:
             let pattern = String(decoding: check.value, as: UTF8.self)
             guard let compiled = column.patterns[check.value] else {

@@ -8,20 +8,20 @@ struct ConditionDecision {
     private(set) var isApplied = true
     private(set) var rows: QueryRows
 
-    init(_ work: PartitionWork, _ found: StoredPartition, isBatch: Bool) throws {
+    init(_ work: PartitionWork, _ stored: StoredPartition, isBatch: Bool) throws {
         let table = work.table
         self.rows = ConditionDecision.appliedRow(true, table)
         for step in work.steps where step.plan.condition.isPresent {
-            if try !ConditionDecision.holds(step, found, work) { isApplied = false }
+            if try !ConditionDecision.holds(step, stored, work) { isApplied = false }
         }
         guard !isApplied else { return }
-        let shown = FailedConditionRows(work, found, isBatch: isBatch)
-        let results: [[[UInt8]?]] = try shown.rows()
+        let failedRows = FailedConditionRows(work, stored, isBatch: isBatch)
+        let results: [[[UInt8]?]] = try failedRows.rows()
         if results.isEmpty {
             rows = ConditionDecision.appliedRow(false, table)
         } else {
             rows = QueryRows(
-                columns: table.appliedMetadata.columns + shown.columns.map { table.specification($0) },
+                columns: table.appliedMetadata.columns + failedRows.columns.map { table.specification($0) },
                 rows: results.map { values in [[0] as [UInt8]?] + values })
         }
     }
@@ -36,12 +36,12 @@ struct ConditionDecision {
 
     /// Rejects a batch that mixes IF EXISTS or IF NOT EXISTS with another kind of condition on the same row.
     static func check(_ work: PartitionWork) throws(CQLError) {
-        var known: [[UInt8]?: WriteCondition] = [:]
+        var conditionsByRow: [[UInt8]?: WriteCondition] = [:]
         for step in work.steps where step.plan.condition.isPresent {
             let condition: WriteCondition = step.plan.condition
             for rowKey in try step.conditionRowKeys() {
-                guard let earlier = known[rowKey] else {
-                    known[rowKey] = condition
+                guard let earlier = conditionsByRow[rowKey] else {
+                    conditionsByRow[rowKey] = condition
                     continue
                 }
                 switch (earlier, condition) {
@@ -59,16 +59,16 @@ struct ConditionDecision {
 
     /// Returns the current state of the row that a statement addresses.
     private static func position(
-        _ step: ModificationExecution, _ found: StoredPartition, _ work: PartitionWork
+        _ step: ModificationExecution, _ stored: StoredPartition, _ work: PartitionWork
     ) throws -> CurrentPosition {
         let key: [UInt8]? = step.plan.namesRows ? try step.clusteringKeys().first ?? [] : nil
-        return try found.position(key, work, now: step.times.nowSeconds)
+        return try stored.position(key, work, now: step.times.nowSeconds)
     }
 
     private static func holds(
-        _ step: ModificationExecution, _ found: StoredPartition, _ work: PartitionWork
+        _ step: ModificationExecution, _ stored: StoredPartition, _ work: PartitionWork
     ) throws -> Bool {
-        let position = try self.position(step, found, work)
+        let position = try self.position(step, stored, work)
         try step.bindings.meter.add(position.regulars.rowBytes.count + position.statics.rowBytes.count)
         let exists: Bool = step.plan.namesRows ? position.regulars.isLive : position.statics.isLive
         switch step.plan.condition {
@@ -84,8 +84,8 @@ struct ConditionDecision {
         }
     }
 
-    private static func holds(_ condition: ColumnCondition, _ whole: [UInt8]?, _ bindings: Bindings) throws -> Bool {
-        let value: [UInt8]? = try part(condition, whole, bindings)
+    private static func holds(_ condition: ColumnCondition, _ columnValue: [UInt8]?, _ bindings: Bindings) throws -> Bool {
+        let value: [UInt8]? = try part(condition, columnValue, bindings)
         let form = ByteComparableEncoding(condition.type)
         switch condition.check {
         case .compare(let comparison, let expression):
@@ -131,29 +131,29 @@ struct ConditionDecision {
         // An empty multi-cell collection equals null. This does not apply to its elements.
         var isEmptyNull = false
         if case .whole = condition.subject { isEmptyNull = condition.column.isMultiCell && condition.type.isCollection }
-        let present: [UInt8]? = isEmptyNull && value.map(isEmptyCollection) == true ? nil : value
+        let actual: [UInt8]? = isEmptyNull && value.map(isEmptyCollection) == true ? nil : value
         let expected: [UInt8]? = isEmptyNull && operand.map(isEmptyCollection) == true ? nil : operand
         guard let expected else {
             switch comparison {
-            case .equal: return present == nil
-            case .notEqual: return present != nil
+            case .equal: return actual == nil
+            case .notEqual: return actual != nil
             default:
                 throw CQLError.invalid(
                     message: "Invalid comparison with null for operator \"\(comparison.rawValue)\"")
             }
         }
-        guard let present else { return comparison == .notEqual }
-        return Filter.holds(comparison, form.order(present.span.bytes, expected.span.bytes))
+        guard let actual else { return comparison == .notEqual }
+        return Filter.holds(comparison, form.order(actual.span.bytes, expected.span.bytes))
     }
 
     private static func isEmptyCollection(_ bytes: [UInt8]) -> Bool { bytes == [0, 0, 0, 0] }
 
     /// Returns the element or field that a condition tests.
-    private static func part(_ condition: ColumnCondition, _ whole: [UInt8]?, _ bindings: Bindings) throws -> [UInt8]? {
+    private static func part(_ condition: ColumnCondition, _ columnValue: [UInt8]?, _ bindings: Bindings) throws -> [UInt8]? {
         switch condition.subject {
-        case .whole: return whole
+        case .whole: return columnValue
         case .field(let index):
-            return try ScalarFunction.field(index, of: condition.column.type, named: "").call([whole], bindings)
+            return try ScalarFunction.field(index, of: condition.column.type, named: "").call([columnValue], bindings)
         case .element(let key):
             let evaluated = try key.evaluate(bindings)
             let kind: String = condition.column.type.kind == .list ? "list" : "map"
@@ -166,7 +166,7 @@ struct ConditionDecision {
                 throw CQLError.invalid(message: "Invalid negative list index \(index)")
             }
             let function = try ScalarFunction.element(of: condition.column.type, named: condition.column.name)
-            return try function.call([whole, keyBytes], bindings)
+            return try function.call([columnValue, keyBytes], bindings)
         }
     }
 }

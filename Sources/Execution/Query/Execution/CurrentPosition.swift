@@ -52,24 +52,24 @@ package final class CurrentPosition {
         (self.key, self.clustering, hasRow, isDecoded) = (key, clustering, true, false)
     }
 
-    private var keptMemory: [UnsafeMutableRawBufferPointer] = []
+    private var ownedBuffers: [UnsafeMutableRawBufferPointer] = []
 
     /// Moves to a row that was copied out of storage, and retains its bytes.
     package func keep(
         key: [UInt8], staticRow: [UInt8], clustering: [UInt8]?, row: [UInt8], now: Int64
     ) throws(DecodingError) {
-        func held(_ bytes: [UInt8]) -> UnsafeRawBufferPointer {
+        func retainedCopy(_ bytes: [UInt8]) -> UnsafeRawBufferPointer {
             let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: max(1, bytes.count), alignment: 1)
             memory.copyBytes(from: bytes)
-            keptMemory.append(memory)
+            ownedBuffers.append(memory)
             return UnsafeRawBufferPointer(rebasing: UnsafeRawBufferPointer(memory)[0..<bytes.count])
         }
-        try enterPartition(key: held(key), staticRow: held(staticRow), now: now)
-        if let clustering { try enterRow(clustering: held(clustering), row: held(row), now: now) }
+        try enterPartition(key: retainedCopy(key), staticRow: retainedCopy(staticRow), now: now)
+        if let clustering { try enterRow(clustering: retainedCopy(clustering), row: retainedCopy(row), now: now) }
     }
 
     deinit {
-        for memory in keptMemory { memory.deallocate() }
+        for memory in ownedBuffers { memory.deallocate() }
     }
 
     /// Moves to the static-only row that a partition returns when it has no other rows.
@@ -138,10 +138,10 @@ package final class CurrentPosition {
         return bytes.count >= 4 && bytes[0] < 0x80 ? Array(bytes[4...]) : nil
     }
 
-    /// Copies a value and charges it to `work`, because a statement can have thousands of selectors or conditions.
-    func array(_ column: CompiledColumn, _ work: WorkMeter) throws -> [UInt8]? {
+    /// Copies a value and charges it to `meter`, because a statement can have thousands of selectors or conditions.
+    func array(_ column: CompiledColumn, _ meter: WorkMeter) throws -> [UInt8]? {
         let value: [UInt8]? = try array(column)
-        try work.add(value, as: column.type)
+        try meter.add(value, as: column.type)
         return value
     }
 

@@ -9,15 +9,15 @@ struct FailedConditionRows {
     /// The condition columns in order, regular before static. All columns if a condition tests a row's existence.
     let columns: [CompiledColumn]
     private let work: PartitionWork
-    private let found: StoredPartition
+    private let stored: StoredPartition
     /// The static columns that are read: all if the request writes one, otherwise those of the conditions.
     private let statics: [CompiledColumn]
     private let showsRegulars: Bool
 
-    init(_ work: PartitionWork, _ found: StoredPartition, isBatch: Bool) {
+    init(_ work: PartitionWork, _ stored: StoredPartition, isBatch: Bool) {
         self.work = work
-        self.found = found
-        var named: [CompiledColumn] = []
+        self.stored = stored
+        var conditionColumns: [CompiledColumn] = []
         var checksExistence = false
         for step in work.steps {
             switch step.plan.condition {
@@ -26,15 +26,15 @@ struct FailedConditionRows {
             case .columns(let conditions):
                 let all: [CompiledColumn] = conditions.map(\.column)
                 for column in all.filter({ $0.kind != .static }) + all.filter({ $0.kind == .static })
-                where !named.contains(where: { $0 === column }) {
-                    named.append(column)
+                where !conditionColumns.contains(where: { $0 === column }) {
+                    conditionColumns.append(column)
                 }
             }
         }
         let keys: [CompiledColumn] = isBatch ? work.table.partitionKey + work.table.clustering : []
-        self.columns = checksExistence ? work.table.columns : keys + named
+        self.columns = checksExistence ? work.table.columns : keys + conditionColumns
         let writesStatics: Bool = work.steps.contains { !$0.plan.staticChanges.isEmpty }
-        self.statics = writesStatics ? work.table.statics : named.filter { $0.kind == .static }
+        self.statics = writesStatics ? work.table.statics : conditionColumns.filter { $0.kind == .static }
         self.showsRegulars =
             !checksExistence
             || work.steps.contains { $0.plan.namesRows || $0.plan.restrictions.restrictsClustering }
@@ -49,20 +49,20 @@ struct FailedConditionRows {
             rowKeys += try step.conditionRowKeys().compactMap { $0 }
         }
         let hasRowKeys: Bool = !rowKeys.isEmpty
-        if !hasRowKeys { rowKeys = Array(found.rows.keys) }
+        if !hasRowKeys { rowKeys = Array(stored.rows.keys) }
         rowKeys.sort { ByteOrder.precedes($0, $1) }
         var rows: [[[UInt8]?]] = []
         var last: [UInt8]?
         for rowKey in rowKeys where rowKey != last {
             last = rowKey
-            let position: CurrentPosition = try found.position(rowKey, work, now: now)
+            let position: CurrentPosition = try stored.position(rowKey, work, now: now)
             guard position.regulars.isLive else { continue }
             rows.append(try values(position))
             // If only static columns are tested, return just the first row.
             if !hasRowKeys { break }
         }
         if rows.isEmpty, !statics.isEmpty {
-            let position: CurrentPosition = try found.position(nil, work, now: now)
+            let position: CurrentPosition = try stored.position(nil, work, now: now)
             if position.statics.isLive { rows.append(try values(position)) }
         }
         return rows

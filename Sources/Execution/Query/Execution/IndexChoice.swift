@@ -41,7 +41,7 @@ extension ShardReader {
     /// The maximum number of restrictions counted. The plan lists the most promising ones first.
     private static var countedConditionLimit: Int { 8 }
     /// The time limit for counting the rows of one restriction.
-    private static var countNanoseconds: UInt64 { 500_000_000 }
+    private static var countTimeoutNanoseconds: UInt64 { 500_000_000 }
 
     /// Returns the indexed restrictions, most selective first according to this shard's data.
     ///
@@ -63,7 +63,7 @@ extension ShardReader {
         for position in choices.indices.prefix(ShardReader.countedConditionLimit) {
             var search: IndexCommand = choices[position].command(
                 partitions, rowKeyLimit: ShardReader.countLimit, entryLimit: ShardReader.countLimit)
-            search.deadlineNanoseconds = host.time.monotonicNanoseconds &+ ShardReader.countNanoseconds
+            search.deadlineNanoseconds = host.time.monotonicNanoseconds &+ ShardReader.countTimeoutNanoseconds
             // Only an estimate: if the local data is corrupt, other replicas can still answer.
             if case .rowKeys(let rowKeys, isComplete: true, _)? = try? await table.searchIndex(search) {
                 choices[position].rowCount = rowKeys.count

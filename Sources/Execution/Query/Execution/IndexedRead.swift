@@ -24,7 +24,7 @@ final class IndexedRead: @unchecked Sendable {
     private let choice: IndexChoice
     private let namesPartitions: Bool
     /// Whether a search of joined ranges has failed, so that the rest are searched separately.
-    private var hasFailed: Bool = false
+    private var hasJoinedSearchFailed: Bool = false
 
     init(
         _ reader: ShardReader, _ read: SelectRead, _ plan: SelectPlan, _ choice: IndexChoice,
@@ -57,14 +57,14 @@ final class IndexedRead: @unchecked Sendable {
     /// Returns true if no more rows are needed.
     private func readMatches(_ parts: [PlacedRead]) async throws -> Bool {
         var window = ReadWindow(readsAllParts: !read.run.endsByCount)
-        var left: ArraySlice<PlacedRead> = parts[...]
-        while let first = left.first {
-            let some: ArraySlice<PlacedRead> = left.prefix(window.count)
-            if some.count == 1 ? try await readMatches(first) : try await readConcurrently(some) {
+        var remaining: ArraySlice<PlacedRead> = parts[...]
+        while let first = remaining.first {
+            let nextParts: ArraySlice<PlacedRead> = remaining.prefix(window.count)
+            if nextParts.count == 1 ? try await readMatches(first) : try await readConcurrently(nextParts) {
                 return true
             }
-            left = left.dropFirst(some.count)
-            window.record(completedCount: some.count, rows: read.run.rowCount, missingRowCount: read.run.missingRowCount)
+            remaining = remaining.dropFirst(nextParts.count)
+            window.record(completedCount: nextParts.count, rows: read.run.rowCount, missingRowCount: read.run.missingRowCount)
         }
         return false
     }
@@ -78,23 +78,23 @@ final class IndexedRead: @unchecked Sendable {
                 try await searchIndex(search, in: part)
             }
         }
-        var found: [ReadCommand] = []
+        var rowReads: [ReadCommand] = []
         for (part, search) in zip(parts, searches) {
             var failure: (any Error)?
             do {
                 if case .rowKeys(let rowKeys, true, _) = try await search.value() {
                     context.trace?.add("The index matched \(rowKeys.count) rows")
-                    found += part.command.rows(at: rowKeys, namesPartitions: namesPartitions)
+                    rowReads += part.command.rows(at: rowKeys, namesPartitions: namesPartitions)
                     continue
                 }
             } catch { failure = error }
             // The page may fill before this range, in which case the range's failure must not fail it.
-            if try await readRows(found, isComplete: true) { return true }
-            found = []
+            if try await readRows(rowReads, isComplete: true) { return true }
+            rowReads = []
             if let failure, !(failure is PlacementMoved) { throw failure }
             if try await readMatches(part) { return true }
         }
-        return try await readRows(found, isComplete: true)
+        return try await readRows(rowReads, isComplete: true)
     }
 
     private func searchIndex(_ search: IndexCommand, in part: PlacedRead?) async throws -> IndexResponse {
@@ -103,13 +103,13 @@ final class IndexedRead: @unchecked Sendable {
         }
         guard part?.separate.isEmpty == false else { return try await work() }
         do { return try await reader.proxy.attemptJoined(read.deadline, work) } catch {
-            hasFailed = true
+            hasJoinedSearchFailed = true
             throw error
         }
     }
 
     private func readMatches(_ part: PlacedRead) async throws -> Bool {
-        if hasFailed, !part.separate.isEmpty { return try await readMatches(Array(part.separate)) }
+        if hasJoinedSearchFailed, !part.separate.isEmpty { return try await readMatches(Array(part.separate)) }
         return try await readMatches(part.command, part)
     }
 
@@ -142,14 +142,14 @@ final class IndexedRead: @unchecked Sendable {
         while true {
             let limit: Int = matchLimit(read.run.rowCountToFetch)
             let search: IndexCommand = choice.command(command.partitions, after: after ?? start, rowKeyLimit: limit)
-            let answer: IndexResponse
+            let response: IndexResponse
             do {
-                answer = try await searchIndex(search, in: part)
+                response = try await searchIndex(search, in: part)
             } catch is PlacementMoved {
                 if let part, !part.separate.isEmpty { return try await readMatches(part.separate, after: after) }
                 return try await scan(command, after: after)
             }
-            guard case .rowKeys(let rowKeys, let isComplete, _) = answer else {
+            guard case .rowKeys(let rowKeys, let isComplete, _) = response else {
                 context.trace?.add("The index matched too many rows: scanning the table")
                 return try await scan(command, after: after)
             }

@@ -136,7 +136,7 @@ package struct ModificationExecution {
             let writesMarker: Bool = plan.kind.writesMarker(in: plan.table)
             if writesMarker || changed.contains(where: { $0.value != nil }) {
                 try ViewKeyLimit.check(changed, key: update.key, clustering: writtenValues[key] ?? [], of: plan.table)
-                changed += writtenKey(writtenValues[key] ?? [])
+                changed += writtenKeyCells(writtenValues[key] ?? [])
             }
             update.changeRow(
                 clustering: key, marker: writesMarker ? times.marker : nil, changed, timestamp: times.timestamp)
@@ -169,7 +169,7 @@ package struct ModificationExecution {
     }
 
     /// Returns hidden cells with the clustering values as written, where the key encoding loses information.
-    private func writtenKey(_ values: [[UInt8]]) -> [PendingCell] {
+    private func writtenKeyCells(_ values: [[UInt8]]) -> [PendingCell] {
         var cells: [PendingCell] = []
         for (value, column) in zip(values, plan.table.clustering) where column.form.hasDecimals {
             // The cell lives as long as the row, regardless of the statement's TTL.
@@ -182,7 +182,7 @@ package struct ModificationExecution {
     }
 
     /// Returns a hidden cell with a map key as it was written.
-    private func written(_ column: CompiledColumn, path: [UInt8], _ value: [UInt8]) -> PendingCell {
+    private func writtenMapKeyCell(_ column: CompiledColumn, path: [UInt8], _ value: [UInt8]) -> PendingCell {
         PendingCell(
             column: HiddenColumn.writtenValues, timestamp: times.timestamp, timeToLive: times.timeToLive,
             seconds: times.expires, path: HiddenColumn.path(of: path, in: column.definition.id), value: value)
@@ -220,7 +220,7 @@ package struct ModificationExecution {
         return cells
     }
 
-    private func live(_ column: CompiledColumn, path: [UInt8]? = nil, _ value: [UInt8]) -> PendingCell {
+    private func liveCell(_ column: CompiledColumn, path: [UInt8]? = nil, _ value: [UInt8]) -> PendingCell {
         PendingCell(
             column: column.definition.id, timestamp: times.timestamp, timeToLive: times.timeToLive,
             seconds: times.expires, path: path, value: value)
@@ -255,7 +255,7 @@ package struct ModificationExecution {
             switch try value.evaluate(bindings) {
             case .unset: break
             case .null: cells.append(tombstone(column, path: path))
-            case .bytes(let bytes): cells.append(live(column, path: path, bytes))
+            case .bytes(let bytes): cells.append(liveCell(column, path: path, bytes))
             }
         case .deleteElement(let key): try deleteElement(key, column, current, to: &cells)
         case .deleteField(let index): cells.append(tombstone(column, path: ModificationExecution.fieldPath(index)))
@@ -291,7 +291,7 @@ package struct ModificationExecution {
             try TextIndexCheck.check(text, of: column, limit: limit, bindings.meter)
         }
         guard column.isMultiCell else {
-            if let bytes = value.bytes { cells.append(live(column, bytes)) } else { cells.append(tombstone(column)) }
+            if let bytes = value.bytes { cells.append(liveCell(column, bytes)) } else { cells.append(tombstone(column)) }
             return
         }
         cells.append(columnDeletion(column, before: true))
@@ -315,7 +315,7 @@ package struct ModificationExecution {
         guard let source = listPathSource ?? bindings.timeUUIDs else { return }
         let listPath = ListCellPath(source.next(), atEnd: atEnd)
         for (index, element) in try Membership.elements(bytes).enumerated() {
-            cells.append(live(column, path: listPath.path(index), element))
+            cells.append(liveCell(column, path: listPath.path(index), element))
         }
     }
 
@@ -331,24 +331,24 @@ package struct ModificationExecution {
                 while let element = try reader.next() {
                     // The path does not keep the scale of decimals.
                     let written: [UInt8] = column.elementForm.hasDecimals ? [UInt8](copying: element) : []
-                    cells.append(live(column, path: try path(element, column), written))
+                    cells.append(liveCell(column, path: try path(element, column), written))
                 }
             case .map:
                 var reader = try CollectionReader(bytes.span.bytes, isMap: true)
                 while let key = try reader.next() {
                     let keyPath = try path(key, column)
                     if column.elementForm.hasDecimals {
-                        cells.append(written(column, path: keyPath, [UInt8](copying: key)))
+                        cells.append(writtenMapKeyCell(column, path: keyPath, [UInt8](copying: key)))
                     }
                     guard let value = try reader.next() else { break }
-                    cells.append(live(column, path: keyPath, [UInt8](copying: value)))
+                    cells.append(liveCell(column, path: keyPath, [UInt8](copying: value)))
                 }
             case .userDefined(let type, _):
                 var reader = TupleReader(bytes.span.bytes)
                 for index in type.fieldNames.indices {
                     if let field = try reader.next() {
                         cells.append(
-                            live(column, path: ModificationExecution.fieldPath(index), [UInt8](copying: field)))
+                            liveCell(column, path: ModificationExecution.fieldPath(index), [UInt8](copying: field)))
                     }
                 }
             default: break
@@ -399,9 +399,9 @@ package struct ModificationExecution {
         case .unset: break
         case .null: cells.append(tombstone(column, path: cellPath))
         case .bytes(let bytes):
-            cells.append(live(column, path: cellPath, bytes))
+            cells.append(liveCell(column, path: cellPath, bytes))
             if column.hasDecimalPaths, let written = try key.evaluate(bindings).bytes {
-                cells.append(self.written(column, path: cellPath, written))
+                cells.append(writtenMapKeyCell(column, path: cellPath, written))
             }
         }
     }

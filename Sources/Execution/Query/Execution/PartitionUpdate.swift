@@ -28,7 +28,7 @@ package struct PartitionUpdate: Sendable {
     package private(set) var deletion: Deletion = .none
     private var statics: [[UInt8]] = []
     /// The static cells of a counter table, whose deltas are summed before encoding.
-    private var staticCounts: (cells: [PendingCell], timestamp: Int64) = ([], 0)
+    private var staticCounters: (cells: [PendingCell], timestamp: Int64) = ([], 0)
     private var rows: [(clustering: [UInt8], body: [UInt8])] = []
     private var ranges: [(slice: (start: [UInt8], end: [UInt8]), deletion: Deletion)] = []
 
@@ -39,7 +39,7 @@ package struct PartitionUpdate: Sendable {
     }
 
     package var isEmpty: Bool {
-        deletion.isNone && statics.isEmpty && staticCounts.cells.isEmpty && rows.isEmpty && ranges.isEmpty
+        deletion.isNone && statics.isEmpty && staticCounters.cells.isEmpty && rows.isEmpty && ranges.isEmpty
     }
 
     package mutating func delete(_ deletion: Deletion) {
@@ -53,8 +53,8 @@ package struct PartitionUpdate: Sendable {
     package mutating func changeStatic(_ cells: [PendingCell], timestamp: Int64) {
         guard !cells.isEmpty else { return }
         guard !table.isCounter else {
-            staticCounts.cells += cells
-            staticCounts.timestamp = timestamp
+            staticCounters.cells += cells
+            staticCounters.timestamp = timestamp
             return
         }
         statics.append(PartitionUpdate.body(marker: nil, deletion: .none, cells, timestamp: timestamp))
@@ -131,9 +131,9 @@ package struct PartitionUpdate: Sendable {
     package mutating func add(_ later: PartitionUpdate) {
         deletion = deletion.merged(with: later.deletion)
         statics += later.statics
-        if !later.staticCounts.cells.isEmpty {
-            staticCounts.cells += later.staticCounts.cells
-            staticCounts.timestamp = later.staticCounts.timestamp
+        if !later.staticCounters.cells.isEmpty {
+            staticCounters.cells += later.staticCounters.cells
+            staticCounters.timestamp = later.staticCounters.timestamp
         }
         rows += later.rows
         ranges += later.ranges
@@ -165,9 +165,9 @@ package struct PartitionUpdate: Sendable {
     }
 
     private func staticRow() throws(CQLError) -> [UInt8]? {
-        if !staticCounts.cells.isEmpty {
+        if !staticCounters.cells.isEmpty {
             return PartitionUpdate.body(
-                marker: nil, deletion: .none, staticCounts.cells, timestamp: staticCounts.timestamp)
+                marker: nil, deletion: .none, staticCounters.cells, timestamp: staticCounters.timestamp)
         }
         return statics.isEmpty ? nil : try PartitionUpdate.merged(statics[...])
     }

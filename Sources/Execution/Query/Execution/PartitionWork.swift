@@ -49,20 +49,20 @@ struct PartitionWork: Sendable {
     }
 
     /// Returns the statements' mutation, with a change image if the table needs one. Empty if they change nothing.
-    func encoded(after found: StoredPartition) throws -> [UInt8] {
-        let bytes: [UInt8] = try mutation ?? evaluated(after: dependsOnStoredRows ? found : StoredPartition())
+    func encoded(after stored: StoredPartition) throws -> [UInt8] {
+        let bytes: [UInt8] = try mutation ?? evaluated(after: dependsOnStoredRows ? stored : StoredPartition())
         // Without statements, no rows were read.
         guard table.hasChangeImages, !bytes.isEmpty, !steps.isEmpty else { return bytes }
         // Reads return more than the change feed shows, and the image counts toward the size of the write.
-        var image: StoredPartition = found
+        var image: StoredPartition = stored
         if !table.definition.isStaticCompact, steps.allSatisfy(\.plan.staticChanges.isEmpty) { image.staticRow = [] }
         if !steps.contains(where: \.plan.namesRows) { image.rows = [:] }
         return try image.attached(to: bytes)
     }
 
-    func evaluated(after found: StoredPartition) throws -> [UInt8] {
+    func evaluated(after stored: StoredPartition) throws -> [UInt8] {
         var update = PartitionUpdate(table: table, key: key)
-        var current: StoredPartition = found
+        var current: StoredPartition = stored
         let isReadByLaterSteps: Bool = steps.count > 1 && dependsOnStoredRows
         for step in steps {
             let now: Int64 = step.times.nowSeconds

@@ -26,7 +26,7 @@ final class PlacementCache {
             let set: ReplicaSet = whole.set
             let kept: [Int] = set.natural.indices.filter { positions >> $0 & 1 != 0 }
             let nodes: [NodeID] = kept.map { set.natural[$0] }
-            if let known = partialPlans[nodes] { return known }
+            if let cached = partialPlans[nodes] { return cached }
             let partial: ReplicaSet = ReplicaSet(
                 natural: nodes, pending: [], datacenters: kept.map { set.datacenter(at: $0) },
                 localDatacenter: set.local.datacenter, strategy: set.strategy, keyspace: set.keyspace)
@@ -39,7 +39,7 @@ final class PlacementCache {
     private let view: ClusterView
     private var version: UInt64 = 0
     private var last: Entry?
-    private var known: [ObjectIdentifier: Entry] = [:]
+    private var entries: [ObjectIdentifier: Entry] = [:]
 
     private static let entryLimit = 256
 
@@ -59,17 +59,17 @@ final class PlacementCache {
     }
 
     private func find(_ table: CompiledTable) throws(CQLError) -> Entry {
-        if version != view.version || known.count >= PlacementCache.entryLimit { removeAll() }
+        if version != view.version || entries.count >= PlacementCache.entryLimit { removeAll() }
         version = view.version
         let found: Entry
-        if let same = known[ObjectIdentifier(table)] {
-            found = same
+        if let cached = entries[ObjectIdentifier(table)] {
+            found = cached
         } else {
             do throws(ReplicationError) {
                 let keyspace: String = table.definition.keyspace
                 found = Entry(table, try view.topology.placement(forKeyspace: keyspace, replication: table.replication))
             } catch { throw .serverError(message: error.description) }
-            known[ObjectIdentifier(table)] = found
+            entries[ObjectIdentifier(table)] = found
         }
         last = found
         return found
@@ -78,24 +78,24 @@ final class PlacementCache {
     /// Clears the cache after a schema change, so that it does not retain dropped tables.
     func removeAll() {
         last = nil
-        known = [:]
+        entries = [:]
     }
 
     private static func merged(_ ranges: [PlacedRange]) -> [PlacedRange] {
         var merged: [PlacedRange] = []
         for placed in ranges {
-            guard let before = merged.last, isSame(before.replicas, placed.replicas) else {
+            guard let previous = merged.last, haveSameReadReplicas(previous.replicas, placed.replicas) else {
                 merged.append(placed)
                 continue
             }
             merged[merged.count - 1] = PlacedRange(
-                range: RingRange(after: before.range.start, through: placed.range.end), replicas: before.replicas)
+                range: RingRange(after: previous.range.start, through: placed.range.end), replicas: previous.replicas)
         }
         return merged
     }
 
     /// Returns whether the same nodes serve reads for both sets.
-    private static func isSame(_ one: ReplicaSet, _ other: ReplicaSet) -> Bool {
+    private static func haveSameReadReplicas(_ one: ReplicaSet, _ other: ReplicaSet) -> Bool {
         one === other || one.fingerprint == other.fingerprint && one.isHandedOver == other.isHandedOver
     }
 }

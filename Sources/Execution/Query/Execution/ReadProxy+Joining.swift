@@ -17,7 +17,7 @@ extension ReadProxy {
         var all: [PlacedRead] = []
         var remaining: ArraySlice<PlacedRead> = parts[...]
         while let first = remaining.first {
-            let (count, common): (Int, UInt64) = run(of: remaining, level)
+            let (count, common): (Int, UInt64) = joinablePrefix(of: remaining, level)
             let adjacent: ArraySlice<PlacedRead> = remaining.prefix(count)
             remaining = remaining.dropFirst(count)
             guard count > 1, let last = adjacent.last else {
@@ -33,7 +33,7 @@ extension ReadProxy {
     }
 
     /// Returns how many parts can be joined with the first, and a bit mask of their common replicas.
-    private func run(of parts: ArraySlice<PlacedRead>, _ level: Consistency) -> (count: Int, common: UInt64) {
+    private func joinablePrefix(of parts: ArraySlice<PlacedRead>, _ level: Consistency) -> (count: Int, common: UInt64) {
         guard let plan = parts.first?.plan, plan.set.isSettled else { return (1, 0) }
         let rule: ConsistencyRequirement = plan.readRule(level)
         var (count, common): (Int, UInt64) = (1, coordination.view.preferredReaders(of: plan))

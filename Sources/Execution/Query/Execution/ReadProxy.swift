@@ -51,14 +51,14 @@ final class ReadProxy: @unchecked Sendable {
             }
             return page
         }
-        let left: UInt32 = deadline.remainingMilliseconds(host.time)
-        guard left > 0 else {
+        let remainingMilliseconds: UInt32 = deadline.remainingMilliseconds(host.time)
+        guard remainingMilliseconds > 0 else {
             throw CQLError.readTimeout(
                 level, received: 0, required: plan.readRule(level).needed, isDataPresent: false)
         }
         do {
             return try await coordination.reads.page(
-                request, plan, level, table.readPolicy, timeoutMilliseconds: left, trace: trace)
+                request, plan, level, table.readPolicy, timeoutMilliseconds: remainingMilliseconds, trace: trace)
         } catch let failure as CoordinationFailure { throw coordination.view.cqlError(failure) }
     }
 
@@ -67,7 +67,7 @@ final class ReadProxy: @unchecked Sendable {
         _ table: CompiledTable, _ key: [UInt8], clustering: [[UInt8]], _ plan: ReplicaPlan, _ level: Consistency,
         _ deadline: Deadline, _ trace: RequestTrace?
     ) async throws -> StoredPartition {
-        var found = StoredPartition()
+        var stored = StoredPartition()
         var command: ReadCommand? = StoredPartition.command(key, clustering: clustering)
         let now: Int64 = host.time.wallSeconds
         while let remaining = command {
@@ -77,11 +77,11 @@ final class ReadProxy: @unchecked Sendable {
                 rowLimit: StoredPartition.rowLimit)
             let page: MergedPage = try await self.page(request, plan, level, table, deadline, trace)
             // The page is in memory, so the cursor never blocks.
-            _ = try found.consume(page.cursor(isReversed: false))
+            _ = try stored.consume(page.cursor(isReversed: false))
             command = page.covered.map { remaining.after($0) }
             if command?.slices.isEmpty == true { break }
         }
-        return found
+        return stored
     }
 
     /// Reads one page of a partition, including the effects of all earlier Paxos decisions.
@@ -141,11 +141,11 @@ final class ReadProxy: @unchecked Sendable {
         var search: IndexCommand = search
         search.deadlineNanoseconds = read.deadline.nanoseconds
         do {
-            let answer: IndexResponse = try await coordination.reads.searchIndex(
+            let response: IndexResponse = try await coordination.reads.searchIndex(
                 IndexSearchRequest(table: table.definition.id, command: search), replicas, context.consistency,
                 timeoutMilliseconds: remainingMilliseconds, trace: context.trace)
             if read.deadline.hasPassed(host.time) { throw timeout }
-            return answer
+            return response
         } catch let failure as CoordinationFailure { throw coordination.view.cqlError(failure) }
     }
 }

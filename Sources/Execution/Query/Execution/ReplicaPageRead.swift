@@ -97,12 +97,12 @@ final class ReplicaPageRead: @unchecked Sendable {
     private func consume(_ parts: ArraySlice<PlacedRead>) async throws -> Progress {
         let byteLimit: Int = ReadWindow.byteLimit(of: parts.count)
         run.beginCommand()
-        let passed: Int = run.tombstones.pageCount
+        let tombstoneCount: Int = run.tombstones.pageCount
         if parts.count == 1, let only = parts.first {
-            return try await consume(only) { try await self.firstPage(only, byteLimit, passed: passed) }
+            return try await consume(only) { try await self.firstPage(only, byteLimit, tombstoneCount: tombstoneCount) }
         }
         let targetRowCount: Int = run.rowCountToFetch
-        let sources: [PageSource] = start(parts, byteLimit, passed: passed)
+        let sources: [PageSource] = start(parts, byteLimit, tombstoneCount: tombstoneCount)
         for (offset, (part, source)) in zip(parts, sources).enumerated() {
             let progress: Progress = try await consume(part) {
                 do {
@@ -111,13 +111,13 @@ final class ReplicaPageRead: @unchecked Sendable {
                     where TombstoneReport.isCause(of: error) && self.run.rowCountToFetch < targetRowCount
                 {
                     // The tombstones may be beyond the rows that are still needed.
-                    return try await self.firstPage(part, byteLimit, passed: self.run.tombstones.pageCount)
+                    return try await self.firstPage(part, byteLimit, tombstoneCount: self.run.tombstones.pageCount)
                 } catch let failure as CQLError where ReplicaPageRead.mayBeCongestion(failure) {
                     // Wait for the other reads. Each reports its error when its part is consumed.
                     for other in sources { _ = try? await other.page() }
                     self.trace?.add("A concurrent read has failed: reading its partition or range alone")
                     do {
-                        return try await self.firstPage(part, byteLimit, passed: self.run.tombstones.pageCount)
+                        return try await self.firstPage(part, byteLimit, tombstoneCount: self.run.tombstones.pageCount)
                     } catch let retryError as CQLError where ReplicaPageRead.mayBeCongestion(retryError) { throw failure }
                 }
             }
@@ -131,7 +131,7 @@ final class ReplicaPageRead: @unchecked Sendable {
         return .needsMore
     }
 
-    private func start(_ parts: ArraySlice<PlacedRead>, _ byteLimit: Int, passed: Int) -> [PageSource] {
+    private func start(_ parts: ArraySlice<PlacedRead>, _ byteLimit: Int, tombstoneCount: Int) -> [PageSource] {
         var grouped: [PageSource?] = Array(repeating: nil, count: parts.count)
         let mayGroup: Bool = !level.isSerial && proxy.coordination.view.messages.formats >= .groupedReads
         for group in mayGroup ? RowLookups.groups(of: parts, in: table) : [] {
@@ -139,9 +139,9 @@ final class ReplicaPageRead: @unchecked Sendable {
                 [self] in
                 let sizing: PageSizing = PageSizing(
                     run.plan, perPartitionLimit: run.limits.perPartitionLimit, isRange: false)
-                let pages: [MergedPage?] = try await pages(of: group, byteLimit * group.members.count, passed: passed)
+                let pages: [MergedPage?] = try await pages(of: group, byteLimit * group.members.count, tombstoneCount: tombstoneCount)
                 return zip(group.members, pages).map { member, page in
-                    guard let page else { return start(parts[member.index], byteLimit, passed: passed) }
+                    guard let page else { return start(parts[member.index], byteLimit, tombstoneCount: tombstoneCount) }
                     return .found(SizedPage(merged: page, sizing: sizing))
                 }
             }
@@ -149,22 +149,22 @@ final class ReplicaPageRead: @unchecked Sendable {
                 grouped[member.index - parts.startIndex] = .group(work, index: index)
             }
         }
-        return zip(parts, grouped).map { $1 ?? start($0, byteLimit, passed: passed) }
+        return zip(parts, grouped).map { $1 ?? start($0, byteLimit, tombstoneCount: tombstoneCount) }
     }
 
-    private func start(_ part: PlacedRead, _ byteLimit: Int, passed: Int) -> PageSource {
+    private func start(_ part: PlacedRead, _ byteLimit: Int, tombstoneCount: Int) -> PageSource {
         .single(
             LoopWork("read from replicas", on: proxy.loop, of: proxy.host) { [self] in
-                try await firstPage(part, byteLimit, passed: passed)
+                try await firstPage(part, byteLimit, tombstoneCount: tombstoneCount)
             })
     }
 
     /// A nil element marks a partition that has to be read separately.
-    private func pages(of group: RowLookups, _ byteLimit: Int, passed: Int) async throws -> [MergedPage?] {
+    private func pages(of group: RowLookups, _ byteLimit: Int, tombstoneCount: Int) async throws -> [MergedPage?] {
         try read.cancellation?.check()
         let commands: [ReadCommand] = group.members.map(\.command)
         var request: PageRequest = table.pageRequest(commands[0], nowSeconds: run.now, rowLimit: Int(Int32.max))
-        (request.byteLimit, request.tombstoneLimit) = (byteLimit, run.replicaTombstoneLimit(after: passed))
+        (request.byteLimit, request.tombstoneLimit) = (byteLimit, run.replicaTombstoneLimit(after: tombstoneCount))
         request.further = Array(commands.dropFirst())
         do {
             return try await proxy.page(request, group.plan, level, table, read.deadline, trace).split(
@@ -183,23 +183,23 @@ final class ReplicaPageRead: @unchecked Sendable {
         }
     }
 
-    private func firstPage(_ part: PlacedRead, _ byteLimit: Int, passed: Int) async throws -> SizedPage {
+    private func firstPage(_ part: PlacedRead, _ byteLimit: Int, tombstoneCount: Int) async throws -> SizedPage {
         var isRange = true
         if case .one = part.command.partitions { isRange = false }
         let sizing = PageSizing(run.plan, perPartitionLimit: run.limits.perPartitionLimit, isRange: isRange)
-        return try await page(part, part.command, sizing, byteLimit, passed: passed)
+        return try await page(part, part.command, sizing, byteLimit, tombstoneCount: tombstoneCount)
     }
 
     /// Reads a page, and retries without the per-partition limit if that limit may have cut off needed rows.
     ///
-    /// - Parameter passed: the number of tombstones that already count against the limit.
+    /// - Parameter tombstoneCount: the number of tombstones that already count against the limit.
     private func page(
-        _ part: PlacedRead, _ command: ReadCommand, _ sizing: PageSizing, _ byteLimit: Int, passed: Int
+        _ part: PlacedRead, _ command: ReadCommand, _ sizing: PageSizing, _ byteLimit: Int, tombstoneCount: Int
     ) async throws -> SizedPage {
         var sizing: PageSizing = sizing
         if sizing.partitionRowLimit != nil {
             do {
-                let merged: MergedPage = try await fetch(part, command, sizing, byteLimit, passed: passed)
+                let merged: MergedPage = try await fetch(part, command, sizing, byteLimit, tombstoneCount: tombstoneCount)
                 if try hasOnlyLiveRows(merged) { return SizedPage(merged: merged, sizing: sizing) }
             } catch {
                 guard ReplicaPageRead.isCausedByLimit(error) else { throw error }
@@ -207,7 +207,7 @@ final class ReplicaPageRead: @unchecked Sendable {
             trace?.add("Reading again without a per-partition limit")
             sizing.disablePartitionLimit()
         }
-        return SizedPage(merged: try await fetch(part, command, sizing, byteLimit, passed: passed), sizing: sizing)
+        return SizedPage(merged: try await fetch(part, command, sizing, byteLimit, tombstoneCount: tombstoneCount), sizing: sizing)
     }
 
     /// Returns whether the per-partition limit may have caused the error. Replicas of release 1.4 fail such requests.
@@ -252,7 +252,7 @@ final class ReplicaPageRead: @unchecked Sendable {
     }
 
     private func fetch(
-        _ part: PlacedRead, _ command: ReadCommand, _ sizing: PageSizing, _ byteLimit: Int, passed: Int
+        _ part: PlacedRead, _ command: ReadCommand, _ sizing: PageSizing, _ byteLimit: Int, tombstoneCount: Int
     ) async throws -> MergedPage {
         var fullRowCommand: ReadCommand = command
         // With a column filter, replicas may stop at different SSTables, and their digests would differ.
@@ -261,7 +261,7 @@ final class ReplicaPageRead: @unchecked Sendable {
             table: table.definition.id, command: fullRowCommand, nowSeconds: run.now,
             graceStart: table.definition.options.graceStart(at: run.now),
             rowLimit: min(run.rowCountToFetch, sizing.rowLimit),
-            byteLimit: byteLimit, tombstoneLimit: run.replicaTombstoneLimit(after: passed))
+            byteLimit: byteLimit, tombstoneLimit: run.replicaTombstoneLimit(after: tombstoneCount))
         request.omitsDeadRows = !level.isSerial
         request.partitionRowLimit = sizing.partitionRowLimit
         let targetRowCount: Int = request.rowLimit
@@ -306,7 +306,7 @@ final class ReplicaPageRead: @unchecked Sendable {
                 var sizing: PageSizing = sized.sizing
                 sizing.record(rowCount: run.rowCount - earlierRowCount, skipsRest: run.canSkipRestOfPartition)
                 sized = try await self.page(
-                    part, command, sizing, ReadWindow.byteLimit(of: 1), passed: run.tombstones.pageCount)
+                    part, command, sizing, ReadWindow.byteLimit(of: 1), tombstoneCount: run.tombstones.pageCount)
             }
         } catch is PlacementMoved { return .needsReplanning([command]) }
     }

@@ -15,7 +15,7 @@ final class RowGroup {
     var order: [UInt8] = []
     private var functionValue: [UInt8]?
     /// The outputs with the values of the group's first row substituted. Empty until there is a row.
-    private var first: [CompiledSelector] = []
+    private var firstRowOutputs: [CompiledSelector] = []
     /// Nil while its user-defined aggregates are small.
     private var share: AggregateMemory.Share?
 
@@ -27,7 +27,7 @@ final class RowGroup {
     private func reset(_ bindings: Bindings) {
         states = plan.aggregates.map { $0.function.makeState(bindings) }
         isOpen = false
-        first = []
+        firstRowOutputs = []
         share = nil
     }
 
@@ -35,7 +35,7 @@ final class RowGroup {
     ///
     /// - Parameter functionValue: the value of the GROUP BY function, if there is one.
     func starts(key: [UInt8], clustering: [UInt8], functionValue: [UInt8]?) -> Bool {
-        if isOpen, key == self.key, clustering == self.clustering, isLast(functionValue) { return false }
+        if isOpen, key == self.key, clustering == self.clustering, matchesPreviousValue(functionValue) { return false }
         self.key = key
         self.clustering = clustering
         self.functionValue = functionValue
@@ -43,7 +43,7 @@ final class RowGroup {
     }
 
     /// Returns whether the GROUP BY function had this value for the previous row. Equal decimals can differ in bytes.
-    private func isLast(_ value: [UInt8]?) -> Bool {
+    private func matchesPreviousValue(_ value: [UInt8]?) -> Bool {
         if value == functionValue { return true }
         guard let value, let last = functionValue, case .call(let function, _)? = plan.grouping.function,
             function.returnType == .decimal
@@ -57,10 +57,10 @@ final class RowGroup {
             isOpen = true
             for output in plan.outputs {
                 if output.selector.containsAggregate {
-                    first.append(try SelectorEvaluation.fixed(output.selector, position, bindings, &budget))
+                    firstRowOutputs.append(try SelectorEvaluation.fixed(output.selector, position, bindings, &budget))
                 } else {
                     let value: [UInt8]? = try SelectorEvaluation.value(output.selector, position, bindings, [])
-                    first.append(.term(.constant(try budget.keep(value))))
+                    firstRowOutputs.append(.term(.constant(try budget.keep(value))))
                 }
             }
         }
@@ -93,7 +93,7 @@ final class RowGroup {
 
     /// Merges the state of a group that aggregated later rows.
     func merge(_ later: RowGroup) throws(CQLError) {
-        if !isOpen { (isOpen, first) = (true, later.first) }
+        if !isOpen { (isOpen, firstRowOutputs) = (true, later.firstRowOutputs) }
         for (state, other) in zip(states, later.states) { try (state as? any MergeableAggregateState)?.merge(other) }
     }
 
@@ -107,12 +107,12 @@ final class RowGroup {
         var values: [[UInt8]?] = []
         var budget: ValueBudget = ValueBudget()
         for (index, output) in plan.outputs.enumerated() {
-            if first.isEmpty, !output.selector.containsAggregate, !output.selector.columns.isEmpty {
+            if firstRowOutputs.isEmpty, !output.selector.containsAggregate, !output.selector.columns.isEmpty {
                 // Without a row the columns are null. An expression that fails on nulls is null too.
                 values.append(try? SelectorEvaluation.value(output.selector, bindings, aggregates: results))
                 try bindings.meter.add(0)  // too much work is still an error
             } else {
-                let selector: CompiledSelector = first.isEmpty ? output.selector : first[index]
+                let selector: CompiledSelector = firstRowOutputs.isEmpty ? output.selector : firstRowOutputs[index]
                 values.append(try budget.keep(SelectorEvaluation.value(selector, bindings, aggregates: results)))
             }
         }

@@ -7,7 +7,7 @@ import Storage
 /// Hot: runs once per returned row. It retains nothing and allocates nothing.
 final class RowProjection {
     private struct Output {
-        enum Source { case cell, wholeKey, loneClustering, partOfKey }
+        enum Source { case cell, wholeKey, loneClustering, keyComponent }
 
         let source: Source
         let column: UInt16
@@ -15,11 +15,11 @@ final class RowProjection {
         let isDescending: Bool
     }
 
-    /// The location of a column's value. Valid only if `stamp` is that of the current row.
+    /// The location of a column's value. Valid only if `generation` is that of the current row.
     private struct Value {
         var start: UnsafeRawPointer
         var byteCount = 0
-        var stamp = 0
+        var generation = 0
     }
 
     private let columns: [CompiledColumn]
@@ -27,10 +27,10 @@ final class RowProjection {
     private let outputs: UnsafeMutableBufferPointer<Output>
     /// Indexed by column ID.
     private let values: UnsafeMutableBufferPointer<Value>
-    /// The expected header of each selected cell, little-endian, followed by `endOfHeads`, which matches no cell.
-    private let heads: UnsafeMutablePointer<UInt64>
-    private static var endOfHeads: UInt64 { .max }
-    private var stamp = 0
+    /// The expected header of each selected cell, little-endian, followed by `endOfHeaders`, which matches no cell.
+    private let cellHeaders: UnsafeMutablePointer<UInt64>
+    private static var endOfHeaders: UInt64 { .max }
+    private var generation = 0
     /// The number of leading key columns, if they are followed by all regular columns in storage order.
     private let leadingKeyCount: Int?
 
@@ -49,17 +49,17 @@ final class RowProjection {
         self.outputs = .allocate(capacity: columns.count)
         self.values = .allocate(capacity: Int(ids.max() ?? 0) + 1)
         values.initialize(repeating: Value(start: ("nowhere" as StaticString).utf8Start))
-        self.heads = .allocate(capacity: ids.count + 1)
-        unsafe heads.initialize(
-            from: ids.map { UInt64($0.byteSwapped) } + [RowProjection.endOfHeads], count: ids.count + 1)
+        self.cellHeaders = .allocate(capacity: ids.count + 1)
+        unsafe cellHeaders.initialize(
+            from: ids.map { UInt64($0.byteSwapped) } + [RowProjection.endOfHeaders], count: ids.count + 1)
         let keyCount: Int = columns.prefix(while: \.isPrimaryKey).count
         let isWhole: Bool = keyCount + ids.count == columns.count && ids.count == table.regulars.count
         self.leadingKeyCount = isWhole && !ids.isEmpty && ids == ids.sorted() ? keyCount : nil
         for (index, column) in columns.enumerated() {
             let source: Output.Source =
                 switch column.kind {
-                case .partitionKey: table.partitionKey.count == 1 ? .wholeKey : .partOfKey
-                case .clustering: table.clustering.count == 1 ? .loneClustering : .partOfKey
+                case .partitionKey: table.partitionKey.count == 1 ? .wholeKey : .keyComponent
+                case .clustering: table.clustering.count == 1 ? .loneClustering : .keyComponent
                 case .regular, .static: .cell
                 }
             outputs[index] = Output(
@@ -71,7 +71,7 @@ final class RowProjection {
     deinit {
         outputs.deallocate()
         values.deallocate()
-        heads.deallocate()
+        cellHeaders.deallocate()
     }
 
     /// Appends as many leading rows as possible and returns their number.
@@ -122,7 +122,7 @@ final class RowProjection {
                 ComparableDecoder.decodeLone(
                     row.clustering, kind: first.kind, descending: first.isDescending, into: room)
             }
-        case .wholeKey, .partOfKey: return 0
+        case .wholeKey, .keyComponent: return 0
         }
     }
 
@@ -151,13 +151,13 @@ final class RowProjection {
         let spare: Int = 20 &+ cellCount &* RowProjection.maximumCellByteCount
         var room: ReservedBytes = writer.room(for: spare)
         let end: UnsafeMutableRawPointer = unsafe room.place + (writer.capacityByteCount &- writer.count &- spare)
-        let heads = UnsafePointer<UInt64>(self.heads)
+        let cellHeaders = UnsafePointer<UInt64>(self.cellHeaders)
         guard let first = rows.baseAddress else { return 0 }
         var row: UnsafePointer<RowBatch.Row> = first
         while unsafe row < first + rows.count,
             unsafe room.place + row.pointee.keyByteCount + row.pointee.bodyByteCount <= end,
             let keyed = unsafe putKey(row.pointee, room),
-            let filled = unsafe RowProjection.copyCells(cellCount, of: row, heads, keyed)
+            let filled = unsafe RowProjection.copyCells(cellCount, of: row, cellHeaders, keyed)
         {
             room = filled
             unsafe row += 1
@@ -174,13 +174,13 @@ final class RowProjection {
         if let leadingKeyCount, let cells = body.baseAddress, RowProjection.mayBeCopied(cells, body.count) {
             let start: Int = writer.count
             for index in 0..<leadingKeyCount { try writeKey(index, key, clustering, &writer) }
-            if let filled = RowProjection.copyCells(cells, body.count, heads, writer.room(for: body.count)) {
+            if let filled = RowProjection.copyCells(cells, body.count, cellHeaders, writer.room(for: body.count)) {
                 writer.take(filled)
                 return true
             }
             writer.truncate(to: start)
         }
-        return try pickCells(key, clustering, body, &writer)
+        return try writeSelectedCells(key, clustering, body, &writer)
     }
 
     /// Guesses from the first cell whether all cells are short.
@@ -195,10 +195,10 @@ final class RowProjection {
     /// - Returns: the remaining space, or nil unless the row has exactly the expected cells and all are short.
     @inline(__always)
     private static func copyCells(
-        _ body: UnsafeRawPointer, _ byteCount: Int, _ heads: UnsafePointer<UInt64>, _ room: ReservedBytes
+        _ body: UnsafeRawPointer, _ byteCount: Int, _ cellHeaders: UnsafePointer<UInt64>, _ room: ReservedBytes
     ) -> ReservedBytes? {
         guard mayBeCopied(body, byteCount) else { return nil }
-        var (cell, room, expected) = (room.place, room, heads)
+        var (cell, room, expected) = (room.place, room, cellHeaders)
         room.put(unsafe body + 9, count: byteCount &- 9)
         let last: UnsafeMutableRawPointer = unsafe room.place - 4
         repeat {
@@ -210,7 +210,7 @@ final class RowProjection {
             unsafe cell += 4 &+ Int(rest >> 24)
             unsafe expected += 1
         } while unsafe cell <= last
-        guard unsafe cell == room.place, unsafe expected.pointee == endOfHeads else { return nil }
+        guard unsafe cell == room.place, unsafe expected.pointee == endOfHeaders else { return nil }
         return room
     }
 
@@ -221,40 +221,40 @@ final class RowProjection {
     /// `room` must have `maximumCellByteCount` spare bytes per cell.
     @inline(__always)
     private static func copyCells(
-        _ count: Int, of row: UnsafePointer<RowBatch.Row>, _ heads: UnsafePointer<UInt64>, _ room: ReservedBytes
+        _ count: Int, of row: UnsafePointer<RowBatch.Row>, _ cellHeaders: UnsafePointer<UInt64>, _ room: ReservedBytes
     ) -> ReservedBytes? {
         let (body, byteCount): (UnsafeRawPointer, Int) = unsafe (row.pointee.bodyStart, row.pointee.bodyByteCount &- 9)
         guard UInt(bitPattern: byteCount) <= UInt(bitPattern: count &* (4 + 0x7F)),
             unsafe body.load(as: UInt8.self) <= RowFlags.marker.rawValue
         else { return nil }
-        var (cell, room, seen) = (room.place, room, UInt32(0))
+        var (cell, room, combinedBits) = (room.place, room, UInt32(0))
         room.put(unsafe body + 9, count: byteCount)
         for index in 0..<count {
-            let head = UInt32(littleEndian: unsafe cell.loadUnaligned(as: UInt32.self))
-            let rest: UInt32 = head ^ UInt32(truncatingIfNeeded: unsafe heads[index])
+            let header = UInt32(littleEndian: unsafe cell.loadUnaligned(as: UInt32.self))
+            let rest: UInt32 = header ^ UInt32(truncatingIfNeeded: unsafe cellHeaders[index])
             unsafe cell.storeBytes(of: rest.littleEndian, as: UInt32.self)
-            seen |= rest
+            combinedBits |= rest
             unsafe cell += 4 &+ Int(rest >> 24)
         }
-        guard unsafe cell == room.place, seen & ~0x7F00_0000 == 0 else { return nil }
+        guard unsafe cell == room.place, combinedBits & ~0x7F00_0000 == 0 else { return nil }
         return room
     }
 
     @inline(never)
-    private func pickCells(
+    private func writeSelectedCells(
         _ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer, _ body: UnsafeRawBufferPointer,
         _ writer: inout ByteWriter
     ) throws(DecodingError) -> Bool {
         guard var row = UniformRow(body) else { return false }
-        stamp &+= 1
-        let (values, stamp): (UnsafeMutableBufferPointer<Value>, Int) = (values, stamp)
+        generation &+= 1
+        let (values, generation): (UnsafeMutableBufferPointer<Value>, Int) = (values, generation)
         while row.next() {
             guard row.column < values.count else { continue }
-            values[row.column] = Value(start: row.value, byteCount: row.valueByteCount, stamp: stamp)
+            values[row.column] = Value(start: row.value, byteCount: row.valueByteCount, generation: generation)
         }
         // Without a row marker, all its cells may belong to dropped columns.
         guard row.isAtEnd,
-            row.hasMarker || outputs.contains(where: { $0.source == .cell && values[Int($0.column)].stamp == stamp })
+            row.hasMarker || outputs.contains(where: { $0.source == .cell && values[Int($0.column)].generation == generation })
         else { return false }
         for index in outputs.indices {
             guard outputs[index].source == .cell else {
@@ -263,8 +263,8 @@ final class RowProjection {
             }
             let value: Value = values[Int(outputs[index].column)]
             var room: ReservedBytes = writer.room(for: 4 &+ value.byteCount)
-            room.put(Int32(truncatingIfNeeded: value.stamp == stamp ? value.byteCount : -1))
-            if value.stamp == stamp { room.put(value.start, count: value.byteCount) }
+            room.put(Int32(truncatingIfNeeded: value.generation == generation ? value.byteCount : -1))
+            if value.generation == generation { room.put(value.start, count: value.byteCount) }
             writer.take(room)
         }
         return true
@@ -285,16 +285,16 @@ final class RowProjection {
         {
             writer.take(filled)
         } else {
-            try writePart(index, key, clustering, &writer)
+            try writeKeyComponent(index, key, clustering, &writer)
         }
     }
 
     @inline(never)
-    private func writePart(
+    private func writeKeyComponent(
         _ index: Int, _ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer, _ writer: inout ByteWriter
     ) throws(DecodingError) {
         // Adjacent key columns share one decoding.
-        if index == 0 || outputs[index &- 1].source != .partOfKey { position.enterKeys(key, clustering) }
+        if index == 0 || outputs[index &- 1].source != .keyComponent { position.enterKeys(key, clustering) }
         try position.write(columns[index], to: &writer)
     }
 }

@@ -45,7 +45,7 @@ public final class RowSlots {
     /// The keys as they were written, by cell path in the hidden column.
     private var written: [[UInt8]: [UInt8]] = [:]
     /// The columns whose sets and maps an earlier release stored unsorted, as clients sent them.
-    private let unordered: [Int]
+    private let unorderedSlots: [Int]
     /// Whether a column was dropped and added again, so that cells may predate the drop.
     private let hasReaddedColumns: Bool
     private let visibility: ViewVisibility?
@@ -60,10 +60,10 @@ public final class RowSlots {
         self.slotByID = slotByID
         self.values = Array(repeating: .none, count: columns.count)
         self.keepsWritten = keepsWritten
-        self.unordered = columns.indices.filter { columns[$0].mayBeUnordered }
+        self.unorderedSlots = columns.indices.filter { columns[$0].mayBeUnordered }
         self.hasReaddedColumns = columns.contains { $0.droppedAt != .min }
         self.visibility = visibility
-        self.needsSecondPass = visibility != nil || !unordered.isEmpty
+        self.needsSecondPass = visibility != nil || !unorderedSlots.isEmpty
     }
 
     public func clear() {
@@ -100,13 +100,13 @@ public final class RowSlots {
                 values[slot] = SlotValue(
                     offset: cell.valueOffset, byteCount: cell.valueByteCount, isAssembled: false,
                     timestamp: cell.timestamp, expires: cell.isExpiring ? cell.seconds : .max)
-                if cell.flags.contains(.counter) { try openCounter(cell, slot, span) }
+                if cell.flags.contains(.counter) { try sumCounter(cell, slot, span) }
             }
         }
         closeMultiCell()
         guard needsSecondPass else { return }
         if let visibility { isLive = try visibility.isVisible(span, isLive: isLive, now: now) }
-        for slot in unordered where values[slot].hasValue { normalize(slot) }
+        for slot in unorderedSlots where values[slot].hasValue { normalize(slot) }
     }
 
     /// The time, in seconds, before which tombstones are past `gc_grace_seconds`.
@@ -128,14 +128,14 @@ public final class RowSlots {
         guard let base = bytes.baseAddress else { return start }
         let end: Int = bytes.count
         var offset: Int = start
-        var hasAny = false
+        var hasLiveCell = false
         slotByID.withUnsafeBufferPointer { slotByID in
             values.withUnsafeMutableBufferPointer { values in
                 while end &- offset >= 4 {
-                    let head = UInt32(bigEndian: unsafe base.loadUnaligned(fromByteOffset: offset, as: UInt32.self))
+                    let header = UInt32(bigEndian: unsafe base.loadUnaligned(fromByteOffset: offset, as: UInt32.self))
                     // The column ID, no flags, and a length of one or two bytes.
-                    guard head & 0xFF00 == 0 else { return }
-                    var length = Int(head & 0xFF)
+                    guard header & 0xFF00 == 0 else { return }
+                    var length = Int(header & 0xFF)
                     var valueOffset: Int = offset &+ 4
                     if length >= 0x80 {
                         guard length < 0xC0, valueOffset < end else { return }
@@ -144,9 +144,9 @@ public final class RowSlots {
                         valueOffset &+= 1
                     }
                     guard end &- valueOffset >= length else { return }
-                    let column = Int(head >> 16)
+                    let column = Int(header >> 16)
                     if column < slotByID.count, slotByID[column] >= 0 {
-                        hasAny = true
+                        hasLiveCell = true
                         values[slotByID[column]] = SlotValue(
                             offset: valueOffset, byteCount: length, isAssembled: false, timestamp: timestamp,
                             expires: .max)
@@ -155,7 +155,7 @@ public final class RowSlots {
                 }
             }
         }
-        if hasAny { isLive = true }
+        if hasLiveCell { isLive = true }
         return offset
     }
 
@@ -221,7 +221,7 @@ public final class RowSlots {
     // MARK: Multi-cell columns
 
     /// A counter cell holds every node's contribution. Clients see the sum.
-    private func openCounter(_ cell: Cell, _ slot: Int, _ span: RawSpan) throws(DecodingError) {
+    private func sumCounter(_ cell: Cell, _ slot: Int, _ span: RawSpan) throws(DecodingError) {
         closeMultiCell()
         let context = span.extracting(cell.valueOffset..<(cell.valueOffset + cell.valueByteCount))
         let start: Int = assembled.count

@@ -17,7 +17,7 @@ final class ScanAhead: @unchecked Sendable {
     /// The scans by shard. A scan returns nil if its shard has more rows than the page can use.
     private var parts: [Int: LoopWork<SelectRun?, any Error>] = [:]
     /// The first shard whose scan has not started.
-    private var next = 0
+    private var nextShard = 0
     private let isCancelled = Atomic(false)
 
     init(_ read: SelectRead, _ command: ReadCommand, _ group: ShardGroup, _ trace: RequestTrace?) {
@@ -31,25 +31,25 @@ final class ScanAhead: @unchecked Sendable {
     func startShards(from shard: Int) {
         let (run, first): (SelectRun, Token) = (read.run, command.partitions.start.token)
         let last: Int = command.partitions.shards(group.slices).upperBound
-        next = max(next, shard + 1)
-        guard next <= last else { return }
+        nextShard = max(nextShard, shard + 1)
+        guard nextShard <= last else { return }
         let forecast = ScanForecast(
             covered: first...max(first, group.slices.tokens(of: shard).lowerBound, run.reachedToken),
             rowCount: run.rowCount, byteCount: run.rows.count, missingRowCount: run.missingRowCount)
-        while next <= last,
+        while nextShard <= last,
             forecast.includesAll(
-                of: group.slices.tokens(of: next).clamped(to: first...command.partitions.end.token),
+                of: group.slices.tokens(of: nextShard).clamped(to: first...command.partitions.end.token),
                 byteLimit: SelectRun.partByteCount)
         {
-            trace?.add("Scanning shard \(next) concurrently")
+            trace?.add("Scanning shard \(nextShard) concurrently")
             let part: SelectRun = run.makePart()
-            parts[next] = group.start(on: next) { [self] executor in
+            parts[nextShard] = group.start(on: nextShard) { [self] executor in
                 let isCut: Bool = try await executor.reader.fill(part, of: read, command, trace) {
                     if isCancelled.load(ordering: .relaxed) { throw CancellationError() }
                 }
                 return isCut || part.isDone ? nil : part
             }
-            next += 1
+            nextShard += 1
         }
     }
 

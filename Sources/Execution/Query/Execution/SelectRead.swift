@@ -35,17 +35,17 @@ final class SelectRead: @unchecked Sendable {
         return []
     }
 
-    /// - Parameter byText: for the vector-ranked read of a hybrid search, its text-ranked counterpart.
+    /// - Parameter textRead: for the vector-ranked read of a hybrid search, its text-ranked counterpart.
     init(
         _ plan: SelectPlan, _ bindings: Bindings, _ context: RequestContext, tombstones: TombstoneLimit,
-        _ timeouts: RequestTimeouts, _ host: Host, besides byText: SelectRead? = nil
+        _ timeouts: RequestTimeouts, _ host: Host, besides textRead: SelectRead? = nil
     ) throws {
         self.plan = plan
         self.consistency = context.consistency
         self.host = host
         self.cancellation = context.cancellation
         self.deadline =
-            byText?.deadline
+            textRead?.deadline
             ?? Deadline(
                 plan.restrictions.namesPartitions ? timeouts.read : timeouts.range, requested: context.timeout,
                 host.time)
@@ -59,11 +59,11 @@ final class SelectRead: @unchecked Sendable {
         }
         try SelectRead.checkSorting(plan, limit: limit, pageSize: context.pageSize)
         var bindings: Bindings = bindings
-        if plan.bm25Ordering != nil || !plan.textCalls.isEmpty, byText == nil {
+        if plan.bm25Ordering != nil || !plan.textCalls.isEmpty, textRead == nil {
             bindings.texts = try TextSearchState(plan, bindings)
         }
         var ranking: RowRanking? = try plan.annOrdering.map { .nearest(try $0.vector(bindings), $0.index.column) }
-        if byText == nil, let scorer = bindings.texts?.ranking { ranking = .best(scorer) }
+        if textRead == nil, let scorer = bindings.texts?.ranking { ranking = .best(scorer) }
         self.resultLimit = limit
         self.run = SelectRun(
             plan: plan, bindings: bindings, ranking: ranking,
@@ -172,11 +172,11 @@ final class SelectRead: @unchecked Sendable {
 
     /// Returns the part of the slices that follows the row at `mark`.
     private func rest(of slices: [ClusteringSlice], after mark: [UInt8]) -> [ClusteringSlice] {
-        let left =
+        let unread =
             plan.isReversed
             ? ClusteringSlice(start: [], end: mark)
             : ClusteringSlice(start: mark + [0], end: ClusteringBound.afterEverything)
-        return Restrictions.intersection(slices, [left])
+        return Restrictions.intersection(slices, [unread])
     }
 
     /// Replaces the commands to read, and keeps the rows collected so far.
@@ -250,9 +250,9 @@ final class SelectRead: @unchecked Sendable {
                 await Task.yield()
             case .blocked:
                 try beforeWaiting()
-                let lent = LentCursor(cursor: cursor)
+                let borrowed = BorrowedCursor(cursor: cursor)
                 let loaded: Bool? = try await host.within(deadline.remaining(host.time), on: loop, "read") {
-                    try await lent.cursor.load()
+                    try await borrowed.cursor.load()
                     return true
                 }
                 if loaded == nil || deadline.hasPassed(host.time) { throw timeout }
@@ -275,7 +275,7 @@ final class SelectRead: @unchecked Sendable {
     }
 
     /// `Sendable` is unchecked because the cursor stays on its event loop, and its owner does not use it meanwhile.
-    private struct LentCursor: @unchecked Sendable {
+    private struct BorrowedCursor: @unchecked Sendable {
         let cursor: ReadCursor
     }
 

@@ -78,9 +78,9 @@ extension SelectRun {
 
     /// Reserves capacity for the rest of a long page, to avoid copying it repeatedly.
     private func reserve(rowCount count: Int) {
-        guard rowCount >= 64, case let each = rows.count / rowCount, rows.capacityByteCount - rows.count < count * each
+        guard rowCount >= 64, case let rowByteCount = rows.count / rowCount, rows.capacityByteCount - rows.count < count * rowByteCount
         else { return }
-        rows.reserve(min(min(missingRowCount, 1 << 20) * (each + each / 16 + 1), 2 << 20))
+        rows.reserve(min(min(missingRowCount, 1 << 20) * (rowByteCount + rowByteCount / 16 + 1), 2 << 20))
     }
 }
 

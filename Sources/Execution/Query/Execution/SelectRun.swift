@@ -92,8 +92,8 @@ package final class SelectRun: @unchecked Sendable {
 
     /// Releases the memory that large rows needed, in a run that is kept for reuse.
     func releaseRowMemory() {
-        let nothing = UnsafeRawBufferPointer(start: nil, count: 0)
-        held.hold(key: nothing, staticRow: nothing)
+        let empty = UnsafeRawBufferPointer(start: nil, count: 0)
+        held.hold(key: empty, staticRow: empty)
         position.statics.clear()
         rangesAhead = []
         position.leaveRow()
@@ -163,8 +163,8 @@ package final class SelectRun: @unchecked Sendable {
     }
 
     /// Returns how many tombstones a replica may scan for `rowCountToFetch` rows, or nil for no limit.
-    func replicaTombstoneLimit(after passed: Int) -> Int? {
-        tombstones.replicaLimit(tombstoneLimit, rowCount: rowCountToFetch, after: passed)
+    func replicaTombstoneLimit(after scannedCount: Int) -> Int? {
+        tombstones.replicaLimit(tombstoneLimit, rowCount: rowCountToFetch, after: scannedCount)
     }
 
     var isFull: Bool { limits.isFull(byteCount: rows.count) }
@@ -275,12 +275,12 @@ package final class SelectRun: @unchecked Sendable {
 
     private func matchesFilters() throws -> Bool {
         var words: AnalyzedFilter.RowWords = []
-        for (place, filter) in plan.restrictions.filters.enumerated() {
+        for (index, filter) in plan.restrictions.filters.enumerated() {
             let value: [UInt8]? = try position.array(filter.column, bindings.meter)
-            if let value, let analyzed = filters.analyzed(at: place) {
+            if let value, let analyzed = filters.analyzed(at: index) {
                 analysisStepCount &+= value.count >> 7
                 guard try analyzed.matches(value, &words) else { return false }
-            } else if let value, let membership = filters.membership(at: place) {
+            } else if let value, let membership = filters.membership(at: index) {
                 guard membership.matches(value) else { return false }
             } else {
                 guard try filter.matches(value, bindings) else { return false }
@@ -291,7 +291,7 @@ package final class SelectRun: @unchecked Sendable {
 
     // MARK: Output
 
-    private func mark() {
+    private func recordLastPosition() {
         // With DISTINCT, a partition is one row, so the next page starts at the next partition.
         let isInside: Bool = position.hasRow && !plan.isDistinct
         last.set(position.key, isInside ? position.clustering : UnsafeRawBufferPointer(start: nil, count: 0))
@@ -328,7 +328,7 @@ package final class SelectRun: @unchecked Sendable {
         if let rank { return try bufferForSorting(from: start, order: rank) }
         if plan.sortsRows { return try bufferForSorting(from: start, order: rowOrder()) }
         try countRow()
-        mark()
+        recordLastPosition()
     }
 
     /// Moves the row that was just written from the result to the sort buffer.
@@ -382,7 +382,7 @@ package final class SelectRun: @unchecked Sendable {
     private func add(to group: RowGroup) throws {
         if plan.sortsRows, !group.isOpen { group.order = try rowOrder() }
         try group.add(position, bindings)
-        mark()
+        recordLastPosition()
     }
 
     private func emitGroup(_ group: RowGroup) throws {

@@ -158,7 +158,7 @@ public final class ShardExecutor: @unchecked Sendable {
             try plan.check(BackupAuthorizer(context.login?.principal))
             return try await node.runBackup.value(plan, context)
         case .nothing: return .void
-        case .unavailable(_, let refusal): throw refusal
+        case .unavailable(_, let error): throw error
         case .describe(let describe):
             var describeContext: RequestContext = context
             describeContext.keyspace = keyspace

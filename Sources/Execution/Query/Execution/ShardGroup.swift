@@ -14,7 +14,7 @@ public final class ShardGroup: @unchecked Sendable {
     public private(set) var executors: [ShardExecutor] = []
     package let slices: ShardSlices
     package let coordination: NodeCoordination
-    private let heldTraceProbability = Mutex(0.0)
+    private let storedTraceProbability = Mutex(0.0)
 
     package init(
         engine: StorageEngine, host: Host, node: NodeContext, catalog: Catalog, coordination: NodeCoordination,
@@ -34,11 +34,11 @@ public final class ShardGroup: @unchecked Sendable {
 
     /// The probability, from 0 to 1, of tracing a request whose client did not ask for it (`settraceprobability`).
     package var traceProbability: Double {
-        get { heldTraceProbability.withLock { $0 } }
+        get { storedTraceProbability.withLock { $0 } }
         set {
-            let chance: Double = newValue > 0 ? min(newValue, 1) : 0
-            heldTraceProbability.withLock { $0 = chance }
-            let threshold: UInt64 = chance < 1 ? UInt64(chance * 0x1p64) : .max
+            let probability: Double = newValue > 0 ? min(newValue, 1) : 0
+            storedTraceProbability.withLock { $0 = probability }
+            let threshold: UInt64 = probability < 1 ? UInt64(probability * 0x1p64) : .max
             for executor in executors { executor.loop.execute { executor.traceThreshold = threshold } }
         }
     }

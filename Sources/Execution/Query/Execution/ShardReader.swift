@@ -95,10 +95,10 @@ final class ShardReader: @unchecked Sendable {
 
     /// Returns whether cleanup may have deleted local rows that a read had yet to reach. Remote replicas reject a
     /// request planned with an outdated placement, but local reads have no such check.
-    private func hasLostRanges(of table: CompiledTable, since before: Placement) -> Bool {
-        guard let now = try? proxy.placements.entry(of: table).placement, now !== before else { return false }
+    private func hasLostRanges(of table: CompiledTable, since previous: Placement) -> Bool {
+        guard let current = try? proxy.placements.entry(of: table).placement, current !== previous else { return false }
         let local: NodeID = coordination.view.local
-        return !TokenRanges(before.ranges(of: local)).subtracting(TokenRanges(now.ranges(of: local))).isEmpty
+        return !TokenRanges(previous.ranges(of: local)).subtracting(TokenRanges(current.ranges(of: local))).isEmpty
     }
 
     private func execute(
@@ -226,13 +226,13 @@ final class ShardReader: @unchecked Sendable {
             byShard[read.commands[commandIndex].partitions.shards(group.slices).lowerBound].append(commandIndex)
         }
         var parts: [PartitionPart] = []
-        for found in try await group.run(
+        for shardResults in try await group.run(
             byShard, from: index,
             { executor, commandIndexes in
                 try await executor.reader.readParts(read, plan, commandIndexes, trace)
             })
         {
-            parts += found
+            parts += shardResults
         }
         parts.sort { $0.commandIndex < $1.commandIndex }
         for part in parts {
@@ -253,10 +253,10 @@ final class ShardReader: @unchecked Sendable {
     {
         let shards: ClosedRange<Int> = read.commands[commandIndex].partitions.shards(group.slices)
         trace?.add("Aggregating on \(shards.count) shards at once")
-        let found: [(shard: Int, parts: [PartitionPart])] = try await group.run(
+        let shardResults: [(shard: Int, parts: [PartitionPart])] = try await group.run(
             group.executors.indices.map { shards.contains($0) ? [commandIndex] : [] }, from: index
         ) { executor, commandIndexes in (executor.index, try await executor.reader.readParts(read, plan, commandIndexes, trace)) }
-        for part in found.sorted(by: { $0.shard < $1.shard }).flatMap(\.parts) {
+        for part in shardResults.sorted(by: { $0.shard < $1.shard }).flatMap(\.parts) {
             try read.run.mergeAggregates(part.run)
         }
     }

@@ -7,7 +7,7 @@ import Primitives
 import Storage
 
 /// The serial and commit consistency levels of a lightweight transaction.
-struct DecisionLevels: Sendable {
+struct PaxosOptions: Sendable {
     let serial: Consistency
     let commit: Consistency
     /// The epoch of the schema that the transaction was planned against.
@@ -27,54 +27,54 @@ extension ShardWriter {
         guard let first = workItems.first, workItems.count == 1 else {
             throw CQLError.invalid(message: "Batch with conditions cannot span multiple partitions")
         }
-        let levels: DecisionLevels = try decisionLevels(context)
+        let options: PaxosOptions = try paxosOptions(context)
         try ConditionDecision.check(first)
-        return QueryResult(.rows(try await decide(try context.visible(first), isBatch: isBatch, levels, context.trace)))
+        return QueryResult(.rows(try await decide(try context.visible(first), isBatch: isBatch, options, context.trace)))
     }
 
-    func decisionLevels(_ context: RequestContext) throws(CQLError) -> DecisionLevels {
+    func paxosOptions(_ context: RequestContext) throws(CQLError) -> PaxosOptions {
         guard context.serialConsistency.isSerial else {
             throw .invalid(message: "Invalid consistency for conditional update. Must be one of SERIAL or LOCAL_SERIAL")
         }
-        return DecisionLevels(
+        return PaxosOptions(
             serial: context.serialConsistency, commit: context.consistency,
             schemaEpoch: context.schemaEpoch ?? configuration.catalog.epoch, timeout: context.timeout)
     }
 
-    func decide(_ work: PartitionWork, isBatch: Bool, _ levels: DecisionLevels, _ trace: RequestTrace?) async throws
+    func decide(_ work: PartitionWork, isBatch: Bool, _ options: PaxosOptions, _ trace: RequestTrace?) async throws
         -> QueryRows
     {
         trace?.add("Determining Paxos participants")
         let shard: Int = group.slices.shard(of: work.token)
-        if shard == index { return try await decideOnShard(work, isBatch: isBatch, levels, trace) }
+        if shard == index { return try await decideOnShard(work, isBatch: isBatch, options, trace) }
         return try await group.run(on: shard) { executor in
-            try await executor.writer.decideOnShard(work, isBatch: isBatch, levels, trace)
+            try await executor.writer.decideOnShard(work, isBatch: isBatch, options, trace)
         }
     }
 
     /// Evaluates the conditions and writes if all hold, serialized with the partition's other lightweight transactions.
     /// Runs on the partition's shard.
     private func decideOnShard(
-        _ work: PartitionWork, isBatch: Bool, _ levels: DecisionLevels, _ trace: RequestTrace?
+        _ work: PartitionWork, isBatch: Bool, _ options: PaxosOptions, _ trace: RequestTrace?
     ) async throws -> QueryRows {
         let id: UUID = work.table.definition.id
         guard store.table(id) != nil else {
             throw CQLError.invalid(message: "table \(work.table.name) does not exist")
         }
-        let afterRanges: Int64 = try await timestampAfterRangeTombstones(work, levels, trace)
+        let minimumTimestamp: Int64 = try await timestampAfterDeletedRows(work, options, trace)
         let now: Int64 = host.time.wallSeconds
         let keys: [[UInt8]] = try work.clusteringKeys()
         // If only static columns matter, the result shows the partition's first row.
-        let wantsFirst: Bool = keys.isEmpty && !work.table.clustering.isEmpty
+        let readsFirstRow: Bool = keys.isEmpty && !work.table.clustering.isEmpty
         let read = PageRequest(
             table: id,
-            command: wantsFirst ? StoredPartition.first(work.key) : StoredPartition.command(work.key, clustering: keys),
+            command: readsFirstRow ? StoredPartition.first(work.key) : StoredPartition.command(work.key, clustering: keys),
             nowSeconds: now, graceStart: work.table.definition.options.graceStart(at: now),
-            rowLimit: wantsFirst ? 1 : StoredPartition.rowLimit)
+            rowLimit: readsFirstRow ? 1 : StoredPartition.rowLimit)
         let request = PaxosRequest(
-            key: work.key, plan: try placements.replicaPlan(of: work.table, work.token), serial: levels.serial,
-            commit: levels.commit, read: read, isOnePage: wantsFirst,
-            timeouts: configuration.timeouts.paxos(requested: levels.timeout), trace: trace)
+            key: work.key, plan: try placements.replicaPlan(of: work.table, work.token), serial: options.serial,
+            commit: options.commit, read: read, isOnePage: readsFirstRow,
+            timeouts: configuration.timeouts.paxos(requested: options.timeout), trace: trace)
         var (written, changes): ([UInt8], [PendingChange]) = ([], [])
         defer { for change in changes { change.end() } }
         do {
@@ -90,13 +90,13 @@ extension ShardWriter {
                 // The timestamp must exceed those of the overwritten data, so that the write wins. It goes no higher,
                 // so that a clock that was once wrong does not affect other rows.
                 let next: Int64 = try StoredTimes(pages).next(static: work.changesStatics, rows: work.changesRows)
-                let time: Int64 = max(dataClock.next(), next, afterRanges)
+                let time: Int64 = max(dataClock.next(), next, minimumTimestamp)
                 let mutation: [UInt8] = try work.written(
                     at: time, tie: ballot.tie, host.entropy, isDecided: true
                 ).encoded(after: found)
                 try checkSize(mutation, work.key)
-                guard mutation.isEmpty || replica.isCurrent(mutation, schemaEpoch: levels.schemaEpoch) else {
-                    throw coordination.view.rejectionError(.staleSchema, work.table, .compareAndSet, levels.serial)
+                guard mutation.isEmpty || replica.isCurrent(mutation, schemaEpoch: options.schemaEpoch) else {
+                    throw coordination.view.rejectionError(.staleSchema, work.table, .compareAndSet, options.serial)
                 }
                 written = mutation
                 if !mutation.isEmpty, let stamper = stamper(of: work) {
@@ -105,18 +105,18 @@ extension ShardWriter {
                 }
                 return PaxosChoice(mutation: written, result: decision.rows)
             }
-            if !written.isEmpty { try await confirmSchema(of: written, levels) }
+            if !written.isEmpty { try await confirmSchema(of: written, options) }
             return rows
         } catch let failure as CoordinationFailure { throw coordination.view.cqlError(failure) }
     }
 
     /// Withholds the acknowledgment if the replicas' responses show that this node's schema is out of date, and the
     /// transaction wrote to a dropped table or column.
-    func confirmSchema(of mutation: [UInt8], _ levels: DecisionLevels) async throws(CoordinationFailure) {
+    func confirmSchema(of mutation: [UInt8], _ options: PaxosOptions) async throws(CoordinationFailure) {
         let mayBeStale: Bool = replica.mayBeStale(at: host.time.monotonicNanoseconds)
         let staleness: StaleMetadata? = mayBeStale ? await group.coordination.lag.catchUp(on: loop) : nil
-        guard staleness == nil, replica.isCurrent(mutation, schemaEpoch: levels.schemaEpoch) else {
-            throw .outcomeUnknown(levels.serial, received: 0, required: 1)
+        guard staleness == nil, replica.isCurrent(mutation, schemaEpoch: options.schemaEpoch) else {
+            throw .outcomeUnknown(options.serial, received: 0, required: 1)
         }
     }
 

@@ -52,15 +52,15 @@ extension ShardWriter {
                 return [nil]
             } catch { return [coordination.view.clientError(error)] }
         }
-        let counts: [LoopWork<Void, any Error>] = workItems.map { work in
+        let updates: [LoopWork<Void, any Error>] = workItems.map { work in
             LoopWork("count in a partition", on: loop, of: host) { [self] in
                 try await updateCounters(work, level, deadline, trace)
             }
         }
         var outcomes: [CQLError?] = []
-        for count in counts {
+        for update in updates {
             do {
-                try await count.value()
+                try await update.value()
                 outcomes.append(nil)
             } catch { outcomes.append(coordination.view.clientError(error)) }
         }

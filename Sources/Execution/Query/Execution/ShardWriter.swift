@@ -101,8 +101,8 @@ final class ShardWriter: @unchecked Sendable {
             }
             for key in keys {
                 let partitionID = PartitionWork.PartitionID(table: ObjectIdentifier(plan.table), key: key)
-                if let known = positions[partitionID] {
-                    workItems[known].steps.append(step)
+                if let position = positions[partitionID] {
+                    workItems[position].steps.append(step)
                 } else {
                     positions[partitionID] = workItems.count
                     workItems.append(PartitionWork(table: plan.table, key: key, steps: [step]))
@@ -121,12 +121,12 @@ final class ShardWriter: @unchecked Sendable {
         let result: QueryResult? = try await host.abandoning(after: timeout, on: loop) { [self] in
             try await dispatch(workItems, kind, isConditional: isConditional, context)
         }
-        guard let result else { throw try abandonedWrite(workItems, kind, isConditional: isConditional, context) }
+        guard let result else { throw try abandonedWriteError(workItems, kind, isConditional: isConditional, context) }
         return result
     }
 
     /// Returns the error for an abandoned write, which may still be applied.
-    private func abandonedWrite(
+    private func abandonedWriteError(
         _ workItems: [PartitionWork], _ kind: BatchStatement.Kind?, isConditional: Bool, _ context: RequestContext
     ) throws(CQLError) -> CQLError {
         guard let first = workItems.first else {
@@ -141,8 +141,8 @@ final class ShardWriter: @unchecked Sendable {
         }
         let isSerial: Bool = workItems.contains { $0.table.transactionalMode != .off }
         let batch: WriteKind = kind != .logged ? .unloggedBatch : isSerial ? .batchLog : .batch
-        let written: WriteKind = first.table.isCounter ? .counter : workItems.count == 1 ? .simple : batch
-        return .writeTimeout(written.writeType, level, received: 0, required: plan.writeRule(level).needed)
+        let writeKind: WriteKind = first.table.isCounter ? .counter : workItems.count == 1 ? .simple : batch
+        return .writeTimeout(writeKind.writeType, level, received: 0, required: plan.writeRule(level).needed)
     }
 
     private func dispatch(
@@ -201,11 +201,11 @@ final class ShardWriter: @unchecked Sendable {
             return try await writeLogged(workItems, level, ticket, deadline, context.trace)
         }
         let kind: WriteKind = workItems.count <= 1 ? .simple : .unloggedBatch
-        let terms = CoordinatedWriteOptions(
+        let options = CoordinatedWriteOptions(
             level: level, kind: kind, deadline: deadline, trace: context.trace, ticket: ticket)
-        if areOnThisShard(workItems) { return try await writeOnShard(workItems, terms) }
+        if areOnThisShard(workItems) { return try await writeOnShard(workItems, options) }
         _ = try await group.run(byShard(workItems), from: index) { executor, workItems in
-            try await executor.writer.writeOnShard(workItems, terms)
+            try await executor.writer.writeOnShard(workItems, options)
         }
     }
 
@@ -229,84 +229,84 @@ final class ShardWriter: @unchecked Sendable {
     }
 
     /// Writes this shard's partitions, and waits until the writes may be acknowledged.
-    private func writeOnShard(_ workItems: [PartitionWork], _ terms: CoordinatedWriteOptions) async throws {
-        let gather = WriteCompletionGroup()
+    private func writeOnShard(_ workItems: [PartitionWork], _ options: CoordinatedWriteOptions) async throws {
+        let completions = WriteCompletionGroup()
         var last: LogPosition = .start
         for work in workItems {
             guard let table = store.table(work.table.definition.id) else {
                 throw CQLError.invalid(message: "table \(work.table.name) does not exist")
             }
-            last = max(last, try await start(work, table, terms, gather))
+            last = max(last, try await start(work, table, options, completions))
         }
         do {
-            try await waitUntilDurable(last, terms.deadline)
+            try await waitUntilDurable(last, options.deadline)
         } catch is WriteTimedOut {
-            throw CQLError.writeTimeout(terms.kind.writeType, terms.level, received: 0, required: 1)
+            throw CQLError.writeTimeout(options.kind.writeType, options.level, received: 0, required: 1)
         }
-        if let failure = await gather.waitForAll() { throw coordination.view.translated(failure) }
+        if let failure = await completions.waitForAll() { throw coordination.view.translated(failure) }
     }
 
     /// Applies a partition's changes and returns their commit log position if this node is the only replica. Otherwise
     /// sends them to the replicas.
     private func start(
-        _ work: PartitionWork, _ table: TableStore, _ terms: CoordinatedWriteOptions, _ gather: WriteCompletionGroup
+        _ work: PartitionWork, _ table: TableStore, _ options: CoordinatedWriteOptions, _ completions: WriteCompletionGroup
     ) async throws -> LogPosition {
         var plan: ReplicaPlan = try placements.replicaPlan(of: work.table, work.token)
         while plan.isLocalOnly {
-            var ticket: WriteTicket = terms.ticket
+            var ticket: WriteTicket = options.ticket
             (ticket.placementEpoch, ticket.isSoleReplica) = (coordination.view.placementEpoch, true)
             do {
-                let limit: Duration = terms.deadline.requestedRemaining(host.time) ?? configuration.timeouts.write
+                let limit: Duration = options.deadline.requestedRemaining(host.time) ?? configuration.timeouts.write
                 let position: LogPosition = try await apply(work, table, ticket, within: limit)
-                terms.trace?.addWrite(to: table)
+                options.trace?.addWrite(to: table)
                 return position
             } catch ReplicaError.otherPlacement {
                 // The ring changed while the write waited.
                 plan = try placements.replicaPlan(
                     of: configuration.catalog.table(work.table.keyspace, work.table.name) ?? work.table, work.token)
             } catch let error as ReplicaError {
-                throw coordination.view.rejectionError(error, work.table, terms.kind, terms.level)
+                throw coordination.view.rejectionError(error, work.table, options.kind, options.level)
             } catch is WriteTimedOut {
-                throw CQLError.writeTimeout(terms.kind.writeType, terms.level, received: 0, required: 1)
+                throw CQLError.writeTimeout(options.kind.writeType, options.level, received: 0, required: 1)
             }
         }
         if work.needsRead {
-            try await readAndSend(work, table, plan, terms, gather)
+            try await readAndSend(work, table, plan, options, completions)
         } else {
-            try send(try work.encoded(after: StoredPartition()), table, plan, terms, gather)
+            try send(try work.encoded(after: StoredPartition()), table, plan, options, completions)
         }
         return .start
     }
 
     /// Starts sending a mutation to its replicas.
     private func send(
-        _ mutation: [UInt8], _ table: TableStore, _ plan: ReplicaPlan, _ terms: CoordinatedWriteOptions,
-        _ gather: WriteCompletionGroup
+        _ mutation: [UInt8], _ table: TableStore, _ plan: ReplicaPlan, _ options: CoordinatedWriteOptions,
+        _ completions: WriteCompletionGroup
     ) throws {
         if mutation.isEmpty { return }
-        gather.begin()
+        completions.begin()
         do {
             try coordination.writes.write(
-                mutation.span.bytes, to: table, plan, terms.level, terms.kind, ticket: terms.ticket,
-                timeoutMilliseconds: max(1, terms.deadline.remainingMilliseconds(host.time)), observer: gather, tag: 0,
-                trace: terms.trace)
+                mutation.span.bytes, to: table, plan, options.level, options.kind, ticket: options.ticket,
+                timeoutMilliseconds: max(1, options.deadline.remainingMilliseconds(host.time)), observer: completions, tag: 0,
+                trace: options.trace)
         } catch { throw coordination.view.translated(error) }
     }
 
     /// Performs a read-before-write at the write's consistency level, as Cassandra does. The partition lock makes
     /// requests on this coordinator see each other's writes.
     private func readAndSend(
-        _ work: PartitionWork, _ table: TableStore, _ plan: ReplicaPlan, _ terms: CoordinatedWriteOptions,
-        _ gather: WriteCompletionGroup
+        _ work: PartitionWork, _ table: TableStore, _ plan: ReplicaPlan, _ options: CoordinatedWriteOptions,
+        _ completions: WriteCompletionGroup
     ) async throws {
-        guard await locks.enter(work.token, within: terms.deadline.remaining(host.time), on: loop) else {
+        guard await locks.enter(work.token, within: options.deadline.remaining(host.time), on: loop) else {
             throw CQLError.writeTimeout(
-                terms.kind.writeType, terms.level, received: 0, required: plan.writeRule(terms.level).needed)
+                options.kind.writeType, options.level, received: 0, required: plan.writeRule(options.level).needed)
         }
         defer { locks.leave(work.token) }
         let found: StoredPartition = try await proxy.readReplicas(
-            work.table, work.key, clustering: try work.clusteringKeys(), plan, terms.level, terms.deadline, terms.trace)
-        try send(try work.encoded(after: found), table, plan, terms, gather)
+            work.table, work.key, clustering: try work.clusteringKeys(), plan, options.level, options.deadline, options.trace)
+        try send(try work.encoded(after: found), table, plan, options, completions)
     }
 
     // MARK: Local writes

@@ -69,7 +69,7 @@ private final class TableKeyMigration {
     private var normalizedKey: [UInt8] = []
     private var update: PartitionUpdate
     private var pendingCount = 0
-    private var latest: Int64 = .min
+    private var latestTimestamp: Int64 = .min
 
     init(_ table: CompiledTable, _ writer: ShardWriter) {
         self.table = table
@@ -113,12 +113,12 @@ private final class TableKeyMigration {
         for (part, column) in zip(parts, table.partitionKey) { normalizedParts.append(try column.form.normal(part.span.bytes)) }
         normalizedKey = try Restrictions.partitionKey(normalizedParts, table)
         update = PartitionUpdate(table: table, key: normalizedKey)
-        latest = .min
+        latestTimestamp = .min
         guard !staticRow.isEmpty, let row = try StoredCells(staticRow, self.columns, now: now, isMoving: isMoving)
         else { return }
         guard isMoving || row.hasMovedElements else { return }
-        update.changeStatic(row.cells, timestamp: row.latest)
-        latest = row.latest
+        update.changeStatic(row.cells, timestamp: row.latestTimestamp)
+        latestTimestamp = row.latestTimestamp
         pendingCount += 1
     }
 
@@ -128,14 +128,14 @@ private final class TableKeyMigration {
         guard let row = try StoredCells(body, columns, now: now, isMoving: hasNewKey),
             hasNewKey || row.hasMovedElements
         else { return }
-        update.changeRow(clustering: normalized, marker: row.marker, row.cells, timestamp: row.latest)
-        latest = max(latest, row.latest)
+        update.changeRow(clustering: normalized, marker: row.marker, row.cells, timestamp: row.latestTimestamp)
+        latestTimestamp = max(latestTimestamp, row.latestTimestamp)
         pendingCount += 1
         guard normalized != clustering, !isMoving else { return }
         // The deletion shares a mutation with the new row, so that the row is never missing.
         update.changeRow(
-            clustering: clustering, marker: nil, deletion: Deletion(timestamp: row.latest, localSeconds: now), [],
-            timestamp: row.latest)
+            clustering: clustering, marker: nil, deletion: Deletion(timestamp: row.latestTimestamp, localSeconds: now), [],
+            timestamp: row.latestTimestamp)
     }
 
     private func normalizedClustering(_ clustering: [UInt8]) throws -> [UInt8] {
@@ -159,11 +159,11 @@ private final class TableKeyMigration {
     }
 
     private func flush() async throws {
-        let written: PartitionUpdate = update
+        let pendingUpdate: PartitionUpdate = update
         update = PartitionUpdate(table: table, key: normalizedKey)
         count += pendingCount
         pendingCount = 0
-        try await write(written)
+        try await write(pendingUpdate)
     }
 
     /// Writes moved data at QUORUM.
@@ -179,9 +179,9 @@ private final class TableKeyMigration {
     /// Deletes the old partition once all of it has been written to the new one.
     private func leavePartition() async throws {
         if pendingCount > 0 { try await flush() }
-        guard isMoving, latest != .min else { return }
+        guard isMoving, latestTimestamp != .min else { return }
         var old = PartitionUpdate(table: table, key: key)
-        old.delete(Deletion(timestamp: latest, localSeconds: now))
+        old.delete(Deletion(timestamp: latestTimestamp, localSeconds: now))
         try await write(old)
     }
 }
@@ -191,7 +191,7 @@ private struct StoredCells {
     private(set) var cells: [PendingCell] = []
     private(set) var marker: RowMarker?
     /// The newest timestamp in the row.
-    private(set) var latest: Int64 = .min
+    private(set) var latestTimestamp: Int64 = .min
     private(set) var hasMovedElements = false
 
     /// Returns nil if the row has no live data.
@@ -201,9 +201,9 @@ private struct StoredCells {
         var reader = try RowReader(row.span.bytes)
         marker = reader.marker
         var isLive: Bool = marker?.isLive(at: now) ?? false
-        if let marker { latest = marker.timestamp }
+        if let marker { latestTimestamp = marker.timestamp }
         while let cell = try reader.next() {
-            latest = max(latest, cell.timestamp)
+            latestTimestamp = max(latestTimestamp, cell.timestamp)
             if cell.isLive(at: now) { isLive = true }
             var pending = PendingCell(cell, of: row)
             if let path = pending.path, let column = columns[cell.column], column.hasUnorderedPaths {

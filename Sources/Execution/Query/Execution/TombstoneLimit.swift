@@ -24,11 +24,11 @@ package struct TombstoneLimit: Sendable {
         self.address = address
     }
 
-    /// Returns how many more tombstones a page may scan after `passed`, or nil for no limit.
-    func remaining(after passed: Int) -> Int? { isCounted ? max(0, count - passed) : nil }
+    /// Returns how many more tombstones a page may scan after `scannedCount`, or nil for no limit.
+    func remaining(after scannedCount: Int) -> Int? { isCounted ? max(0, count - scannedCount) : nil }
 
-    func check(_ passed: Int) throws(CQLError) {
-        guard passed > count else { return }
+    func check(_ scannedCount: Int) throws(CQLError) {
+        guard scannedCount > count else { return }
         throw .readFailure(
             consistency, received: 0, required: 1,
             failures: [ReplicaFailure(address: address, reason: .readTooManyTombstones)], isDataPresent: false)
@@ -76,8 +76,8 @@ struct TombstoneCounter {
     /// Returns how many more tombstones a replica may scan for `rowCount` rows, or nil for no limit.
     ///
     /// A request that spans several internal pages gets the limit of each. Smaller requests would slow aggregates.
-    func replicaLimit(_ limit: TombstoneLimit, rowCount: Int, after passed: Int) -> Int? {
+    func replicaLimit(_ limit: TombstoneLimit, rowCount: Int, after scannedCount: Int) -> Int? {
         let laterPageCount: Int = (rowCount - 1) / innerPageSize
-        return limit.remaining(after: passed).map { $0 + laterPageCount * (limit.remaining(after: 0) ?? 0) }
+        return limit.remaining(after: scannedCount).map { $0 + laterPageCount * (limit.remaining(after: 0) ?? 0) }
     }
 }

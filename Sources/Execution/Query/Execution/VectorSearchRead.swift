@@ -19,14 +19,14 @@ final class VectorSearchRead: @unchecked Sendable {
     private let reader: ShardReader
     private let read: SelectRead
     private let plan: SelectPlan
-    private let annOrdering: NearestOrder
+    private let annOrdering: ANNOrdering
     private let bindings: Bindings
     private let context: RequestContext
 
     private var search: CandidateSearch { CandidateSearch(reader: reader, read: read, plan: plan, context: context) }
 
     init(
-        _ reader: ShardReader, _ read: SelectRead, _ plan: SelectPlan, _ annOrdering: NearestOrder,
+        _ reader: ShardReader, _ read: SelectRead, _ plan: SelectPlan, _ annOrdering: ANNOrdering,
         _ bindings: Bindings,
         _ context: RequestContext
     ) {
@@ -39,10 +39,10 @@ final class VectorSearchRead: @unchecked Sendable {
     }
 
     func run() async throws {
-        let whole: [ReadCommand] = read.commands
+        let scanCommands: [ReadCommand] = read.commands
         do {
-            if try await !readMatching(whole), try await !readNearest(whole) { try await scan(whole) }
-        } catch is PlacementMoved { try await scan(whole) }
+            if try await !readMatching(scanCommands), try await !readNearest(scanCommands) { try await scan(scanCommands) }
+        } catch is PlacementMoved { try await scan(scanCommands) }
         read.isComplete = true
     }
 
@@ -53,15 +53,15 @@ final class VectorSearchRead: @unchecked Sendable {
     }
 
     /// Reads all rows that match another indexed restriction, if there are few. Returns whether it did.
-    private func readMatching(_ whole: [ReadCommand]) async throws -> Bool {
-        guard let first = whole.first?.partitions,
+    private func readMatching(_ scanCommands: [ReadCommand]) async throws -> Bool {
+        guard let first = scanCommands.first?.partitions,
             let choice = try await reader.indexChoices(plan, bindings, first).first
         else { return false }
-        return try await search.readIfSelective(choice, whole, purpose: "comparing all of their vectors")
+        return try await search.readIfSelective(choice, scanCommands, purpose: "comparing all of their vectors")
     }
 
     /// Reads index candidates until there are enough rows. Returns false if the caller must scan instead.
-    private func readNearest(_ whole: [ReadCommand]) async throws -> Bool {
+    private func readNearest(_ scanCommands: [ReadCommand]) async throws -> Bool {
         guard let vector = try annOrdering.vector.evaluate(bindings).bytes else { return true }
         let targetCount: Int = read.run.missingRowCount
         let target: IndexTarget = annOrdering.index.target
@@ -76,14 +76,14 @@ final class VectorSearchRead: @unchecked Sendable {
             var commands: [ReadCommand] = []
             var isComplete = true
             var horizon: Float = .infinity
-            for command in whole {
+            for command in scanCommands {
                 var indexCommand: IndexCommand = IndexCommand(
                     index: target.id, terms: [], partitions: command.partitions, rowKeyLimit: count)
                 indexCommand.nearestTo = vector
-                for answer in try await search.responses(to: indexCommand, command) {
-                    guard case .rowKeys(let rowKeys, let isExhaustive, let reach) = answer else { return false }
+                for response in try await search.responses(to: indexCommand, command) {
+                    guard case .rowKeys(let rowKeys, let isExhaustive, let responseHorizon) = response else { return false }
                     isComplete = isComplete && isExhaustive
-                    horizon = min(horizon, reach)
+                    horizon = min(horizon, responseHorizon)
                     let new: [IndexedRowKey] = rowKeys.filter { seen.insert($0).inserted }
                     commands += command.rows(at: new, namesPartitions: target.namesPartitions)
                 }

@@ -216,14 +216,14 @@ private struct ReadEstimate {
 
     /// Returns nil if this shard has no data of the table.
     init?(_ table: CompiledTable, _ commands: [ReadCommand], on reader: ShardReader) throws(CQLError) {
-        guard let known = reader.store.table(table.definition.id)?.statistics, known.rowCount > 0,
-            known.estimatedPartitionCount > 0
+        guard let statistics = reader.store.table(table.definition.id)?.statistics, statistics.rowCount > 0,
+            statistics.estimatedPartitionCount > 0
         else { return nil }
-        let rowsPerPartition: Double = Double(known.rowCount) / Double(known.estimatedPartitionCount)
-        let bytesPerRow: Double = Double(known.diskByteCount + known.memtableByteCount) / Double(known.rowCount)
+        let rowsPerPartition: Double = Double(statistics.rowCount) / Double(statistics.estimatedPartitionCount)
+        let bytesPerRow: Double = Double(statistics.diskByteCount + statistics.memtableByteCount) / Double(statistics.rowCount)
         let view: ClusterView = reader.coordination.view
         let share: Double = try reader.proxy.placements.entry(of: table).placement.shares[view.local] ?? 1
-        let ringRowCount: Double = Double(known.rowCount) * Double(reader.group.executors.count) / max(share, 1e-6)
+        let ringRowCount: Double = Double(statistics.rowCount) * Double(reader.group.executors.count) / max(share, 1e-6)
         var rows = 0.0
         for command in commands {
             if command.isSingleRow {

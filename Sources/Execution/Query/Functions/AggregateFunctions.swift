@@ -11,9 +11,9 @@ package enum AggregateFunctions {
         return ["count", "min", "max", "sum", "avg"].contains(name.name)
     }
 
-    /// - Parameter shown: the function's name in error messages.
+    /// - Parameter displayName: the function's name in error messages.
     package static func resolve(
-        _ name: QualifiedName, argument type: CQLType, shown: String? = nil
+        _ name: QualifiedName, argument type: CQLType, displayName: String? = nil
     ) throws(CQLError) -> AggregateFunction {
         switch name.name {
         case "count": return AggregateFunction("system.count", returns: .bigint) { CountState() }
@@ -21,7 +21,7 @@ package enum AggregateFunctions {
             let isMaximum: Bool = name.name == "max"
             let form = ByteComparableEncoding(type)
             return AggregateFunction("system.\(name.name)", returns: type.frozen) {
-                ExtremeState(form, isMaximum: isMaximum)
+                MinMaxState(form, isMaximum: isMaximum)
             }
         default:
             let isAverage: Bool = name.name == "avg"
@@ -38,11 +38,11 @@ package enum AggregateFunctions {
             guard compatible.isEmpty else {
                 throw .invalid(
                     message:
-                        "Ambiguous call to function \(shown ?? name.name) (can be matched by following signatures: "
+                        "Ambiguous call to function \(displayName ?? name.name) (can be matched by following signatures: "
                         + "\(signatures(compatible))): use type casts to disambiguate")
             }
             throw .invalid(
-                message: "Invalid call to function \(shown ?? name.name), none of its type signatures match (known "
+                message: "Invalid call to function \(displayName ?? name.name), none of its type signatures match (known "
                     + "type signatures: \(signatures(Number.types)))")
         }
     }
@@ -56,7 +56,7 @@ final class CountState: MergeableAggregateState {
     func result() throws(CQLError) -> [UInt8]? { SelectorEvaluation.bigint(count) }
 }
 
-private final class ExtremeState: MergeableAggregateState {
+private final class MinMaxState: MergeableAggregateState {
     private let form: ByteComparableEncoding
     private let isMaximum: Bool
     private var best: [UInt8]?

@@ -134,10 +134,10 @@ package enum Arithmetic {
         _ operation: ArithmeticOperator, _ left: Number, _ right: Number, _ type: CQLType
     ) throws(ArithmeticFailure) -> Number {
         switch type {
-        case .float: return .float(fraction(operation, left.floatValue, right.floatValue))
-        case .double: return .double(fraction(operation, left.doubleValue, right.doubleValue))
+        case .float: return .float(floatingPoint(operation, left.floatValue, right.floatValue))
+        case .double: return .double(floatingPoint(operation, left.doubleValue, right.doubleValue))
         case .varint:
-            return .varint(try whole(operation, try left.bigIntegerValue(), try right.bigIntegerValue()))
+            return .varint(try varint(operation, try left.bigIntegerValue(), try right.bigIntegerValue()))
         case .decimal:
             return .decimal(try decimal(operation, try left.decimalValue(), try right.decimalValue()))
         default: return .integer(try integer(operation, try left.int64Value(), try right.int64Value()))
@@ -159,7 +159,7 @@ package enum Arithmetic {
         }
     }
 
-    private static func fraction<Value: BinaryFloatingPoint>(
+    private static func floatingPoint<Value: BinaryFloatingPoint>(
         _ operation: ArithmeticOperator, _ a: Value, _ b: Value
     ) -> Value {
         switch operation {
@@ -171,7 +171,7 @@ package enum Arithmetic {
         }
     }
 
-    private static func whole(
+    private static func varint(
         _ operation: ArithmeticOperator, _ a: BigInteger, _ b: BigInteger
     ) throws(ArithmeticFailure) -> BigInteger {
         switch operation {

@@ -4,9 +4,9 @@ import Primitives
 
 /// The conversions of CAST, which are also functions: `cast_as_int` and, in older spelling, `castasint`.
 package enum Casts {
-    /// - Parameter shown: the operand's text in error messages.
+    /// - Parameter operandText: the operand's text in error messages.
     package static func function(
-        from source: CQLType, to target: CQLType, shown: String
+        from source: CQLType, to target: CQLType, operandText: String
     ) throws(CQLError) -> ScalarFunction {
         let name = "cast_as_\(target.cqlName)"
         if source == target {
@@ -15,9 +15,9 @@ package enum Casts {
             }
         }
         let candidates: [ScalarFunction] = functions(name)
-        if candidates.isEmpty { throw .invalid(message: "\(shown) cannot be cast to \(target.cqlName)") }
+        if candidates.isEmpty { throw .invalid(message: "\(operandText) cannot be cast to \(target.cqlName)") }
         return try ScalarFunctions.choose(
-            "system.\(name)", among: candidates, [FunctionArgument(text: shown, type: source)], nil)
+            "system.\(name)", among: candidates, [FunctionArgument(text: operandText, type: source)], nil)
     }
 
     /// Returns the result column name for a call to a cast function, or nil for any other function.
@@ -73,13 +73,13 @@ package enum Casts {
 
     /// Only some types that have a text representation can be cast to text.
     private static func text(_ name: String, _ source: CQLType, _ target: CQLType) -> ScalarFunction? {
-        let isKnown: Bool =
+        let isCastable: Bool =
             switch source {
             case .inet, .boolean, .timeuuid, .timestamp, .date, .time, .uuid: true
             case .ascii: target == .text
             default: Number.types.contains(source)
             }
-        guard isKnown else { return nil }
+        guard isCastable else { return nil }
         return ScalarFunction(name, [source], returns: target) { arguments, _ throws(CQLError) in
             guard let bytes = arguments[0], !bytes.isEmpty || !source.isEmptyMeaningless else { return nil }
             return source.plainText(of: bytes.span.bytes).map { Array($0.utf8) }

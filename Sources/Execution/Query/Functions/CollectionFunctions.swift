@@ -39,21 +39,21 @@ enum CollectionFunctions {
         _ name: String, _ arguments: [FunctionArgument], _ receiver: CQLType?
     ) throws(CQLError) -> ScalarFunction? {
         guard let expected = parameterKinds[name] else { return nil }
-        let shown = "system.\(name)(\(expected.parameter))"
+        let signature = "system.\(name)(\(expected.parameter))"
         guard arguments.count == 1, let argument = arguments.first else {
-            throw .invalid(message: "Invalid number of arguments for function \(shown)")
+            throw .invalid(message: "Invalid number of arguments for function \(signature)")
         }
-        guard let written = argument.inferredType else {
+        guard let argumentType = argument.inferredType else {
             throw .invalid(
                 message:
-                    "Cannot infer type of argument \(argument.text) in call to function \(shown): use type casts to "
+                    "Cannot infer type of argument \(argument.text) in call to function \(signature): use type casts to "
                     + "disambiguate")
         }
-        let type: CQLType = written.frozen
+        let type: CQLType = argumentType.frozen
         guard expected.accepts(type) else {
             throw .invalid(
                 message: "Function system.\(name) requires a \(expected.rawValue) argument, but found argument "
-                    + "\(argument.text) of type \(written.cqlName)")
+                    + "\(argument.text) of type \(argumentType.cqlName)")
         }
         switch type {
         case .map(let key, let value, _) where expected == .map: return mapPart(name, type, key, value)
@@ -83,7 +83,7 @@ enum CollectionFunctions {
     /// Applies the aggregate of the same name to the elements.
     private static func fold(_ name: String, _ type: CQLType, _ element: CQLType) throws(CQLError) -> ScalarFunction {
         let aggregate = try AggregateFunctions.resolve(
-            QualifiedName(name: String(name.dropFirst("collection_".count))), argument: element, shown: name)
+            QualifiedName(name: String(name.dropFirst("collection_".count))), argument: element, displayName: name)
         return ScalarFunction("system.\(name)", [type], returns: aggregate.returnType) {
             arguments, bindings throws(CQLError) in
             guard let bytes = arguments[0] else { return nil }

@@ -36,7 +36,7 @@ package struct FunctionArgument: Sendable {
     }
 
     /// The declared type, or the type inferred from the term alone. Nil for bind markers and null.
-    package var inferredType: CQLType? { type ?? term.flatMap(FunctionArgument.likelyType) }
+    package var inferredType: CQLType? { type ?? term.flatMap(FunctionArgument.inferType) }
 
     package func fit(to target: CQLType) -> Fit {
         if let type {
@@ -52,7 +52,7 @@ package struct FunctionArgument: Sendable {
         case .literal(.null): return target == .counter ? .none : .weak
         case .literal(let literal):
             guard target.accepts(literal.kind) else { return .none }
-            return likelyType(term) == target ? .exact : .weak
+            return inferType(term) == target ? .exact : .weak
         case .list(let elements):
             switch target {
             case .list(let element, _): return fit(elements, to: element)
@@ -80,27 +80,27 @@ package struct FunctionArgument: Sendable {
     }
 
     /// Infers the smallest type that fits a constant, or the collection type of a literal.
-    private static func likelyType(_ term: Term) -> CQLType? {
+    private static func inferType(_ term: Term) -> CQLType? {
         switch term {
         case .literal(let literal): return literal.inferredType
         case .list(let elements):
-            return common(elements).map { .list($0, isMultiCell: false) }
+            return commonType(elements).map { .list($0, isMultiCell: false) }
         case .set(let elements):
-            return common(elements).map { .set($0, isMultiCell: false) }
+            return commonType(elements).map { .set($0, isMultiCell: false) }
         case .map(let entries):
-            guard let key = common(entries.map(\.key)), let value = common(entries.map(\.value)) else { return nil }
+            guard let key = commonType(entries.map(\.key)), let value = commonType(entries.map(\.value)) else { return nil }
             return .map(key, value, isMultiCell: false)
         case .tuple(let fields):
-            if fields.count == 1 { return likelyType(fields[0]) }
-            let types: [CQLType] = fields.compactMap(likelyType)
+            if fields.count == 1 { return inferType(fields[0]) }
+            let types: [CQLType] = fields.compactMap(inferType)
             return types.count == fields.count ? .tuple(types) : nil
         default: return nil
         }
     }
 
     /// Returns the first of the terms' inferred types that all terms fit.
-    private static func common(_ terms: [Term]) -> CQLType? {
-        terms.compactMap(likelyType).first { type in terms.allSatisfy { fit($0, to: type) != .none } }
+    private static func commonType(_ terms: [Term]) -> CQLType? {
+        terms.compactMap(inferType).first { type in terms.allSatisfy { fit($0, to: type) != .none } }
     }
 }
 
@@ -126,9 +126,9 @@ extension Literal {
         case .integer(let text): return Int32(text) != nil ? .int : Int64(text) != nil ? .bigint : .varint
         case .float(let text):
             guard let double = Double(text), let exact = DecimalValue(text: text),
-                let shown = try? DecimalValue(double)
+                let roundTripped = try? DecimalValue(double)
             else { return .decimal }
-            return exact.order(shown) == 0 ? .double : .decimal
+            return exact.order(roundTripped) == 0 ? .double : .decimal
         case .notANumber, .infinity, .negativeInfinity: return .double
         case .boolean: return .boolean
         case .uuid(let identifier): return identifier.high >> 12 & 15 == 1 ? .timeuuid : .uuid

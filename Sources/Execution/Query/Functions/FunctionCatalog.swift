@@ -54,11 +54,11 @@ package struct FunctionCatalog: Sendable {
     private func unchanged(
         _ definition: FunctionDefinition, in keyspace: KeyspaceDefinition, _ dependencies: [UserFunction]
     ) -> UserFunction? {
-        guard let known = function(definition.signature, in: keyspace.name) else { return nil }
+        guard let existing = function(definition.signature, in: keyspace.name) else { return nil }
         #if PLANTS
-        if InjectedBug.isEnabled(.keepReplacedFunction) { return known }
+        if InjectedBug.isEnabled(.keepReplacedFunction) { return existing }
         #endif
-        let isSame: Bool = known.definition == definition && known.userTypes == keyspace.types
-        return isSame && known.dependencies.elementsEqual(dependencies, by: ===) ? known : nil
+        let isSame: Bool = existing.definition == definition && existing.userTypes == keyspace.types
+        return isSame && existing.dependencies.elementsEqual(dependencies, by: ===) ? existing : nil
     }
 }

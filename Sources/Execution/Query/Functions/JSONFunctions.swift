@@ -7,16 +7,16 @@ enum JSONFunctions {
     static func function(
         _ name: String, _ arguments: [FunctionArgument], _ receiver: CQLType?
     ) throws(CQLError) -> ScalarFunction {
-        let isReading: Bool = name.hasPrefix("from")
+        let isFromJSON: Bool = name.hasPrefix("from")
         guard arguments.count == 1 else {
             throw .invalid(
-                message: "Invalid number of arguments for function system.\(name)(\(isReading ? "text" : "any"))")
+                message: "Invalid number of arguments for function system.\(name)(\(isFromJSON ? "text" : "any"))")
         }
-        if isReading {
+        if isFromJSON {
             guard let receiver else {
                 throw .invalid(message: "\(name)() cannot be used in the selection clause of a SELECT statement")
             }
-            return reading("system.\(name)", receiver)
+            return fromJSON("system.\(name)", receiver)
         }
         guard let type = arguments[0].inferredType else {
             throw .invalid(
@@ -41,7 +41,7 @@ enum JSONFunctions {
         throw .invalid(message: "The map keys of a value are nested too deeply to convert it to JSON")
     }
 
-    private static func reading(_ name: String, _ type: CQLType) -> ScalarFunction {
+    private static func fromJSON(_ name: String, _ type: CQLType) -> ScalarFunction {
         ScalarFunction(name, [.text], returns: type.frozen) { arguments, bindings throws(CQLError) in
             guard let bytes = arguments[0] else { return nil }
             let text = String(decoding: bytes, as: UTF8.self)

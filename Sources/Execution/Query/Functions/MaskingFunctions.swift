@@ -15,7 +15,7 @@ package enum MaskingFunctions {
             return ScalarFunction("system.\(name)", [type], returns: type) { _, _ throws(CQLError) in nil }
         case "mask_default":
             let type: CQLType = try call.types("any", 1...1)[0]
-            let value: [UInt8] = try masked(type)
+            let value: [UInt8] = try defaultValue(type)
             return ScalarFunction("system.\(name)", [type], returns: type) { _, _ throws(CQLError) in value }
         case "mask_replace":
             let type: CQLType = try call.types("any, any", 2...2)[0]
@@ -48,16 +48,16 @@ package enum MaskingFunctions {
             return [type.frozen]
         }
 
-        func require(_ index: Int, _ types: [CQLType], _ shown: String) throws(CQLError) {
+        func require(_ index: Int, _ types: [CQLType], _ typeNames: String) throws(CQLError) {
             guard index < arguments.count, types.allSatisfy({ arguments[index].fit(to: $0) == .none }) else { return }
             throw .invalid(
-                message: "Function system.\(name) requires an argument of type \(shown), but found argument "
+                message: "Function system.\(name) requires an argument of type \(typeNames), but found argument "
                     + "\(arguments[index].text) of type \(arguments[index].inferredType?.cqlName ?? "unknown")")
         }
     }
 
     /// Returns the fixed value that `mask_default` uses for a type.
-    private static func masked(_ type: CQLType) throws(CQLError) -> [UInt8] {
+    private static func defaultValue(_ type: CQLType) throws(CQLError) -> [UInt8] {
         switch type {
         case .ascii, .text: return Array("****".utf8)
         case .blob, .custom: return []
@@ -74,19 +74,19 @@ package enum MaskingFunctions {
             return try TimeConversion.bound("", isUpper: false)
                 .call([[UInt8](repeating: 0, count: 8)], Bindings(values: [], nowMicroseconds: 0, timeUUIDs: nil)) ?? []
         case .list, .set, .map: return [0, 0, 0, 0]
-        case .tuple(let fields): return CollectionValue.tuple(try maskedAll(fields))
-        case .userDefined(let definition, _): return CollectionValue.tuple(try maskedAll(definition.fieldTypes))
+        case .tuple(let fields): return CollectionValue.tuple(try defaultValues(fields))
+        case .userDefined(let definition, _): return CollectionValue.tuple(try defaultValues(definition.fieldTypes))
         case .vector(let element, let dimension):
-            let value: [UInt8] = try masked(element)
+            let value: [UInt8] = try defaultValue(element)
             do throws(InvalidValue) {
                 return try CollectionValue.vector(Array(repeating: value, count: dimension), of: element)
             } catch { throw .invalid(message: error.description) }
         }
     }
 
-    private static func maskedAll(_ types: [CQLType]) throws(CQLError) -> [[UInt8]?] {
+    private static func defaultValues(_ types: [CQLType]) throws(CQLError) -> [[UInt8]?] {
         var values: [[UInt8]?] = []
-        for type in types { values.append(try masked(type)) }
+        for type in types { values.append(try defaultValue(type)) }
         return values
     }
 

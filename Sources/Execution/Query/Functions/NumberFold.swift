@@ -54,9 +54,9 @@ private final class FloatFold: AggregateState {
     private let isAverage: Bool
     private var sum: Double = 0
     private var correction: Double = 0
-    private var plain: Double = 0
+    private var uncorrectedSum: Double = 0
     /// The sum scaled down so that it stays finite, for averages whose true sum overflows.
-    private var small: Double = 0
+    private var scaledSum: Double = 0
     private var hasInfinity = false
     private var count: Double = 0
     private static let scale: Double = 0x1p-128
@@ -68,8 +68,8 @@ private final class FloatFold: AggregateState {
 
     func add(_ value: [UInt8]?) throws(CQLError) {
         guard let value, let number = (try? Number(value, type))?.doubleValue else { return }
-        plain += number
-        small += number * FloatFold.scale
+        uncorrectedSum += number
+        scaledSum += number * FloatFold.scale
         if !number.isFinite { hasInfinity = true }
         let corrected: Double = number - correction
         let next: Double = sum + corrected
@@ -81,11 +81,11 @@ private final class FloatFold: AggregateState {
     func result() throws(CQLError) -> [UInt8]? {
         // Infinities make the correction meaningless, but the plain sum is still correct.
         let corrected: Double = sum + correction
-        let total: Double = corrected.isNaN && plain.isInfinite ? plain : corrected
+        let total: Double = corrected.isNaN && uncorrectedSum.isInfinite ? uncorrectedSum : corrected
         var number: Double = total
         if isAverage {
             let isTooLarge: Bool = !total.isFinite && !hasInfinity
-            number = count == 0 ? 0 : isTooLarge ? small / count / FloatFold.scale : total / count
+            number = count == 0 ? 0 : isTooLarge ? scaledSum / count / FloatFold.scale : total / count
         }
         if type == .double { return withUnsafeBytes(of: number.bitPattern.bigEndian) { [UInt8]($0) } }
         return withUnsafeBytes(of: Float(number).bitPattern.bigEndian) { [UInt8]($0) }
@@ -135,9 +135,9 @@ private final class DecimalFold: AggregateState {
                 return
             }
             let distance: DecimalValue = number.subtracting(value)
-            let share: DecimalValue = try distance.divided(
+            let increment: DecimalValue = try distance.divided(
                 by: DecimalValue(BigInteger(count), scale: 0), scale: distance.scale, roundsHalfToEven: true)
-            value = value.adding(share)
+            value = value.adding(increment)
         } catch { throw failure(error) }
     }
 

@@ -11,7 +11,7 @@ package enum ScalarFunctions {
     package static func resolve(
         _ name: QualifiedName, _ arguments: [FunctionArgument], receiver: CQLType?, in callSite: CallSite
     ) throws(CQLError) -> ScalarFunction {
-        guard let function = try find(name, arguments, receiver: receiver) else { throw unknown(name, callSite) }
+        guard let function = try find(name, arguments, receiver: receiver) else { throw unknownFunctionError(name, callSite) }
         return function
     }
 
@@ -92,10 +92,10 @@ package enum ScalarFunctions {
         .joined(separator: ", ")
     }
 
-    private static func unknown(_ name: QualifiedName, _ callSite: CallSite) -> CQLError {
-        let shown: String = name.displayName
+    private static func unknownFunctionError(_ name: QualifiedName, _ callSite: CallSite) -> CQLError {
+        let displayName: String = name.displayName
         return .invalid(
-            message: callSite == .selection ? "Unknown function '\(shown)'" : "Unknown function \(shown) called")
+            message: callSite == .selection ? "Unknown function '\(displayName)'" : "Unknown function \(displayName) called")
     }
 
     /// Returns whether a value of `type` can be used as `target`: the types are equal or binary compatible.
@@ -114,15 +114,15 @@ package enum ScalarFunctions {
         _ name: String, _ arguments: [FunctionArgument], _ receiver: CQLType?
     ) throws(CQLError) -> [ScalarFunction] {
         switch name {
-        case "uuid": return [identifier("system.uuid", .uuid)]
-        case "now", "current_timeuuid", "currenttimeuuid": return [identifier("system.\(name)", .timeuuid)]
+        case "uuid": return [uuidFunction("system.uuid", .uuid)]
+        case "now", "current_timeuuid", "currenttimeuuid": return [uuidFunction("system.\(name)", .timeuuid)]
         case "current_timestamp", "currenttimestamp":
-            return [moment("system.\(name)", .timestamp) { SelectorEvaluation.bigint($0 / 1000) }]
+            return [clockFunction("system.\(name)", .timestamp) { SelectorEvaluation.bigint($0 / 1000) }]
         case "current_date", "currentdate":
-            return [moment("system.\(name)", .date) { TimeConversion.date(milliseconds: $0 / 1000) }]
+            return [clockFunction("system.\(name)", .date) { TimeConversion.date(milliseconds: $0 / 1000) }]
         case "current_time", "currenttime":
             return [
-                moment("system.\(name)", .time) {
+                clockFunction("system.\(name)", .time) {
                     SelectorEvaluation.bigint(TimeConversion.floorModulo($0, 86_400_000_000) * 1000)
                 }
             ]
@@ -145,14 +145,14 @@ package enum ScalarFunctions {
         return casts.isEmpty ? blobConversion(name) : casts
     }
 
-    private static func identifier(_ name: String, _ type: CQLType) -> ScalarFunction {
+    private static func uuidFunction(_ name: String, _ type: CQLType) -> ScalarFunction {
         ScalarFunction(name, [], returns: type) { _, bindings throws(CQLError) in
             guard let source = bindings.timeUUIDs else { return nil }
             return type == .timeuuid ? source.next().bytes : source.random().bytes
         }
     }
 
-    private static func moment(
+    private static func clockFunction(
         _ name: String, _ type: CQLType, _ convert: @escaping @Sendable (Int64) -> [UInt8]
     ) -> ScalarFunction {
         ScalarFunction(name, [], returns: type) { _, bindings throws(CQLError) in convert(bindings.nowMicroseconds) }

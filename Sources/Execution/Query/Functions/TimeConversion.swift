@@ -34,7 +34,7 @@ enum TimeConversion {
     static func milliseconds(_ bytes: [UInt8], _ type: CQLType) -> Int64? {
         switch type {
         case .date: milliseconds(ofDate: bytes)
-        case .timeuuid: milliseconds(ofIdentifier: bytes)
+        case .timeuuid: milliseconds(ofTimeUUID: bytes)
         default: number(bytes)
         }
     }
@@ -53,27 +53,27 @@ enum TimeConversion {
         }
     }
 
-    private static func milliseconds(ofIdentifier bytes: [UInt8]) -> Int64? {
+    private static func milliseconds(ofTimeUUID bytes: [UInt8]) -> Int64? {
         UUID(bytes.span.bytes)?.unixMilliseconds
     }
 
     static func toDate(_ name: String) -> [ScalarFunction] {
         [
-            function(name, .timeuuid, .date) { milliseconds(ofIdentifier: $0).map(date) },
+            function(name, .timeuuid, .date) { milliseconds(ofTimeUUID: $0).map(date) },
             function(name, .timestamp, .date) { date(milliseconds: number($0)) },
         ]
     }
 
     static func toTimestamp(_ name: String) -> [ScalarFunction] {
         [
-            function(name, .timeuuid, .timestamp) { milliseconds(ofIdentifier: $0).map(SelectorEvaluation.bigint) },
+            function(name, .timeuuid, .timestamp) { milliseconds(ofTimeUUID: $0).map(SelectorEvaluation.bigint) },
             function(name, .date, .timestamp) { SelectorEvaluation.bigint(milliseconds(ofDate: $0)) },
         ]
     }
 
     static func toUnixTimestamp(_ name: String) -> [ScalarFunction] {
         [
-            function(name, .timeuuid, .bigint) { milliseconds(ofIdentifier: $0).map(SelectorEvaluation.bigint) },
+            function(name, .timeuuid, .bigint) { milliseconds(ofTimeUUID: $0).map(SelectorEvaluation.bigint) },
             function(name, .timestamp, .bigint) { $0 },
             function(name, .date, .bigint) { SelectorEvaluation.bigint(milliseconds(ofDate: $0)) },
         ]

@@ -22,13 +22,13 @@ final class UserAggregateState: AggregateState {
         self.bindings = bindings
     }
 
-    static func function(of aggregate: UserFunction, _ memory: AggregateMemory, _ work: WorkMeter) throws(CQLError)
+    static func function(of aggregate: UserFunction, _ memory: AggregateMemory, _ meter: WorkMeter) throws(CQLError)
         -> AggregateFunction
     {
         guard let definition = aggregate.definition.aggregate, let stateFunction = aggregate.dependencies.first,
             aggregate.dependencies.count == aggregate.definition.dependencies.count
         else { throw .invalid(message: "A function of the aggregate \(aggregate.name) doesn't exist") }
-        let program: JavaFunction = try stateFunction.program(work)
+        let program: JavaFunction = try stateFunction.program(meter)
         return AggregateFunction(
             aggregate.name, returns: aggregate.definition.returnType,
             forRequest: { bindings in

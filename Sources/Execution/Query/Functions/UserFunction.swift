@@ -59,11 +59,11 @@ package final class UserFunction: Sendable {
     package func checkBody() throws(CQLError) { _ = try compile(stepLimit: JavaLimits.compilationStepCount) }
 
     /// The compiled body. The first use is charged for compiling it; if that exceeds the meter, a retry finds it compiled.
-    func program(_ work: WorkMeter) throws(CQLError) -> JavaFunction {
+    func program(_ meter: WorkMeter) throws(CQLError) -> JavaFunction {
         if let program = compiled.load() { return program }
         // A stored function stays callable, whichever release accepted it.
         let program: JavaFunction = try compile(stepLimit: .max)
-        try work.add(min(program.compilationStepCount, JavaLimits.compilationStepCount) * UserFunction.unitsPerStep)
+        try meter.add(min(program.compilationStepCount, JavaLimits.compilationStepCount) * UserFunction.unitsPerStep)
         return program
     }
 

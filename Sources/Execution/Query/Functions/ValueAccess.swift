@@ -42,7 +42,7 @@ extension ScalarFunction {
         let form = ByteComparableEncoding(key)
         return ScalarFunction("element", [type, key], returns: value, isAccessor: true) {
             arguments, _ throws(CQLError) in
-            guard let lookupKey = arguments[1] else { throw nullKey("element", name) }
+            guard let lookupKey = arguments[1] else { throw nullKeyError("element", name) }
             guard let bytes = arguments[0] else { return nil }
             return try entries(bytes).first { form.order($0.key.span.bytes, lookupKey.span.bytes) == 0 }?.value
         }
@@ -52,13 +52,13 @@ extension ScalarFunction {
         let form = ByteComparableEncoding(element)
         return ScalarFunction("element", [type, element], returns: element, isAccessor: true) {
             arguments, _ throws(CQLError) in
-            guard let lookupKey = arguments[1] else { throw nullKey("element", name) }
+            guard let lookupKey = arguments[1] else { throw nullKeyError("element", name) }
             guard let bytes = arguments[0] else { return nil }
             return try Membership.elements(bytes).first { form.order($0.span.bytes, lookupKey.span.bytes) == 0 }
         }
     }
 
-    private static func nullKey(_ part: String, _ name: String) -> CQLError {
+    private static func nullKeyError(_ part: String, _ name: String) -> CQLError {
         .invalid(message: "Invalid null value for \(part) selection on \(name)")
     }
 
@@ -84,7 +84,7 @@ extension ScalarFunction {
             let form = ByteComparableEncoding(key)
             return ScalarFunction("slice", [type, key, key], returns: type.frozen, isAccessor: true) {
                 arguments, _ throws(CQLError) in
-                if hasNullBound(arguments) { throw nullKey("slice", name) }
+                if hasNullBound(arguments) { throw nullKeyError("slice", name) }
                 guard let bytes = arguments[0] else { return nil }
                 let kept = try entries(bytes).filter { isBetween($0.key, arguments[1], arguments[2], form) }
                 return kept.isEmpty && type.isMultiCell ? nil : CollectionValue.map(kept, keyType: key)
@@ -93,7 +93,7 @@ extension ScalarFunction {
             let form = ByteComparableEncoding(element)
             return ScalarFunction("slice", [type, element, element], returns: type.frozen, isAccessor: true) {
                 arguments, _ throws(CQLError) in
-                if hasNullBound(arguments) { throw nullKey("slice", name) }
+                if hasNullBound(arguments) { throw nullKeyError("slice", name) }
                 guard let bytes = arguments[0] else { return nil }
                 let kept = try Membership.elements(bytes).filter { isBetween($0, arguments[1], arguments[2], form) }
                 return kept.isEmpty && type.isMultiCell ? nil : CollectionValue.set(kept, of: element)

@@ -46,8 +46,8 @@ enum VectorFunctions {
     private static func similarity(_ name: String, _ type: CQLType) -> ScalarFunction {
         ScalarFunction("system.\(name)", [type, type], returns: .float) { arguments, _ throws(CQLError) in
             guard let a = arguments[0], let b = arguments[1], !a.isEmpty, a.count == b.count else { return nil }
-            let left: [Float] = numbers(a)
-            let right: [Float] = numbers(b)
+            let left: [Float] = components(a)
+            let right: [Float] = components(b)
             if name == "similarity_cosine", isZero(left) || isZero(right) {
                 throw .invalid(message: "Function system.\(name) doesn't support all-zero vectors.")
             }
@@ -58,25 +58,25 @@ enum VectorFunctions {
     private static func value(_ name: String, _ left: [Float], _ right: [Float]) -> Float {
         switch name {
         case "similarity_cosine":
-            let squares: (Float, Float) = (product(left, left), product(right, right))
+            let squares: (Float, Float) = (dotProduct(left, left), dotProduct(right, right))
             let both: Float = squares.0 * squares.1
             let lengths: Float = both.isNormal ? both.squareRoot() : squares.0.squareRoot() * squares.1.squareRoot()
-            return (1 + product(left, right) / lengths) / 2
+            return (1 + dotProduct(left, right) / lengths) / 2
         case "similarity_euclidean":
             var distance: Float = 0
             for (a, b) in zip(left, right) { distance += (a - b) * (a - b) }
             return 1 / (1 + distance)
-        default: return (1 + product(left, right)) / 2
+        default: return (1 + dotProduct(left, right)) / 2
         }
     }
 
-    private static func product(_ left: [Float], _ right: [Float]) -> Float {
+    private static func dotProduct(_ left: [Float], _ right: [Float]) -> Float {
         zip(left, right).reduce(0) { $0 + $1.0 * $1.1 }
     }
 
     private static func isZero(_ vector: [Float]) -> Bool { vector.allSatisfy { $0 == 0 } }
 
-    private static func numbers(_ bytes: [UInt8]) -> [Float] {
+    private static func components(_ bytes: [UInt8]) -> [Float] {
         stride(from: 0, to: bytes.count - bytes.count % 4, by: 4).map { start in
             Float(bitPattern: bytes[start..<(start + 4)].reduce(UInt32(0)) { $0 << 8 | UInt32($1) })
         }

@@ -21,11 +21,11 @@ extension GuardrailCheck {
                 try limit(.sstablesPerIndexQuery, sstableCount, of: index.definition.name)
             }
         }
-        try partitionProduct(restrictions, table, bindings)
+        try checkPartitionProduct(restrictions, table, bindings)
         if restrictions.namesPartitions, !restrictions.namesOnePartition, settings.isSet(.partitionKeysInSelect) {
             try limit(.partitionKeysInSelect, try restrictions.partitionKeys(table, bindings).count, of: table.name)
         }
-        try clusteringProduct(restrictions, table, bindings)
+        try checkClusteringProduct(restrictions, table, bindings)
         if isReplicated, ![.one, .localOne, .nodeLocal].contains(context.consistency), plan.filtersIntersection {
             try use(.intersectFiltering)
         }
@@ -34,23 +34,23 @@ extension GuardrailCheck {
         }
     }
 
-    mutating func partitionProduct(_ restrictions: Restrictions, _ table: CompiledTable, _ bindings: Bindings)
+    mutating func checkPartitionProduct(_ restrictions: Restrictions, _ table: CompiledTable, _ bindings: Bindings)
         throws(CQLError)
     {
-        try product(
+        try checkProduct(
             restrictions.partitionKey.map(ClusteringPart.column), table.partitionKey, bindings, of: "partition key")
     }
 
-    mutating func clusteringProduct(_ restrictions: Restrictions, _ table: CompiledTable, _ bindings: Bindings)
+    mutating func checkClusteringProduct(_ restrictions: Restrictions, _ table: CompiledTable, _ bindings: Bindings)
         throws(CQLError)
     {
         let parts: [ClusteringPart] =
             restrictions.clustering.map(ClusteringPart.column) + (restrictions.clusteringTuples?.parts ?? [])
-        try product(parts, table.clustering, bindings, of: "clustering key")
+        try checkProduct(parts, table.clustering, bindings, of: "clustering key")
     }
 
     /// Checks the Cartesian product after each column, counting duplicate values, as Cassandra does.
-    private mutating func product(
+    private mutating func checkProduct(
         _ parts: [ClusteringPart], _ columns: [CompiledColumn], _ bindings: Bindings, of subject: String
     ) throws(CQLError) {
         guard settings.isSet(.cartesianProduct) else { return }

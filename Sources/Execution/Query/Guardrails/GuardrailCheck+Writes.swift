@@ -23,8 +23,8 @@ extension GuardrailCheck {
             try use(.userTimestamps)
             try checkTimestamp(Int(step.times.timestamp), now: Int(now), plan.table)
         }
-        try partitionProduct(plan.restrictions, plan.table, bindings)
-        try clusteringProduct(plan.restrictions, plan.table, bindings)
+        try checkPartitionProduct(plan.restrictions, plan.table, bindings)
+        try checkClusteringProduct(plan.restrictions, plan.table, bindings)
         let checksTerms: Bool =
             !plan.table.indexes.isEmpty && GuardrailCheck.termGuardrails.contains(where: settings.isSet)
         let checksSizes: Bool = [.columnValueSize, .collectionSize, .itemsPerCollection].contains(where: settings.isSet)

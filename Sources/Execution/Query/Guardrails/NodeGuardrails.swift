@@ -31,8 +31,8 @@ package final class NodeGuardrails: Sendable {
     package func rejectedCount(_ kind: RateLimits.Kind) -> Int { limiter(kind).rejectedCount }
 
     /// Sets the callback for violations. It may be called on any thread.
-    package func listen(_ hear: @escaping @Sendable (GuardrailViolation) -> Void) {
-        listener.set(hear)
+    package func listen(_ callback: @escaping @Sendable (GuardrailViolation) -> Void) {
+        listener.set(callback)
     }
 
     package func record(_ violation: GuardrailViolation) {

@@ -61,15 +61,15 @@ extension FastBuffers {
             } else {
                 let start: Int = paths.count
                 try ComparableEncoder.append(element, form: column.elementForm, descending: false, to: &paths)
-                let both: UnsafeRawBufferPointer = paths.unsafeBytes
+                let bothPaths: UnsafeRawBufferPointer = paths.unsafeBytes
                 guard
                     index == 0
-                        || ByteOrder.compare(.init(rebasing: both[..<start]), .init(rebasing: both[start...])) < 0
+                        || ByteOrder.compare(.init(rebasing: bothPaths[..<start]), .init(rebasing: bothPaths[start...])) < 0
                 else { return false }
                 paths.removeFirst(start)
                 if isMap {
-                    guard let held = try elements.next() else { return false }
-                    encodeElement(held, of: id, times, &row)
+                    guard let mapValue = try elements.next() else { return false }
+                    encodeElement(mapValue, of: id, times, &row)
                 } else {
                     encodeElement(RawSpan(), of: id, times, &row)
                 }

@@ -60,8 +60,8 @@ final class FastBuffers {
     }
 
     @inline(never)
-    private static func valueCountError(_ expected: Int, _ given: Int) -> CQLError {
-        .invalid(message: "Invalid amount of bind variables: expected \(expected), got \(given)")
+    private static func valueCountError(_ expected: Int, _ actual: Int) -> CQLError {
+        .invalid(message: "Invalid amount of bind variables: expected \(expected), got \(actual)")
     }
 
     /// Returns the location of a bound value. `index` must be a marker of the statement last passed through `locate`.
@@ -175,7 +175,7 @@ final class FastBuffers {
             return try use(bytes)
         }
         if let converted { return converted }
-        throw Restrictions.noValue(
+        throw Restrictions.missingValueError(
             value.column.name, isNull: isNull(value.source) || value.column.kind == .partitionKey)
     }
 

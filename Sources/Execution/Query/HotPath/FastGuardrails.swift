@@ -8,10 +8,10 @@ import Primitives
 /// The hot path never reports a violation. It leaves a request outside these bounds to `GuardrailCheck` on the general path.
 struct FastGuardrails {
     /// A bit for each consistency level that a guardrail lists.
-    private var levels: UInt32 = 0
+    private var guardedLevels: UInt32 = 0
     private var pageSize: Int = .max
     /// The limit on the total size of the bound values. Negative if every request has to be checked.
-    private var valueByteCount: Int = .max
+    private var maximumValueByteCount: Int = .max
     let partitionLimit: RateLimits.Limit?
 
     init(_ statement: PreparedStatement, _ table: CompiledTable, _ settings: GuardrailSettings) {
@@ -19,14 +19,14 @@ struct FastGuardrails {
         partitionLimit = settings.rates.limit(of: table, isRead: isRead)
         let listed: [String] =
             settings.lists[isRead ? .readConsistency : .writeConsistency]?.values.flatMap(\.self) ?? []
-        for level in Consistency.allCases where listed.contains(level.name) { levels |= 1 << UInt32(level.rawValue) }
+        for level in Consistency.allCases where listed.contains(level.name) { guardedLevels |= 1 << UInt32(level.rawValue) }
         if case .select(let plan) = statement.plan {
             pageSize = settings.largestAllowed(.pageSize)
             if plan.restrictions.allowsFiltering, settings.disabledFeatures.contains(.allowFiltering) {
-                valueByteCount = -1
+                maximumValueByteCount = -1
             }
         } else if let write = statement.fastWrite {
-            valueByteCount = FastGuardrails.safeByteCount(write, table, settings)
+            maximumValueByteCount = FastGuardrails.safeByteCount(write, table, settings)
         }
     }
 
@@ -34,8 +34,8 @@ struct FastGuardrails {
         let parameters: QueryParameters = request.parameters
         let used: UInt32 =
             1 << UInt32(parameters.consistency.rawValue) | 1 << UInt32(parameters.serialConsistency.rawValue)
-        return used & levels == 0 && Int(parameters.pageSize) <= pageSize
-            && request.body.count - parameters.valuesOffset <= valueByteCount
+        return used & guardedLevels == 0 && Int(parameters.pageSize) <= pageSize
+            && request.body.count - parameters.valuesOffset <= maximumValueByteCount
     }
 
     private static func safeByteCount(_ write: FastWrite, _ table: CompiledTable, _ settings: GuardrailSettings) -> Int

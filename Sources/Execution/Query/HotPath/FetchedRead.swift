@@ -38,7 +38,7 @@ private final class FetchedRead: RowReadObserver {
 
     func rowReadEnded(_ read: RowRead, _ end: RowReadOutcome) {
         let end: RowReadOutcome = end == .agreed && (try? writeReply(read)) != true ? .unsettled : end
-        if end == .unsettled { statement.pages.missed() } else { statement.pages.fitted() }
+        if end == .unsettled { statement.pages.recordMiss() } else { statement.pages.recordHit() }
         observer.rowReadEnded(read, end)
     }
 
@@ -70,13 +70,13 @@ extension ShardExecutor {
         _ observer: any FastObserver
     ) -> FastOutcome {
         guard plan.isFetched(at: request.parameters.consistency), statement.pages.isWorthTrying(),
-            let (pending, question, alive) = startFetch(statement, request, plan, token)
+            let (pending, parameters, alive) = startFetch(statement, request, plan, token)
         else { return .notFast }
         let (read, buffers) = (FetchedRead(self, statement, request, limit: nil, observer), self.buffers)
         let frame = RowDigest.Frame(
             columns: statement.comparedColumns, nowSeconds: read.nowSeconds, graceStart: read.graceStart)
         coordination.rowReads.fetch(
-            pending, question, plan, key: buffers.key.span, clustering: buffers.clustering.span, frame, alive: alive,
+            pending, parameters, plan, key: buffers.key.span, clustering: buffers.clustering.span, frame, alive: alive,
             observer: read, tag: request.tag)
         return .pending
     }
@@ -87,12 +87,12 @@ extension ShardExecutor {
         _ statement: FastStatement, _ request: FastRequest, _ plan: ReplicaPlan, _ command: ReadCommand, limit: Int,
         _ observer: any FastObserver
     ) -> FastOutcome {
-        guard let (pending, question, alive) = startFetch(statement, request, plan, command.partitions.start.token)
+        guard let (pending, parameters, alive) = startFetch(statement, request, plan, command.partitions.start.token)
         else { return .notFast }
         let read = FetchedRead(self, statement, request, limit: limit, observer)
         let pageSize: Int = request.parameters.pageSize > 0 ? Int(request.parameters.pageSize) : .max
         var pageRequest = PageRequest(
-            table: question.table, command: command, nowSeconds: read.nowSeconds, graceStart: read.graceStart,
+            table: parameters.table, command: command, nowSeconds: read.nowSeconds, graceStart: read.graceStart,
             rowLimit: min(limit, pageSize, ShardExecutor.fetchedLimit.rowCount),
             byteLimit: ShardExecutor.fetchedLimit.byteCount,
             tombstoneLimit: statement.run?.tombstoneLimit.remaining(after: 0))
@@ -100,7 +100,7 @@ extension ShardExecutor {
         pageRequest.command.columns = nil
         pageRequest.omitsDeadRows = coordination.view.messages.formats >= .liveRows
         coordination.rowReads.fetch(
-            pending, question, plan, pageRequest, alive: alive, observer: read, tag: request.tag)
+            pending, parameters, plan, pageRequest, alive: alive, observer: read, tag: request.tag)
         return .pending
     }
 
@@ -111,9 +111,9 @@ extension ShardExecutor {
         let (group, alive) = (plan.readGroup(request.parameters.consistency), coordination.view.alive(of: plan))
         guard group.isMet(by: alive), let pending = coordination.rowReads.take() else { return nil }
         pending.request.write(request.body)
-        let question = RowReads.Parameters(
+        let parameters = RowReads.Parameters(
             table: statement.table.definition.id, token: token, group: group,
             speculation: statement.speculation, slot: statement.slot, timeoutMilliseconds: readTimeoutMilliseconds)
-        return (pending, question, alive)
+        return (pending, parameters, alive)
     }
 }

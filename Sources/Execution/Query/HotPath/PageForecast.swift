@@ -13,9 +13,9 @@ struct PageForecast {
         return false
     }
 
-    mutating func fitted() { missCount = 0 }
+    mutating func recordHit() { missCount = 0 }
 
-    mutating func missed() {
+    mutating func recordMiss() {
         missCount = min(missCount + 1, 7)
         skipCount = 1 << max(0, missCount - 2) - 1
     }

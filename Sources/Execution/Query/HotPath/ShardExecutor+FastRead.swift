@@ -27,14 +27,14 @@ extension ShardExecutor {
         if shard != index { return .otherShard(shard) }
         let plan: ReplicaPlan = statement.ring.plan(of: token)
         guard plan.isReadHere(at: level) else { return try readWithPeers(statement, request, plan, token, observer) }
-        let answer: SingleRowResult = try readRow(statement, token)
-        if case .needsCursor = answer { return .notFast }
+        let result: SingleRowResult = try readRow(statement, token)
+        if case .needsCursor = result { return .notFast }
         guard store.isLastReadDurable else {
             return try replyWhenDurable(store.lastReadPosition, request, plan, observer) {
-                try respond(answer, statement, request, now: nil, into: &$0)
+                try respond(result, statement, request, now: nil, into: &$0)
             }
         }
-        try respond(answer, statement, request, now: nil, into: &output)
+        try respond(result, statement, request, now: nil, into: &output)
         return .replied
     }
 
@@ -77,24 +77,24 @@ extension ShardExecutor {
         guard group.isMet(by: alive) else {
             throw CQLError.unavailable(level, required: group.needed, alive: (alive & group.members).nonzeroBitCount)
         }
-        let answer: SingleRowResult = try readRow(statement, token)
-        if case .needsCursor = answer { return .notFast }
+        let result: SingleRowResult = try readRow(statement, token)
+        if case .needsCursor = result { return .notFast }
         guard !store.isLastReadNeverDurable, let pending = coordination.rowReads.take() else { return .notFast }
         let buffers: FastBuffers = self.buffers
         let now: Int64 = time.wallMicroseconds / 1_000_000
         let frame = RowDigest.Frame(
             columns: statement.comparedColumns, nowSeconds: now,
             graceStart: statement.table.definition.options.graceStart(at: now))
-        let question = RowReads.Parameters(
+        let parameters = RowReads.Parameters(
             table: statement.table.definition.id, token: token, group: group,
             speculation: statement.speculation, slot: statement.slot, timeoutMilliseconds: readTimeoutMilliseconds)
         do {
-            try respond(answer, statement, request, now: now, into: &pending.reply)
+            try respond(result, statement, request, now: now, into: &pending.reply)
             pending.request.write(request.body)
-            var found: UnsafeRawBufferPointer?
-            if case .row(let row) = answer { found = row }
+            var localRow: UnsafeRawBufferPointer?
+            if case .row(let row) = result { localRow = row }
             try coordination.rowReads.begin(
-                pending, question, plan, row: found, shadow: store.lastShadow, position: store.lastReadPosition,
+                pending, parameters, plan, row: localRow, shadow: store.lastShadow, position: store.lastReadPosition,
                 key: buffers.key.span, clustering: buffers.clustering.span, frame, alive: alive, observer: observer,
                 tag: request.tag)
         } catch {
@@ -109,23 +109,23 @@ extension ShardExecutor {
     /// - Parameter now: seconds since 1970, or nil to read the clock only if the row needs it.
     @inline(never)
     func respond(
-        _ answer: SingleRowResult, _ statement: FastStatement, _ request: FastRequest, now: Int64?,
+        _ result: SingleRowResult, _ statement: FastStatement, _ request: FastRequest, now: Int64?,
         into output: inout ByteWriter
     ) throws {
         let count = output.beginRows(
             statement.result, version: request.version, isSkipped: request.parameters.skipsMetadata,
             isChanged: request.hasOwnMetadata)
-        guard case .row(let row) = answer else { return output.endRows(count, rowCount: 0) }
+        guard case .row(let row) = result else { return output.endRows(count, rowCount: 0) }
         let isLive: Bool =
             try statement.projection?.write(
                 key: buffers.key.unsafeBytes, clustering: buffers.clustering.unsafeBytes, row, to: &output) ?? false
-            || writeMixed(row, statement, now: now ?? time.wallSeconds, &output)
+            || writeNonUniformRow(row, statement, now: now ?? time.wallSeconds, &output)
         output.endRows(count, rowCount: isLive ? 1 : 0)
     }
 
     /// Appends a row that is not uniform. Returns false if it is not live.
     @inline(never)
-    private func writeMixed(
+    private func writeNonUniformRow(
         _ row: UnsafeRawBufferPointer, _ statement: FastStatement, now: Int64, _ output: inout ByteWriter
     ) throws -> Bool {
         guard let run = statement.run else { return false }

@@ -54,7 +54,7 @@ extension ShardExecutor {
         let turns: (local: Int, compared: Int) = ShardExecutor.sliceTurnLimit
         guard let hasMore = drive(run, cursor, turnLimit: isLocalRead ? turns.local : turns.compared) else {
             cursor.abandon()
-            statement.pages.missed()
+            statement.pages.recordMiss()
             return .notFast
         }
         func reply(_ output: inout ByteWriter) {
@@ -74,9 +74,9 @@ extension ShardExecutor {
         }
         if case .notFast = outcome {
             cursor.abandon()
-            statement.pages.missed()
+            statement.pages.recordMiss()
         } else {
-            statement.pages.fitted()
+            statement.pages.recordHit()
             cursor.recordCompletion(rows: run.rowCount, tombstones: run.tombstoneCount)
         }
         return outcome
@@ -165,11 +165,11 @@ extension ShardExecutor {
         guard let pending = coordination.rowReads.take() else { return .notFast }
         reply(&pending.reply)
         pending.request.write(request.body)
-        let question = RowReads.Parameters(
+        let parameters = RowReads.Parameters(
             table: pageRequest.table, token: command.partitions.start.token, group: group,
             speculation: statement.speculation, slot: statement.slot, timeoutMilliseconds: readTimeoutMilliseconds)
         coordination.rowReads.begin(
-            pending, question, plan, pageRequest, page, position: max(position, cursor.lastPosition), alive: alive,
+            pending, parameters, plan, pageRequest, page, position: max(position, cursor.lastPosition), alive: alive,
             observer: observer, tag: request.tag)
         return .pending
     }
@@ -178,14 +178,14 @@ extension ShardExecutor {
     private func slice(of read: FastRead, _ table: CompiledTable) -> ClusteringSlice? {
         if read.clustering.count == table.clustering.count { return .row(buffers.clustering.array()) }
         if read.clustering.isEmpty, read.start == nil, read.end == nil { return .everything }
-        func edge(_ bound: FastRead.Bound?, isEnd: Bool) -> [UInt8]? {
+        func encodedBound(_ bound: FastRead.Bound?, isEnd: Bool) -> [UInt8]? {
             let prefixByteCount: Int = buffers.clustering.count
             defer { buffers.clustering.truncate(to: prefixByteCount) }
             if let bound, (try? buffers.appendClustering(bound.value)) == nil { return nil }
             if (bound?.isInclusive ?? true) == isEnd { buffers.clustering.write(ClusteringBound.afterEverything) }
             return buffers.clustering.array()
         }
-        guard let start = edge(read.start, isEnd: false), let end = edge(read.end, isEnd: true),
+        guard let start = encodedBound(read.start, isEnd: false), let end = encodedBound(read.end, isEnd: true),
             ByteOrder.precedes(start, end)
         else { return nil }
         return ClusteringSlice(start: start, end: end)

@@ -80,10 +80,10 @@ extension ShardExecutor {
 
     /// Returns nil if the write needs the general path.
     @inline(never)
-    private func times(_ statement: FastStatement, _ token: Token, _ given: Int64) throws(CQLError) -> WriteTimes? {
-        var timestamp: Int64 = given
+    private func times(_ statement: FastStatement, _ token: Token, _ requestTimestamp: Int64) throws(CQLError) -> WriteTimes? {
+        var timestamp: Int64 = requestTimestamp
         var timeToLive = UInt32(clamping: statement.table.definition.options.defaultTimeToLive)
-        if !statement.isPlainWrite, try !buffers.readUnusualParts(statement, &timestamp, &timeToLive) { return nil }
+        if !statement.isPlainWrite, try !buffers.readUsingClause(statement, &timestamp, &timeToLive) { return nil }
         let now: Int64 = time.wallMicroseconds
         if timestamp == QueryParameters.noTimestamp {
             timestamp = dataClock.next(atWall: now, after: &latestTimestamps[Int(token.ordinal & 63)])
@@ -91,7 +91,7 @@ extension ShardExecutor {
             return nil
         }
         // By now the clock has detected whether it was set back.
-        if given == QueryParameters.noTimestamp ? dataClock.needsSlowPath : dataClock.isOutvoted { return nil }
+        if requestTimestamp == QueryParameters.noTimestamp ? dataClock.needsSlowPath : dataClock.isOutvoted { return nil }
         return WriteTimes(timestamp: timestamp, timeToLive: timeToLive, nowSeconds: now / 1_000_000)
     }
 }
@@ -99,7 +99,7 @@ extension ShardExecutor {
 extension FastBuffers {
     /// Reads the statement's USING TIMESTAMP and TTL. Returns false if one of its values needs sorting first.
     @inline(never)
-    fileprivate func readUnusualParts(
+    fileprivate func readUsingClause(
         _ statement: FastStatement, _ timestamp: inout Int64, _ timeToLive: inout UInt32
     ) throws(CQLError) -> Bool {
         guard let write = statement.prepared.fastWrite else { return false }
@@ -136,14 +136,14 @@ extension FastBuffers {
         var row = RowWriter(
             marker: statement.writesMarker ? times.marker : nil, baseTimestamp: times.timestamp, deletion: .none,
             to: &mutation)
-        let head: Int = mutation.count
+        let cellsOffset: Int = mutation.count
         var index = 0
         while index < statement.cells.count {
             if times.timeToLive == 0, !statement.isCounter { index = encodePlainCells(statement.cells, from: index) }
             if index < statement.cells.count, try !encodeCell(index, statement, times, &row) { return false }
             index &+= 1
         }
-        guard statement.writesMarker || mutation.count > head else { return false }
+        guard statement.writesMarker || mutation.count > cellsOffset else { return false }
         row.finish(&mutation)
         MutationWriter.endSingleRow(start, &mutation)
         return true

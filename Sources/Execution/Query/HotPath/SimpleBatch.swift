@@ -27,14 +27,14 @@ package struct SimpleBatch: Sendable {
     /// Adds one statement's mutation. Returns false if it cannot be merged with its partition's existing mutation.
     fileprivate mutating func add(_ buffers: FastBuffers, _ table: CompiledTable, _ token: Token) -> Bool {
         let mutation: UnsafeRawBufferPointer = buffers.mutation.unsafeBytes
-        let name: UInt64 = token.ordinal ^ table.definition.id.low ^ table.definition.id.high
-        guard let workIndex = name == firstHash ? 0 : workIndexes[name] else {
+        let hash: UInt64 = token.ordinal ^ table.definition.id.low ^ table.definition.id.high
+        guard let workIndex = hash == firstHash ? 0 : workIndexes[hash] else {
             var bytes: [UInt8] = []
             if workItems.isEmpty {
-                firstHash = name
+                firstHash = hash
                 bytes.reserveCapacity(min(mutation.count * statementCount, SimpleBatch.reservedByteLimit))
             } else {
-                workIndexes[name] = workItems.count
+                workIndexes[hash] = workItems.count
             }
             bytes.append(contentsOf: mutation)
             workItems.append(PartitionWork(table: table, key: buffers.key.array(), token: token, mutation: bytes))
@@ -49,10 +49,10 @@ extension [UInt8] {
     /// deletes it. Both must have the layout of `MutationWriter`, without range tombstones.
     fileprivate mutating func joinRow(_ other: UnsafeRawBufferPointer, keyByteCount: Int) -> Bool {
         let rowCountOffset: Int = 27 + keyByteCount
-        let head = UnsafeRawBufferPointer(rebasing: other[..<rowCountOffset])
+        let header = UnsafeRawBufferPointer(rebasing: other[..<rowCountOffset])
         let isJoined: Bool = withUnsafeMutableBytes { encodedBytes in
-            guard head.last == 0, encodedBytes.count > head.count,
-                ByteOrder.compare(UnsafeRawBufferPointer(rebasing: encodedBytes[..<rowCountOffset]), head) == 0
+            guard header.last == 0, encodedBytes.count > header.count,
+                ByteOrder.compare(UnsafeRawBufferPointer(rebasing: encodedBytes[..<rowCountOffset]), header) == 0
             else { return false }
             let rowCount = UInt32(bigEndian: encodedBytes.loadUnaligned(fromByteOffset: rowCountOffset, as: UInt32.self))
             encodedBytes.storeBytes(of: (rowCount + 1).bigEndian, toByteOffset: rowCountOffset, as: UInt32.self)
@@ -70,8 +70,8 @@ extension ShardExecutor {
     package func simpleBatch(
         _ request: BatchRequest, _ body: UnsafeRawBufferPointer, _ version: ProtocolVersion, _ context: RequestContext
     ) -> SimpleBatch? {
-        var part = FastRequest(request.parameters, body: body, version: version)
-        guard part.isSupported, request.type != .counter else { return nil }
+        var statementRequest = FastRequest(request.parameters, body: body, version: version)
+        guard statementRequest.isSupported, request.type != .counter else { return nil }
         let timestamp: Int64 = context.timestamp ?? nextTimestamp()
         if context.timestamp == nil, dataClock.needsSlowPath { return nil }
         var batch = SimpleBatch(statementCount: request.statementCount)
@@ -89,10 +89,10 @@ extension ShardExecutor {
                 last = (id, next)
             }
             guard let statement = last?.statement else { return nil }
-            part.body = UnsafeRawBufferPointer(rebasing: body[entry.valuesOffset..<cursor.offset])
-            (part.parameters.valuesOffset, part.parameters.valueCount) = (0, entry.valueCount)
-            if isGuarded, mayViolateGuardrails(statement, part, context.login) { return nil }
-            guard let token = try? encodeWrite(statement, part, timestamp: timestamp),
+            statementRequest.body = UnsafeRawBufferPointer(rebasing: body[entry.valuesOffset..<cursor.offset])
+            (statementRequest.parameters.valuesOffset, statementRequest.parameters.valueCount) = (0, entry.valueCount)
+            if isGuarded, mayViolateGuardrails(statement, statementRequest, context.login) { return nil }
+            guard let token = try? encodeWrite(statement, statementRequest, timestamp: timestamp),
                 batch.add(buffers, statement.table, token)
             else { return nil }
             batch.statements.append(statement.prepared)

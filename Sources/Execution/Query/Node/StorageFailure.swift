@@ -8,7 +8,7 @@ package enum StorageFailure {
     /// The error for a client whose request failed with `error`.
     package static func cqlError(_ error: any Error) -> CQLError {
         switch error {
-        case let known as CQLError: return known
+        case let clientError as CQLError: return clientError
         case let failure as ProtocolError: return .protocolError(message: failure.message)
         case let failure as StorageError:
             switch failure {

@@ -7,7 +7,7 @@ import JavaRegex
 package final class CheckPattern: @unchecked Sendable {
     /// The base step limit, the additional steps per byte of the value, and the overall maximum. A step is a
     /// backtracking point, or a scan of `bytesPerStep` bytes.
-    private static let freeStepCount: Int = 100_000
+    private static let baseStepCount: Int = 100_000
     private static let stepsPerByte: Int = 100
     private static let maximumStepCount: Int = 2_000_000
     private static let bytesPerStep: Int = 16
@@ -26,8 +26,8 @@ package final class CheckPattern: @unchecked Sendable {
         // Each capturing group makes every backtracking point larger.
         let captures: UInt32 = pattern.hasBackReference ? 0 : PCRE2_NO_AUTO_CAPTURE
         let options: UInt32 = PCRE2_UTF | PCRE2_ANCHORED | PCRE2_NO_START_OPTIMIZE | captures
-        let whole = [UInt8]("(?:\(pattern.translated))\\z".utf8)
-        guard let code = pcre2_compile_8(whole, whole.count, options, &failure, &offset, nil) else { return nil }
+        let anchored = [UInt8]("(?:\(pattern.translated))\\z".utf8)
+        guard let code = pcre2_compile_8(anchored, anchored.count, options, &failure, &offset, nil) else { return nil }
         var frameByteCount: Int = 0
         pcre2_pattern_info_8(code, UInt32(PCRE2_INFO_FRAMESIZE), &frameByteCount)
         self.code = code
@@ -43,7 +43,7 @@ package final class CheckPattern: @unchecked Sendable {
         guard let match = pcre2_match_data_create_8(1, nil) else { return nil }
         defer { pcre2_match_data_free_8(match) }
         let stepCount: Int = min(
-            CheckPattern.maximumStepCount, CheckPattern.freeStepCount + value.count * CheckPattern.stepsPerByte)
+            CheckPattern.maximumStepCount, CheckPattern.baseStepCount + value.count * CheckPattern.stepsPerByte)
         pcre2_set_match_limit_8(context, UInt32(stepCount / weight))
         pcre2_set_depth_limit_8(context, CheckPattern.maximumDepth)
         pcre2_set_heap_limit_8(context, CheckPattern.heapKibibytes)
@@ -53,8 +53,8 @@ package final class CheckPattern: @unchecked Sendable {
                 context,
                 { block, budget in
                     guard let block, let budget else { return 0 }
-                    let isLeft: Bool = budget.assumingMemoryBound(to: ScanBudget.self).pointee.spend(block.pointee)
-                    return isLeft ? 0 : PCRE2_ERROR_CALLOUT
+                    let hasBudget: Bool = budget.assumingMemoryBound(to: ScanBudget.self).pointee.spend(block.pointee)
+                    return hasBudget ? 0 : PCRE2_ERROR_CALLOUT
                 }, budget)
             // An empty array may have no address.
             return pcre2_match_8(code, value.isEmpty ? [0] : value, value.count, 0, 0, match, context)

@@ -38,26 +38,26 @@ struct AnalyzedFilter: Sendable {
     }
 
     func matches(_ value: [UInt8]) throws(CQLError) -> Bool {
-        var known: RowWords = []
-        return try matches(value, &known)
+        var cache: RowWords = []
+        return try matches(value, &cache)
     }
 
-    func matches(_ value: [UInt8], _ known: inout RowWords) throws(CQLError) -> Bool {
+    func matches(_ value: [UInt8], _ cache: inout RowWords) throws(CQLError) -> Bool {
         guard let analysis = filter.analysis else { return query?.matches(value) ?? false }
         return switch filter.check {
-        case .like: words(of: value, analysis, &known).contains { patterns?.matches($0) ?? false }
+        case .like: words(of: value, analysis, &cache).contains { patterns?.matches($0) ?? false }
         case .contains: try contains(value, analysis, inKeys: false)
         case .containsKey: try contains(value, analysis, inKeys: true)
-        default: accepted.contains(words(of: value, analysis, &known))
+        default: accepted.contains(words(of: value, analysis, &cache))
         }
     }
 
-    private func words(of value: [UInt8], _ analysis: TextAnalysis, _ known: inout RowWords) -> [[UInt8]] {
-        if let found = known.first(where: { $0.column === filter.column && $0.analysis == analysis }) {
-            return found.words
+    private func words(of value: [UInt8], _ analysis: TextAnalysis, _ cache: inout RowWords) -> [[UInt8]] {
+        if let cached = cache.first(where: { $0.column === filter.column && $0.analysis == analysis }) {
+            return cached.words
         }
         let words: [[UInt8]] = analysis.words(of: value)
-        known.append((filter.column, analysis, words))
+        cache.append((filter.column, analysis, words))
         return words
     }
 

@@ -9,23 +9,23 @@ package struct BackupPlan: Sendable {
     package private(set) var statement: BackupStatement
 
     /// - Parameter keyspace: the session's keyspace. A restore target defaults to the source's keyspace instead.
-    package init(_ written: BackupStatement, keyspace: String?) throws(CQLError) {
-        if let url = written.destination, StatementSecrets.containsSecrets(url: url) {
+    package init(_ parsed: BackupStatement, keyspace: String?) throws(CQLError) {
+        if let url = parsed.destination, StatementSecrets.containsSecrets(url: url) {
             throw .invalid(
                 message: "A destination cannot have credentials, a port or a query. \(Self.credentialsAdvice)")
         }
-        let allowed: [String] = written.allowedOptions.map(\.rawValue)
-        for option in written.options where !allowed.contains(option.name) {
-            let known: String =
+        let allowed: [String] = parsed.allowedOptions.map(\.rawValue)
+        for option in parsed.options where !allowed.contains(option.name) {
+            let choices: String =
                 allowed.isEmpty ? "there are none" : "the options are " + allowed.joined(separator: ", ")
             let isSecret: Bool = ["key", "secret", "token", "password", "credential"].contains {
                 option.name.contains($0)
             }
             let advice: String = isSecret ? " " + Self.credentialsAdvice : ""
-            throw .invalid(message: "Unknown option '\(option.name.prefix(64))': \(known).\(advice)")
+            throw .invalid(message: "Unknown option '\(option.name.prefix(64))': \(choices).\(advice)")
         }
-        statement = written
-        switch written.action {
+        statement = parsed
+        switch parsed.action {
         case .backup(let scope, let url): statement.action = .backup(try scope.qualified(keyspace), to: url)
         case .createSchedule(let name, let scope, let url, let ifNotExists):
             statement.action = .createSchedule(

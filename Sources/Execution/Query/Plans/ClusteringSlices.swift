@@ -77,12 +77,12 @@ extension Restrictions {
         /// The values before encoding. Nil unless the caller needs them.
         var values: [[UInt8]]?
 
-        func appending(_ values: [[UInt8]], _ columns: ArraySlice<CompiledColumn>, _ work: WorkMeter) throws(CQLError)
+        func appending(_ values: [[UInt8]], _ columns: ArraySlice<CompiledColumn>, _ meter: WorkMeter) throws(CQLError)
             -> ClusteringPrefix
         {
             var longer: ClusteringPrefix = self
             for (value, column) in zip(values, columns) {
-                longer.key = try Restrictions.appended(value, column, to: longer.key, work)
+                longer.key = try Restrictions.appended(value, column, to: longer.key, meter)
                 longer.valueByteCount += value.count
                 longer.values?.append(value)
             }
@@ -92,10 +92,10 @@ extension Restrictions {
 
     /// Appends one clustering column to a byte-comparable prefix.
     static func appended(
-        _ value: [UInt8], _ column: CompiledColumn, to prefix: [UInt8], _ work: WorkMeter
+        _ value: [UInt8], _ column: CompiledColumn, to prefix: [UInt8], _ meter: WorkMeter
     ) throws(CQLError) -> [UInt8] {
-        try work.add(256 + prefix.count / 4)
-        try work.add(value, as: column.type)
+        try meter.add(256 + prefix.count / 4)
+        try meter.add(value, as: column.type)
         try Expression.check(value, column.validator)
         var writer = ByteWriter(capacity: prefix.count + value.count + 16)
         writer.write(prefix)
@@ -183,17 +183,17 @@ extension Restrictions {
             table.clustering[position..<min(position + bound.values.count, table.clustering.count)])
         let values = try boundValues(bound, columns, bindings)
         var slices: [ClusteringSlice] = []
-        var equal = prefix
+        var equalPrefix = prefix
         for (column, value) in zip(columns, values) {
-            let next = try Restrictions.appended(value, column, to: equal, bindings.meter)
+            let next = try Restrictions.appended(value, column, to: equalPrefix, bindings.meter)
             if isLower != column.definition.isDescending {
-                slices.append(ClusteringSlice(start: ClusteringBound.after(next), end: ClusteringBound.after(equal)))
+                slices.append(ClusteringSlice(start: ClusteringBound.after(next), end: ClusteringBound.after(equalPrefix)))
             } else {
-                slices.append(ClusteringSlice(start: equal, end: next))
+                slices.append(ClusteringSlice(start: equalPrefix, end: next))
             }
-            equal = next
+            equalPrefix = next
         }
-        if bound.isInclusive { slices.append(ClusteringSlice(start: equal, end: ClusteringBound.after(equal))) }
+        if bound.isInclusive { slices.append(ClusteringSlice(start: equalPrefix, end: ClusteringBound.after(equalPrefix))) }
         return Restrictions.union(slices)
     }
 

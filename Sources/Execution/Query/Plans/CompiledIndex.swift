@@ -8,10 +8,10 @@ package final class CompiledIndex: Sendable {
     package let column: CompiledColumn
     package let target: Storage.IndexTarget
 
-    init(_ found: ColumnIndex, _ column: CompiledColumn, of table: TableDefinition) {
-        self.definition = found.index
+    init(_ columnIndex: ColumnIndex, _ column: CompiledColumn, of table: TableDefinition) {
+        self.definition = columnIndex.index
         self.column = column
-        self.target = IndexTarget(found.index, on: found.column, of: table)
+        self.target = IndexTarget(columnIndex.index, on: columnIndex.column, of: table)
     }
 
     private var type: CQLType { column.type }

@@ -96,19 +96,19 @@ package struct IndexUse: Sendable {
     private func like(_ text: [UInt8]) throws(CQLError) -> [IndexTerms] {
         let pattern = try LikePattern(text)
         if !index.isContainsMode, pattern.hasLeadingWildcard {
-            let shown: String = pattern.hasTrailingWildcard ? "'%<term>%'" : "'%<term>'"
+            let patternText: String = pattern.hasTrailingWildcard ? "'%<term>%'" : "'%<term>'"
             throw .invalid(
-                message: "\(index.column.name) LIKE \(shown) \(String(decoding: pattern.text, as: UTF8.self)) is only "
+                message: "\(index.column.name) LIKE \(patternText) \(String(decoding: pattern.text, as: UTF8.self)) is only "
                     + "supported on properly indexed columns")
         }
         let words: [[UInt8]] = try pattern.words(index.target.analysis)
         return words.flatMap { word -> [IndexTerms] in
-            let beginning: [UInt8] = IndexTerm.beginning(word)
+            let prefix: [UInt8] = IndexTerm.beginning(word)
             switch (pattern.hasLeadingWildcard, pattern.hasTrailingWildcard) {
             case (false, false): return (try? IndexTerm.of(word.span.bytes, index.target.form)).map { [.one($0)] } ?? []
-            case (false, true): return [.range(start: beginning, end: beginning + [0xFF])]
+            case (false, true): return [.range(start: prefix, end: prefix + [0xFF])]
             case (true, let hasTrailingWildcard):
-                return [.range(start: [], end: nil, IndexPattern(bytes: beginning, isEnd: !hasTrailingWildcard))]
+                return [.range(start: [], end: nil, IndexPattern(bytes: prefix, isEnd: !hasTrailingWildcard))]
             }
         }
     }
@@ -128,8 +128,8 @@ struct IndexPlanner {
         self.table = table
         var conditions: [Filter] = restrictions.filters
         if !restrictions.namesPartitions {
-            for (place, restriction) in restrictions.clustering.enumerated() {
-                conditions.append(WhereAnalyzer.filter(table.clustering[place], restriction))
+            for (position, restriction) in restrictions.clustering.enumerated() {
+                conditions.append(WhereAnalyzer.filter(table.clustering[position], restriction))
             }
             if let range = restrictions.clusteringRange { conditions += WhereAnalyzer.filters(table, range) }
         }
@@ -154,9 +154,9 @@ struct IndexPlanner {
     /// indexes together serve every restriction.
     var isFullyServed: Bool { !hasTuples && servesAll(conditions) || servesAll(tokenRangeFilters) }
 
-    private func servesAll(_ written: [Filter]) -> Bool {
-        guard !written.isEmpty else { return false }
-        let conditions: [Filter] = written.map { Filter(column: $0.column, check: $0.check.simplified) }
+    private func servesAll(_ filters: [Filter]) -> Bool {
+        guard !filters.isEmpty else { return false }
+        let conditions: [Filter] = filters.map { Filter(column: $0.column, check: $0.check.simplified) }
         let attached: [CompiledIndex] = table.indexes.filter { $0.definition.family == .attached }
         let unserved: [Filter] = conditions.filter { condition in !attached.contains { $0.serves(condition) } }
         // Cassandra treats all searches in one collection as one restriction, which any index on it serves.

@@ -16,20 +16,20 @@ struct LikeWords: Sendable {
     private let hasLeadingWildcard: Bool
     private let hasTrailingWildcard: Bool
     /// Set instead of the trie if there is one word.
-    private let only: LikePattern?
+    private let singlePattern: LikePattern?
 
     /// - Parameter pattern: supplies the wildcards, which apply to each word.
     init(_ words: [[UInt8]], of pattern: LikePattern) {
         hasLeadingWildcard = pattern.hasLeadingWildcard
         hasTrailingWildcard = pattern.hasTrailingWildcard
-        only = words.count == 1 ? pattern.replacingText(with: words[0]) : nil
-        guard only == nil else { return }
+        singlePattern = words.count == 1 ? pattern.replacingText(with: words[0]) : nil
+        guard singlePattern == nil else { return }
         for word in words { insert(word) }
         if hasLeadingWildcard { linkFailures() }
     }
 
     func matches(_ word: [UInt8]) -> Bool {
-        if let only { return only.matches(word) }
+        if let singlePattern { return singlePattern.matches(word) }
         var node: Int = 0
         for byte in word {
             node = hasLeadingWildcard ? advance(from: node, by: byte) : child(of: node, byte)
@@ -55,7 +55,7 @@ struct LikeWords: Sendable {
 
     /// Works breadth first, because each link depends on those of shorter prefixes.
     private mutating func linkFailures() {
-        var (level, below): ([Int], [Int]) = ([0], [])
+        var (level, nextLevel): ([Int], [Int]) = ([0], [])
         while !level.isEmpty {
             for parent in level {
                 var node: Int = Int(nodes[parent].firstChild)
@@ -63,12 +63,12 @@ struct LikeWords: Sendable {
                     let failure: Int = parent == 0 ? 0 : advance(from: Int(nodes[parent].failure), by: nodes[node].byte)
                     nodes[node].failure = Int32(failure)
                     if nodes[failure].endsWord { nodes[node].endsWord = true }
-                    below.append(node)
+                    nextLevel.append(node)
                     node = Int(nodes[node].nextSibling)
                 }
             }
-            swap(&level, &below)
-            below.removeAll(keepingCapacity: true)
+            swap(&level, &nextLevel)
+            nextLevel.removeAll(keepingCapacity: true)
         }
     }
 

@@ -247,13 +247,13 @@ public final class FastWrite: Sendable {
         var constants: [[UInt8]] = []
         var unordered: [FastValue] = []
         for change in changes {
-            guard let (expression, how) = FastWrite.parts(of: change), change.column.similarity == nil,
+            guard let (expression, cellChange) = FastWrite.parts(of: change), change.column.similarity == nil,
                 change.column.textByteLimit == nil,
                 !change.column.type.sortsDecimals,
                 let source = FastSource(expression), change.column.definition.id != cells.last?.column
             else { return nil }
             let value = FastValue(source, change.column)
-            if value.isUnordered, how == .whole { unordered.append(value) }
+            if value.isUnordered, cellChange == .whole { unordered.append(value) }
             let valueIndex: Int
             switch source {
             case .marker(let index): valueIndex = index
@@ -264,7 +264,7 @@ public final class FastWrite: Sendable {
             cells.append(
                 FastCell(
                     column: change.column.definition.id, kind: change.column.type.kind,
-                    change: how, source: Int32(truncatingIfNeeded: valueIndex)))
+                    change: cellChange, source: Int32(truncatingIfNeeded: valueIndex)))
         }
         guard Set(cells.map(\.source)).count == cells.count else { return nil }
         self.partitionKey = partitionKey

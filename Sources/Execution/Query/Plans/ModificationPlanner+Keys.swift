@@ -20,7 +20,7 @@ extension ModificationPlanner {
             throw .invalid(message: "Some clustering keys are missing: \(missing.map(\.name).joined(separator: ", "))")
         }
         if let later = table.clustering[first.slot...].first(where: isGiven) {
-            throw WhereAnalyzer.gap(first.name, before: later.name)
+            throw WhereAnalyzer.clusteringGapError(first.name, before: later.name)
         }
         for column in missing where !column.definition.checks.isEmpty { try ColumnChecks.check(nil, of: column) }
         return missing.count

@@ -114,8 +114,8 @@ package struct ModificationPlanner {
             throw .invalid(
                 message: "Slice restrictions are not supported on the clustering columns in UPDATE statements")
         }
-        let given: Int = restrictions.exactClusteringCount
-        if !isStaticOnly { restrictions.omittedClusteringCount = try omittedClusteringCount { $0.slot < given } }
+        let restrictedCount: Int = restrictions.exactClusteringCount
+        if !isStaticOnly { restrictions.omittedClusteringCount = try omittedClusteringCount { $0.slot < restrictedCount } }
         return try finish(
             .update, restrictions, changes, statement.using.timestamp, statement.using.timeToLive, condition,
             namesRows: !isStaticOnly)
@@ -284,8 +284,8 @@ package struct ModificationPlanner {
         var analyzer = WhereAnalyzer(table, purpose: .modification("DELETE"))
         let restrictions = try analyzer.analyze(statement.whereClause, &binder)
         let condition = try self.condition(statement.condition)
-        let given: Int = restrictions.clustering.count + (restrictions.clusteringTuples?.columnCount ?? 0)
-        let hasWholeKey: Bool = given == table.clustering.count && restrictions.clusteringRange == nil
+        let restrictedCount: Int = restrictions.clustering.count + (restrictions.clusteringTuples?.columnCount ?? 0)
+        let hasWholeKey: Bool = restrictedCount == table.clustering.count && restrictions.clusteringRange == nil
         let hasOnlyStatics: Bool = !changes.isEmpty && changes.allSatisfy { $0.column.kind == .static }
         let isStaticOnly: Bool = hasOnlyStatics && !condition.hasRegularColumns
         if isStaticOnly { try rejectClustering(restrictions, "DELETE") }

@@ -14,7 +14,7 @@ package enum Membership: Sendable {
             var values: [[UInt8]] = []
             for expression in expressions {
                 let value: TermValue = try expression.evaluate(bindings)
-                guard let bytes = value.bytes else { throw Restrictions.noValue(name, isNull: value.isNull) }
+                guard let bytes = value.bytes else { throw Restrictions.missingValueError(name, isNull: value.isNull) }
                 values.append(bytes)
             }
             return values
@@ -129,12 +129,12 @@ package struct Restrictions: Sendable {
     ) throws(CQLError) -> [UInt8] {
         switch try expression.evaluate(bindings) {
         case .bytes(let bytes): return bytes
-        case .null: throw noValue(name, isNull: true)
-        case .unset: throw noValue(name, isNull: isPartition)
+        case .null: throw missingValueError(name, isNull: true)
+        case .unset: throw missingValueError(name, isNull: isPartition)
         }
     }
 
-    package static func noValue(_ name: String, isNull: Bool) -> CQLError {
+    package static func missingValueError(_ name: String, isNull: Bool) -> CQLError {
         .invalid(
             message: isNull
                 ? "Invalid null value in condition for column \(name)" : "Invalid unset value for column \(name)")

@@ -48,7 +48,7 @@ package struct RowOrder: Sendable {
     /// The number of leading clustering columns that determine the order.
     package var columnCount = 0
     /// Set if rows are ordered by vector similarity instead of by key.
-    package var annOrdering: NearestOrder?
+    package var annOrdering: ANNOrdering?
     /// Set when the rows with the highest BM25 scores come first. With `annOrdering`, both rankings are fused.
     package var bm25Ordering: TextCondition?
 
@@ -59,7 +59,7 @@ package struct RowOrder: Sendable {
 }
 
 /// ORDER BY column ANN OF vector.
-package struct NearestOrder: Sendable {
+package struct ANNOrdering: Sendable {
     package let index: CompiledIndex
     package let vector: Expression
 
@@ -70,12 +70,12 @@ package struct NearestOrder: Sendable {
         case .null: throw .invalid(message: "Unsupported null value for column \(name)")
         case .unset: throw .invalid(message: "Unsupported unset value for column \(name)")
         case .bytes(let bytes):
-            guard let near = NearVector(bytes, VectorSimilarity(index.definition)) else {
+            guard let queryVector = NearVector(bytes, VectorSimilarity(index.definition)) else {
                 throw .invalid(
                     message: "Invalid ANN query vector for column \(name): it contains NaN or infinity, or is all "
                         + "zeros with cosine similarity")
             }
-            return near
+            return queryVector
         }
     }
 }
@@ -104,7 +104,7 @@ package final class SelectPlan: Sendable {
     package let sortsRows: Bool
     /// The number of leading clustering columns to sort by.
     package let sortedColumnCount: Int
-    package let annOrdering: NearestOrder?
+    package let annOrdering: ANNOrdering?
     let bm25Ordering: TextCondition?
     let textCalls: TextCalls
     package let limit: Expression?

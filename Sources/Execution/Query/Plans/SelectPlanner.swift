@@ -176,8 +176,8 @@ package struct SelectPlanner {
 
     private func jsonOutputs(_ outputs: [OutputColumn]) throws(CQLError) -> [OutputColumn] {
         let function = ScalarFunction.jsonRow(outputs.map { ($0.specification.name, $0.specification.type) })
-        let whole = CompiledSelector.call(function, outputs.map(\.selector))
-        return [OutputColumn(specification: table.specification(named: "[json]", type: .text), selector: whole)]
+        let jsonRow = CompiledSelector.call(function, outputs.map(\.selector))
+        return [OutputColumn(specification: table.specification(named: "[json]", type: .text), selector: jsonRow)]
     }
 
     // MARK: Grouping and order
@@ -205,7 +205,7 @@ package struct SelectPlanner {
                 column = function.column
             }
             while grouping.columnCount < keys.count, keys[grouping.columnCount] !== column,
-                isFixed(grouping.columnCount, restrictions)
+                hasEqualityRestriction(grouping.columnCount, restrictions)
             {
                 grouping.columnCount += 1
             }
@@ -247,15 +247,15 @@ package struct SelectPlanner {
         guard column.kind == .clustering else {
             throw .invalid(message: "Group by functions are only supported on clustering columns, got \(column.name)")
         }
-        let user: String? = compiled.selector.userFunction.map { ScalarFunctions.signatures([$0]) }
-        guard user == nil, compiled.selector.keepsEqualValuesAdjacent else {
+        let userSignature: String? = compiled.selector.userFunction.map { ScalarFunctions.signatures([$0]) }
+        guard userSignature == nil, compiled.selector.keepsEqualValuesAdjacent else {
             throw .invalid(
-                message: "Only monotonic functions are supported in the GROUP BY clause. Got: \(user ?? compiled.name)")
+                message: "Only monotonic functions are supported in the GROUP BY clause. Got: \(userSignature ?? compiled.name)")
         }
         return (compiled.selector, column)
     }
 
-    private func isFixed(_ position: Int, _ restrictions: Restrictions) -> Bool {
+    private func hasEqualityRestriction(_ position: Int, _ restrictions: Restrictions) -> Bool {
         let list: [KeyRestriction] =
             position < table.partitionKey.count ? restrictions.partitionKey : restrictions.clustering
         let index: Int = position < table.partitionKey.count ? position : position - table.partitionKey.count
@@ -272,7 +272,7 @@ package struct SelectPlanner {
         }
         var isReversed: Bool?
         var position = 0
-        for ordering in SelectPlanner.latest(orderings) {
+        for ordering in SelectPlanner.deduplicated(orderings) {
             let column = try table.required(ordering.column)
             guard column.kind == .clustering else {
                 throw .invalid(
@@ -305,18 +305,18 @@ package struct SelectPlanner {
     }
 
     /// A repeated column keeps its first position and takes its last direction.
-    private static func latest(_ orderings: [Ordering]) -> [Ordering] {
-        var latest: [Ordering] = []
+    private static func deduplicated(_ orderings: [Ordering]) -> [Ordering] {
+        var deduplicated: [Ordering] = []
         var positions: [String: Int] = [:]
         for ordering in orderings {
             if let index = positions[ordering.column] {
-                latest[index] = ordering
+                deduplicated[index] = ordering
             } else {
-                positions[ordering.column] = latest.count
-                latest.append(ordering)
+                positions[ordering.column] = deduplicated.count
+                deduplicated.append(ordering)
             }
         }
-        return latest
+        return deduplicated
     }
 }
 

@@ -26,13 +26,13 @@ extension SelectorCompiler {
         userCallNames[.call(name, selectors)] = callText
         var selector: CompiledSelector = .call(function, parts)
         if let user = function.user, user.definition.isAggregate {
-            guard aggregates.count == aggregateCount else { throw nestedAggregate }
+            guard aggregates.count == aggregateCount else { throw nestedAggregateError }
             let tuple: ScalarFunction = .construction(of: .tuple(function.argumentTypes), partCount: parts.count)
             let state: AggregateFunction = try UserAggregateState.function(
                 of: user, binder.markers.functions.aggregateMemory, binder.markers.meter)
             selector = try aggregate(state, .call(tuple, parts), named: callText).selector
         } else if function.user == nil, let native {
-            guard aggregates.count == aggregateCount else { throw nestedAggregate }
+            guard aggregates.count == aggregateCount else { throw nestedAggregateError }
             selector = try aggregate(native, comparable(parts[0], function.argumentTypes[0]), named: callText).selector
         }
         return CompiledItem(selector: selector, type: function.returnType, name: callText)

@@ -36,7 +36,7 @@ package struct SelectorCompiler {
         case .call(let name, let arguments): return try call(name, arguments)
         case .cellAttribute(let attribute, let inner): return try cellAttribute(attribute, inner)
         case .cast(let inner, let target): return try cast(inner, CQLType(target))
-        case .hint(let written, let inner): return try hinted(selector, inner, try resolver.resolve(written))
+        case .hint(let typeName, let inner): return try hinted(selector, inner, try resolver.resolve(typeName))
         case .field(let inner, let name): return try field(inner, name)
         case .element(let inner, let key): return try element(selector, inner, key)
         case .slice(let inner, let from, let to): return try slice(selector, inner, from, to)
@@ -63,7 +63,7 @@ package struct SelectorCompiler {
         for (part, type) in try self.parts(of: selector, as: expected) {
             let compiled = try compile(part, expected: type)
             guard ScalarFunctions.isAssignable(compiled.type, to: type) else {
-                throw wrongValue(selector, expected)
+                throw assignmentError(selector, expected)
             }
             parts.append(compiled.selector)
         }
@@ -80,13 +80,13 @@ package struct SelectorCompiler {
         return CompiledItem(selector: .call(function, keyed), type: type.frozen, name: columnName(selector))
     }
 
-    private func unknownType(_ selector: Selector) -> CQLError {
+    private func unknownTypeError(_ selector: Selector) -> CQLError {
         .invalid(
             message: "Cannot infer type for term \(selector.cqlText) in selection clause (try using a cast to force a "
                 + "type)")
     }
 
-    private func wrongValue(_ selector: Selector, _ type: CQLType) -> CQLError {
+    private func assignmentError(_ selector: Selector, _ type: CQLType) -> CQLError {
         .invalid(message: "Cannot assign value \(selector.cqlText) to \(selector.cqlText) of type \(type.cqlName)")
     }
 
@@ -108,13 +108,13 @@ package struct SelectorCompiler {
             var parts: [CompiledSelector] = []
             var types: [CQLType] = []
             for element in elements {
-                guard element.asTerm == nil else { throw unknownType(selector) }
+                guard element.asTerm == nil else { throw unknownTypeError(selector) }
                 let compiled = try compile(element)
                 parts.append(compiled.selector)
                 types.append(compiled.type.frozen)
             }
             return construction(selector, .tuple(types), parts)
-        default: throw unknownType(selector)
+        default: throw unknownTypeError(selector)
         }
     }
 
@@ -124,11 +124,11 @@ package struct SelectorCompiler {
     ) throws(CQLError) -> ([CompiledSelector], CQLType) {
         var compiled: [CompiledItem?] = []
         for element in elements { compiled.append(element.asTerm == nil ? try compile(element) : nil) }
-        guard let type = compiled.lazy.compactMap({ $0?.type.frozen }).first else { throw unknownType(selector) }
+        guard let type = compiled.lazy.compactMap({ $0?.type.frozen }).first else { throw unknownTypeError(selector) }
         var parts: [CompiledSelector] = []
         for (element, item) in zip(elements, compiled) {
             if let item {
-                guard ScalarFunctions.isAssignable(item.type, to: type) else { throw wrongValue(selector, type) }
+                guard ScalarFunctions.isAssignable(item.type, to: type) else { throw assignmentError(selector, type) }
                 parts.append(item.selector)
             } else {
                 parts.append(try compile(element, expected: type).selector)
@@ -156,7 +156,7 @@ package struct SelectorCompiler {
             return Array(zip(elements, types))
         case (.map(let entries), .userDefined(let definition, _)):
             return try fields(entries, of: definition)
-        default: throw wrongValue(selector, type)
+        default: throw assignmentError(selector, type)
         }
     }
 
@@ -183,11 +183,11 @@ package struct SelectorCompiler {
     ) throws(CQLError) -> CompiledItem {
         let compiled: CompiledItem
         if let term = inner.asTerm {
-            guard FunctionArgument(term).fit(to: type) != .none else { throw wrongValue(selector, type) }
+            guard FunctionArgument(term).fit(to: type) != .none else { throw assignmentError(selector, type) }
             compiled = try compile(inner, expected: type)
         } else {
             compiled = try compile(inner, expected: type)
-            guard ScalarFunctions.isAssignable(compiled.type, to: type) else { throw wrongValue(selector, type) }
+            guard ScalarFunctions.isAssignable(compiled.type, to: type) else { throw assignmentError(selector, type) }
         }
         return CompiledItem(selector: compiled.selector, type: type, name: selector.cqlText)
     }
@@ -260,9 +260,9 @@ package struct SelectorCompiler {
             function = try ScalarFunctions.resolve(name, operands.map(\.argument), receiver: nil, in: .selection)
         }
         let (call, names) = try applied(function, operands)
-        let shown: String = "\(function.name)(\(names.joined(separator: ", ")))"
+        let callText: String = "\(function.name)(\(names.joined(separator: ", ")))"
         return CompiledItem(
-            selector: call, type: function.returnType, name: Casts.columnName(function, names) ?? shown)
+            selector: call, type: function.returnType, name: Casts.columnName(function, names) ?? callText)
     }
 
     private mutating func aggregateCall(
@@ -276,24 +276,24 @@ package struct SelectorCompiler {
                 message: "Invalid number of arguments in call to function system.\(name.name): 1 required but "
                     + "\(arguments.count) provided")
         }
-        if isInsideAggregate { throw nestedAggregate }
+        if isInsideAggregate { throw nestedAggregateError }
         isInsideAggregate = true
-        let likely: CQLType? = arguments[0].asTerm.flatMap { FunctionArgument($0).inferredType }
-        let argument = try compile(arguments[0], expected: likely)
+        let inferredType: CQLType? = arguments[0].asTerm.flatMap { FunctionArgument($0).inferredType }
+        let argument = try compile(arguments[0], expected: inferredType)
         isInsideAggregate = false
         let function = try AggregateFunctions.resolve(name, argument: argument.type)
         return try aggregate(
             function, comparable(argument.selector, argument.type), named: "\(function.name)(\(argument.name))")
     }
 
-    var nestedAggregate: CQLError {
+    var nestedAggregateError: CQLError {
         .invalid(message: "aggregate functions cannot be used as arguments of aggregate functions")
     }
 
     mutating func aggregate(
         _ function: AggregateFunction, _ argument: CompiledSelector?, named name: String
     ) throws(CQLError) -> CompiledItem {
-        if isInsideAggregate { throw nestedAggregate }
+        if isInsideAggregate { throw nestedAggregateError }
         aggregates.append(AggregateUse(function: function, argument: argument))
         return CompiledItem(selector: .aggregate(aggregates.count - 1), type: function.returnType, name: name)
     }
@@ -301,7 +301,7 @@ package struct SelectorCompiler {
     private mutating func cast(_ inner: Selector, _ target: CQLType) throws(CQLError) -> CompiledItem {
         let compiled = try compile(inner)
         if compiled.type == target { return compiled }
-        let function = try Casts.function(from: compiled.type, to: target, shown: compiled.name)
+        let function = try Casts.function(from: compiled.type, to: target, operandText: compiled.name)
         return CompiledItem(
             selector: .call(function, [compiled.selector]), type: target,
             name: "cast(\(compiled.name) as \(target.cqlName))")
@@ -314,8 +314,8 @@ package struct SelectorCompiler {
         let function = try Arithmetic.function(
             operation, operands[0].argument, operands[1].argument, receiver: nil)
         let (call, names) = try applied(function, operands)
-        let first: String = left.isWeaker(than: operation, isRight: false) ? "(\(names[0]))" : names[0]
-        let second: String = right.isWeaker(than: operation, isRight: true) ? "(\(names[1]))" : names[1]
+        let first: String = left.bindsLessTightly(than: operation, isRight: false) ? "(\(names[0]))" : names[0]
+        let second: String = right.bindsLessTightly(than: operation, isRight: true) ? "(\(names[1]))" : names[1]
         return CompiledItem(
             selector: call, type: function.returnType, name: "\(first) \(operation.rawValue) \(second)")
     }
@@ -406,11 +406,11 @@ extension SelectorCompiler {
     ) throws(CQLError) -> CompiledItem {
         var steps: [CellTimes.Step] = []
         let (column, part) = try cell(inner, attribute, &steps)
-        let plain: CQLType = attribute == .timeToLive ? .int : .bigint
+        let scalarType: CQLType = attribute == .timeToLive ? .int : .bigint
         let isList: Bool = part.type.isMultiCell && attribute != .maxWriteTime
         let times = CellTimes(attribute: attribute, column: column, steps: steps)
         return CompiledItem(
-            selector: .cellTimes(times), type: isList ? .list(plain, isMultiCell: false) : plain,
+            selector: .cellTimes(times), type: isList ? .list(scalarType, isMultiCell: false) : scalarType,
             name: "\(attribute.rawValue)(\(part.name))")
     }
 
@@ -453,7 +453,7 @@ extension SelectorCompiler {
 
 extension Selector {
     /// Whether this needs parentheses as an operand.
-    fileprivate func isWeaker(than operation: ArithmeticOperator, isRight: Bool) -> Bool {
+    fileprivate func bindsLessTightly(than operation: ArithmeticOperator, isRight: Bool) -> Bool {
         guard case .operation(_, let innerOperator, _) = self else { return false }
         let isSum: Bool = innerOperator == .add || innerOperator == .subtract
         let isInSum: Bool = operation == .add || operation == .subtract

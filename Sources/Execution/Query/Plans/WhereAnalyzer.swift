@@ -110,7 +110,7 @@ package struct WhereAnalyzer {
             keyFilters.append(try filter(column, predicate, &binder))
             return
         }
-        if let known = keyRestrictions[column.name] { throw WhereAnalyzer.restrictedTwiceError(column, known) }
+        if let earlier = keyRestrictions[column.name] { throw WhereAnalyzer.restrictedTwiceError(column, earlier) }
         keyRestrictions[column.name] = restriction
     }
 
@@ -142,7 +142,7 @@ package struct WhereAnalyzer {
     }
 
     mutating func addValue(_ restriction: KeyRestriction, _ column: CompiledColumn) throws(CQLError) {
-        if let known = clusteringValues[column.slot] { throw WhereAnalyzer.restrictedTwiceError(column, known) }
+        if let earlier = clusteringValues[column.slot] { throw WhereAnalyzer.restrictedTwiceError(column, earlier) }
         guard lowerBounds[column.slot] == nil, upperBounds[column.slot] == nil else {
             throw .invalid(
                 message: "Column \"\(column.name)\" cannot be restricted by both an equality and an inequality relation"
@@ -154,8 +154,8 @@ package struct WhereAnalyzer {
     mutating func addBound(
         _ position: Int, _ comparison: ComparisonOperator, _ bound: RangeBound, _ name: String
     ) throws(CQLError) {
-        if let known = clusteringValues[position] {
-            throw WhereAnalyzer.restrictedTwiceError(table.clustering[position], known)
+        if let earlier = clusteringValues[position] {
+            throw WhereAnalyzer.restrictedTwiceError(table.clustering[position], earlier)
         }
         for column in table.clustering.dropFirst(position).prefix(bound.values.count) {
             try column.type.rejectCompositeRange()
@@ -253,12 +253,12 @@ package struct WhereAnalyzer {
 
     /// Rejects a comparison of an entire multi-cell column.
     private func checkSingleCell(_ column: CompiledColumn, _ predicate: Predicate) throws(CQLError) {
-        let word: String
+        let operatorText: String
         switch predicate {
-        case .compare(let comparison, _): word = comparison.rawValue
-        case .isIn: word = "IN"
-        case .isNotIn: word = "NOT IN"
-        case .between: word = "BETWEEN"
+        case .compare(let comparison, _): operatorText = comparison.rawValue
+        case .isIn: operatorText = "IN"
+        case .isNotIn: operatorText = "NOT IN"
+        case .between: operatorText = "BETWEEN"
         default: return
         }
         guard column.isMultiCell else { return }
@@ -266,7 +266,7 @@ package struct WhereAnalyzer {
         if case .userDefined = column.type {
             throw .invalid(message: "Non-frozen UDT column '\(name) cannot be restricted by any relation")
         }
-        throw .invalid(message: "Collection column '\(name) cannot be restricted by a '\(word)' relation")
+        throw .invalid(message: "Collection column '\(name) cannot be restricted by a '\(operatorText)' relation")
     }
 
     /// Rejects range restrictions on types that contain durations, which have no total order (1mo versus 30d).
@@ -279,14 +279,14 @@ package struct WhereAnalyzer {
     private func element(
         _ column: CompiledColumn, _ term: Term, ofKeys: Bool, _ binder: inout TermBinder
     ) throws(CQLError) -> (Expression, ByteComparableEncoding) {
-        let word: String = ofKeys ? "CONTAINS KEY" : "CONTAINS"
+        let operatorText: String = ofKeys ? "CONTAINS KEY" : "CONTAINS"
         let type: CQLType
         switch column.type {
         case .list(let element, _) where !ofKeys: type = element
         case .set(let element, _) where !ofKeys: type = element
         case .map(let key, let value, _): type = ofKeys ? key : value
         default:
-            throw .invalid(message: "Cannot use \(word) on non-\(ofKeys ? "map" : "collection") column \(column.name)")
+            throw .invalid(message: "Cannot use \(operatorText) on non-\(ofKeys ? "map" : "collection") column \(column.name)")
         }
         let name: String = "\(ofKeys ? "key" : "value")(\(column.name))"
         return (try binder.bind(term, to: type, named: name), ByteComparableEncoding(type))
@@ -390,7 +390,7 @@ package struct WhereAnalyzer {
             }
         }
         if !tail.parts.isEmpty { result.clusteringTuples = tail }
-        if let unreached = clusteringTuples.keys.min() { throw unrestrictedBefore(unreached) }
+        if let unreached = clusteringTuples.keys.min() { throw skippedColumnError(unreached) }
         if lowerBounds[position] != nil || upperBounds[position] != nil {
             result.clusteringRange = ClusteringRange(
                 position: position, lower: lowerBounds[position], upper: upperBounds[position])
@@ -438,18 +438,18 @@ package struct WhereAnalyzer {
                     message: "Clustering column \"\(column.name)\" cannot be restricted (preceding column "
                         + "\"\(table.clustering[range.position].name)\" is restricted by a non-EQ relation)")
             } else {
-                throw unrestrictedBefore(position)
+                throw skippedColumnError(position)
             }
         }
     }
 
-    private func unrestrictedBefore(_ position: Int) -> CQLError {
+    private func skippedColumnError(_ position: Int) -> CQLError {
         let first: Int = result.exactClusteringCount
         let preceding: String = first < table.clustering.count ? table.clustering[first].name : ""
-        return WhereAnalyzer.gap(preceding, before: table.clustering[position].name)
+        return WhereAnalyzer.clusteringGapError(preceding, before: table.clustering[position].name)
     }
 
-    static func gap(_ preceding: String, before name: String) -> CQLError {
+    static func clusteringGapError(_ preceding: String, before name: String) -> CQLError {
         .invalid(
             message: "PRIMARY KEY column \"\(name)\" cannot be restricted as preceding column "
                 + "\"\(preceding)\" is not restricted")
@@ -460,11 +460,11 @@ package struct WhereAnalyzer {
         return "SELECT"
     }
 
-    static func restrictedTwiceError(_ column: CompiledColumn, _ known: KeyRestriction) -> CQLError {
-        var word = "an Equal"
-        if case .isIn = known { word = "a IN" }
+    static func restrictedTwiceError(_ column: CompiledColumn, _ earlier: KeyRestriction) -> CQLError {
+        var operatorText = "an Equal"
+        if case .isIn = earlier { operatorText = "a IN" }
         return .invalid(
-            message: "\(column.name) cannot be restricted by more than one relation if it includes \(word)")
+            message: "\(column.name) cannot be restricted by more than one relation if it includes \(operatorText)")
     }
 }
 

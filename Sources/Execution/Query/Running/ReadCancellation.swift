@@ -7,19 +7,19 @@ package final class ReadCancellation: Sendable {
     package static let error: CQLError = .invalid(
         message: "The statement was cancelled through system_views.running_statements")
 
-    private let flag: Atomic<Bool> = Atomic(false)
-    private let waitFlag: Atomic<Bool> = Atomic(false)
+    private let cancelledFlag: Atomic<Bool> = Atomic(false)
+    private let waitEndedFlag: Atomic<Bool> = Atomic(false)
 
     package init() {}
 
-    package var isCancelled: Bool { flag.load(ordering: .relaxed) }
+    package var isCancelled: Bool { cancelledFlag.load(ordering: .relaxed) }
 
-    package func cancel() { flag.store(true, ordering: .relaxed) }
+    package func cancel() { cancelledFlag.store(true, ordering: .relaxed) }
 
-    var hasWaitEnded: Bool { waitFlag.load(ordering: .relaxed) }
+    var hasWaitEnded: Bool { waitEndedFlag.load(ordering: .relaxed) }
 
     /// Makes a read that is waiting for changes respond with its position.
-    package func endWait() { waitFlag.store(true, ordering: .relaxed) }
+    package func endWait() { waitEndedFlag.store(true, ordering: .relaxed) }
 
     package func check() throws(CQLError) {
         if isCancelled { throw ReadCancellation.error }

@@ -11,7 +11,7 @@ import Storage
 /// `Sendable` is unchecked because it is confined to its event loop.
 struct CandidateSearch: @unchecked Sendable {
     /// If another restriction matches at most this many rows, they are all read without searching the ranking index.
-    private static let exactCount: Int = 2_000
+    private static let exactSearchRowLimit: Int = 2_000
 
     /// A token range and its replicas, which are nil if only this node serves it.
     private typealias Part = (command: ReadCommand, replicas: ReplicaPlan?)
@@ -22,25 +22,25 @@ struct CandidateSearch: @unchecked Sendable {
     let context: RequestContext
 
     /// Reads all rows that match a restriction, if there are few. Returns whether it did.
-    func readIfSelective(_ choice: IndexChoice, _ whole: [ReadCommand], purpose: String) async throws -> Bool {
+    func readIfSelective(_ choice: IndexChoice, _ scanCommands: [ReadCommand], purpose: String) async throws -> Bool {
         if choice.matchesNothing { return true }
         var commands: [ReadCommand] = []
         var count: Int = 0
-        var left: ArraySlice<Part> = try parts(of: whole)[...]
-        while !left.isEmpty {
+        var remaining: ArraySlice<Part> = try parts(of: scanCommands)[...]
+        while !remaining.isEmpty {
             // The first part alone often shows that there are too many.
-            let some: ArraySlice<Part> = left.prefix(left.startIndex == 0 ? 1 : ReadWindow.maximumCount)
-            left = left.dropFirst(some.count)
-            let searches: [LoopWork<IndexResponse, any Error>] = some.map { (part: Part) in
+            let nextParts: ArraySlice<Part> = remaining.prefix(remaining.startIndex == 0 ? 1 : ReadWindow.maximumCount)
+            remaining = remaining.dropFirst(nextParts.count)
+            let searches: [LoopWork<IndexResponse, any Error>] = nextParts.map { (part: Part) in
                 let search: IndexCommand = choice.command(
-                    part.command.partitions, rowKeyLimit: CandidateSearch.exactCount,
-                    entryLimit: 4 * CandidateSearch.exactCount)
+                    part.command.partitions, rowKeyLimit: CandidateSearch.exactSearchRowLimit,
+                    entryLimit: 4 * CandidateSearch.exactSearchRowLimit)
                 return reader.proxy.startSearch(search, part.replicas, plan.table, read, context)
             }
-            for (part, search) in zip(some, searches) {
+            for (part, search) in zip(nextParts, searches) {
                 guard case .rowKeys(let rowKeys, isComplete: true, _) = try await search.value() else { return false }
                 count += rowKeys.count
-                if count > CandidateSearch.exactCount { return false }
+                if count > CandidateSearch.exactSearchRowLimit { return false }
                 commands += part.command.rows(at: rowKeys, namesPartitions: choice.use.index.target.namesPartitions)
             }
         }
@@ -62,22 +62,22 @@ struct CandidateSearch: @unchecked Sendable {
         let parts: [Part] = try parts(of: [command])
         let plans: [ReplicaPlan] = parts.compactMap(\.replicas)
         if plans.count > 1,
-            let answer = await reader.coordination.reads.searchNearest(
+            let response = await reader.coordination.reads.searchNearest(
                 IndexSearchRequest(table: plan.table.definition.id, command: search), plans, context.consistency,
                 timeoutMilliseconds: read.deadline.remainingMilliseconds(reader.host.time) / 2, trace: context.trace)
         {
-            return [answer]
+            return [response]
         }
-        var answers: [IndexResponse] = []
+        var partResponses: [IndexResponse] = []
         for part in parts {
             var partSearch: IndexCommand = search
             partSearch.partitions = part.command.partitions
-            let answer: IndexResponse = try await reader.proxy.searchIndex(
+            let response: IndexResponse = try await reader.proxy.searchIndex(
                 partSearch, part.replicas, plan.table, read, context)
-            if answer == .tooMany || answer == .notReady { return [answer] }
-            answers.append(answer)
+            if response == .tooMany || response == .notReady { return [response] }
+            partResponses.append(response)
         }
-        return answers
+        return partResponses
     }
 
     private func parts(of commands: [ReadCommand]) throws -> [Part] {

@@ -53,16 +53,16 @@ struct RankedTextRead {
     }
 
     /// Returns false if the index cannot be searched, or if too many entries are needed.
-    private func readTopRows(_ rowCount: Int, of whole: ReadCommand, _ clauses: [TextClause]) async throws -> Bool {
+    private func readTopRows(_ rowCount: Int, of scanCommand: ReadCommand, _ clauses: [TextClause]) async throws -> Bool {
         let run: SelectRun = search.read.run
         var count: Int = indexAppliesAllFilters ? rowCount : 2 * rowCount + internalLimit(40, small: 0)
         var seen: Set<[UInt8]> = []
         while count <= RankedTextRead.maximumCandidateCount {
-            guard let entries = try await entries(of: whole, clauses, count) else { return false }
+            guard let entries = try await entries(of: scanCommand, clauses, count) else { return false }
             search.context.trace?.add("Index \(scorer.index.definition.name) returned its best \(entries.count) rows")
             let new: [[UInt8]] = entries.map(\.rowKey).filter { !seen.contains($0) }.sorted(by: ByteOrder.precedes)
             let rowKeys: [IndexedRowKey] = try new.map { try IndexedRowKey($0.span.bytes) }
-            try await search.readCandidates(whole.rows(at: rowKeys, namesPartitions: target.namesPartitions))
+            try await search.readCandidates(scanCommand.rows(at: rowKeys, namesPartitions: target.namesPartitions))
             #if PLANTS
             if InjectedBug.isEnabled(.rankingTrustsIndex) { return true }
             #endif
@@ -79,13 +79,13 @@ struct RankedTextRead {
         }
     }
 
-    private func entries(of whole: ReadCommand, _ clauses: [TextClause], _ count: Int) async throws -> [RankedRowKey]? {
+    private func entries(of scanCommand: ReadCommand, _ clauses: [TextClause], _ count: Int) async throws -> [RankedRowKey]? {
         var command: IndexCommand = IndexCommand(
-            index: target.id, terms: [], partitions: whole.partitions, rowKeyLimit: count)
+            index: target.id, terms: [], partitions: scanCommand.partitions, rowKeyLimit: count)
         command.text = TextSearch(.best(scorer.scoring), clauses: clauses)
         var entries: [RankedRowKey] = []
-        for answer in try await search.responses(to: command, whole) {
-            guard case .ranked(let found) = answer else { return nil }
+        for response in try await search.responses(to: command, scanCommand) {
+            guard case .ranked(let found) = response else { return nil }
             entries += found
         }
         return RankedRowKey.best(entries, limit: count)
@@ -101,12 +101,12 @@ extension ShardReader {
         try await RankedTextRead(search: search, scorer: scorer, bindings: bindings).run()
         read.isComplete = true
         guard let annOrdering = plan.annOrdering else { return }
-        let byVector: SelectRead = try makeRead(plan, read.run.bindings, context, besides: read)
+        let vectorRead: SelectRead = try makeRead(plan, read.run.bindings, context, besides: read)
         if plan.restrictions.namesPartitions {
-            try await self.read(byVector.commands, endsInside: false, byVector, plan, context)
+            try await self.read(vectorRead.commands, endsInside: false, vectorRead, plan, context)
         } else {
-            try await VectorSearchRead(self, byVector, plan, annOrdering, bindings, context).run()
+            try await VectorSearchRead(self, vectorRead, plan, annOrdering, bindings, context).run()
         }
-        read.run.fuse(with: byVector.run, limit: read.resultLimit)
+        read.run.fuse(with: vectorRead.run, limit: read.resultLimit)
     }
 }

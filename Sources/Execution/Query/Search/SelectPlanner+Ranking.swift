@@ -21,8 +21,8 @@ extension SelectPlanner {
         order.sortsRows = true
         for ordering in orderings {
             let column: CompiledColumn = try table.required(ordering.column)
-            if let term = ordering.nearestTo { order.annOrdering = try nearest(column, to: term, ordering, statement) }
-            if let term = ordering.rankedBy { order.bm25Ordering = try best(column, by: term, ordering, statement) }
+            if let term = ordering.nearestTo { order.annOrdering = try annOrdering(column, to: term, ordering, statement) }
+            if let term = ordering.rankedBy { order.bm25Ordering = try bm25Ordering(column, by: term, ordering, statement) }
         }
         if order.bm25Ordering == nil, restrictions.namesPartitions, !restrictions.namesOnePartition {
             throw .invalid(
@@ -40,9 +40,9 @@ extension SelectPlanner {
         return order
     }
 
-    private mutating func nearest(
+    private mutating func annOrdering(
         _ column: CompiledColumn, to term: Term, _ ordering: Ordering, _ statement: SelectStatement
-    ) throws(CQLError) -> NearestOrder {
+    ) throws(CQLError) -> ANNOrdering {
         guard case .vector(let element, _) = column.type else {
             throw .invalid(
                 message: "Unexpected receiver type '\(column.type.cqlName)'; only list and vector are expected")
@@ -58,10 +58,10 @@ extension SelectPlanner {
         if statement.isDistinct, !table.clustering.isEmpty, column.kind == .regular || column.kind == .clustering {
             throw .invalid(message: "SELECT DISTINCT with ANN OF requires a static or partition key vector column")
         }
-        return NearestOrder(index: index, vector: vector)
+        return ANNOrdering(index: index, vector: vector)
     }
 
-    private mutating func best(
+    private mutating func bm25Ordering(
         _ column: CompiledColumn, by term: Term, _ ordering: Ordering, _ statement: SelectStatement
     ) throws(CQLError) -> TextCondition {
         guard table.textIndex(on: column) != nil,

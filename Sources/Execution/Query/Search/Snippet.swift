@@ -35,16 +35,16 @@ struct Snippet: Equatable {
         let starts: [Int32] =
             text.indices.lazy.filter { text[$0] & 0xC0 != 0x80 }.map { Int32($0) } + [Int32(text.count)]
         let hits: [Hit] = Snippet.hits(in: text, queries, starts)
-        var (open, passages): ([Hit], [Range<Int>]) = (hits, [])
-        while passages.count < count, !open.isEmpty {
-            let core: Range<Int> = densest(of: open, length: length, apartFrom: passages)
+        var (uncovered, passages): ([Hit], [Range<Int>]) = (hits, [])
+        while passages.count < count, !uncovered.isEmpty {
+            let core: Range<Int> = densest(of: uncovered, length: length, apartFrom: passages)
             let before: Int = passages.map(\.upperBound).filter { $0 <= core.lowerBound }.max() ?? 0
             let after: Int = passages.map(\.lowerBound).filter { $0 > core.lowerBound }.min() ?? starts.count - 1
             let passage: Range<Int> = widened(core.clamped(to: before..<after), to: length, within: before..<after) {
                 $0 < 0 || $0 >= starts.count - 1 || text[Int(starts[$0])] <= 0x20
             }
             passages.append(passage)
-            open.removeAll { passage.contains($0.range.lowerBound) }
+            uncovered.removeAll { passage.contains($0.range.lowerBound) }
         }
         return passages.sorted { $0.lowerBound < $1.lowerBound }.map { (passage: Range<Int>) in
             Snippet(

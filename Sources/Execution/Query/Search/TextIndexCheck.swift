@@ -13,8 +13,8 @@ package enum TextIndexCheck {
             analyzers = try IndexAnalyzers.of(index)
         } catch { throw .invalid(message: error.description) }
         guard analyzers != nil else {
-            guard let given = options.first(where: { index.options[$0] != nil }) else { return }
-            throw .invalid(message: "Cannot specify \(given) without an index_analyzer option")
+            guard let option = options.first(where: { index.options[$0] != nil }) else { return }
+            throw .invalid(message: "Cannot specify \(option) without an index_analyzer option")
         }
         guard column.type == .text || column.type == .ascii else {
             throw .invalid(
@@ -45,7 +45,7 @@ package enum TextIndexCheck {
 
     /// Checks a text against the index's size limit. Replicas analyze all texts of a mutation without yielding, so the
     /// texts of one request must also total less than four times the limit.
-    static func check(_ text: [UInt8], of column: CompiledColumn, limit: Int, _ work: WorkMeter) throws(CQLError) {
+    static func check(_ text: [UInt8], of column: CompiledColumn, limit: Int, _ meter: WorkMeter) throws(CQLError) {
         guard text.count <= limit else {
             throw .invalid(
                 message:
@@ -53,7 +53,7 @@ package enum TextIndexCheck {
                     + "\(limit). Split the text into several rows")
         }
         do throws(CQLError) {
-            try work.add(text.count * (WorkMeter.limit / 4 / limit))
+            try meter.add(text.count * (WorkMeter.limit / 4 / limit))
         } catch {
             throw .invalid(
                 message: "The request has too much text for the full-text index of column \(column.name); split it")

@@ -111,8 +111,8 @@ public final class PreparedStatement: Sendable {
         self.resultID = result.columns.isEmpty ? nil : StatementID(resultID.span.bytes)
         self.fastWrite = fastWrite
         self.fastRead = fastRead
-        let writing: PermissionSet = table?.views.isBase == true ? [.modify, .select] : .modify
-        self.fastPermissions = fastRead != nil ? .select : fastWrite != nil ? writing : []
+        let writePermissions: PermissionSet = table?.views.isBase == true ? [.modify, .select] : .modify
+        self.fastPermissions = fastRead != nil ? .select : fastWrite != nil ? writePermissions : []
     }
 
     /// Whether the statement is a write, which returns rows only if it has conditions.

@@ -27,7 +27,7 @@ struct PreparedStatementStore {
 
     /// Prepares the stored statements again after a restart. A statement whose markers or result columns have changed
     /// is deleted: its clients must prepare it again, or they would use the wrong types.
-    func restore(_ keep: (PreparedStatement) async throws -> Void) async throws {
+    func restore(_ cache: (PreparedStatement) async throws -> Void) async throws {
         let select = try executor.parse(
             "SELECT prepared_id, logged_keyspace, query_string, signature FROM system.prepared_statements",
             keyspace: nil)
@@ -46,7 +46,7 @@ struct PreparedStatementStore {
                 outdated.append(id)
                 continue
             }
-            try await keep(statement)
+            try await cache(statement)
         }
         // Delete in groups, because each write waits for the commit log.
         let delete = try executor.parse("DELETE FROM system.prepared_statements WHERE prepared_id IN ?", keyspace: nil)

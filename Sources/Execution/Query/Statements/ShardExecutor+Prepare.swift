@@ -20,10 +20,10 @@ extension ShardExecutor {
     package func prepare(_ text: String, keyspace: String?) async throws -> PreparedStatement {
         let keyspaceScopedID = StatementID(text: text, keyspace: keyspace)
         let unqualified = StatementID(text: text, keyspace: nil)
-        if let known = statements.find(unqualified), !known.plan.hasUnresolvedKeyspace { return known }
-        if let known = statements.find(keyspaceScopedID) { return known }
+        if let cached = statements.find(unqualified), !cached.plan.hasUnresolvedKeyspace { return cached }
+        if let cached = statements.find(keyspaceScopedID) { return cached }
         let statement = try parse(text, keyspace: keyspace)
-        if case .unavailable(_, let refusal) = statement.plan { throw refusal }
+        if case .unavailable(_, let error) = statement.plan { throw error }
         // A text whose names are all qualified is the same statement regardless of the session's keyspace.
         var canonical = statement
         if keyspace != nil, !statement.plan.hasUnresolvedKeyspace,
@@ -43,11 +43,11 @@ extension ShardExecutor {
         for shard in group.executors.indices where shard != index {
             try await group.run(on: shard) { executor in _ = executor.cache(shared, ids) }
         }
-        let dropped: [PreparedStatement] = cache(shared, ids)
-        let stored = PreparedStatementStore(executor: self)
+        let evicted: [PreparedStatement] = cache(shared, ids)
+        let statementStore = PreparedStatementStore(executor: self)
         do {
-            try await stored.store(shared)
-            for old in dropped { try await stored.remove(old.id.bytes) }
+            try await statementStore.store(shared)
+            for old in evicted { try await statementStore.remove(old.id.bytes) }
         } catch {
             // Storage reports the failure. The statement stays cached until a restart, when clients prepare it again.
         }

@@ -44,18 +44,18 @@ package struct StatementCache {
 
     /// Returns the statement with this ID and marks it as recently used.
     package mutating func find(_ id: StatementID) -> PreparedStatement? {
-        guard let index = use(id) else { return nil }
+        guard let index = touch(id) else { return nil }
         return entries[index].statement
     }
 
     /// Like `find`, but does not retain the statement, whose reference count is shared by all shards.
     mutating func identity(of id: StatementID) -> ObjectIdentifier? {
-        guard let index = use(id) else { return nil }
+        guard let index = touch(id) else { return nil }
         return entries[index].identity
     }
 
     @inline(__always)
-    private mutating func use(_ id: StatementID) -> Int? {
+    private mutating func touch(_ id: StatementID) -> Int? {
         let slot = Int(truncatingIfNeeded: id.low & 7)
         var index: Int32 = memoIndexes[slot]
         if index == StatementCache.none || memoIDs[slot] != id {
@@ -78,9 +78,9 @@ package struct StatementCache {
         for id in ids { remove(id) }
         let size: Int = StatementCache.byteCount(of: statement)
         guard size <= byteLimit, countLimit > 0 else { return [] }
-        var dropped: [PreparedStatement] = []
+        var evicted: [PreparedStatement] = []
         while count >= countLimit || byteCount + size > byteLimit, oldest != StatementCache.none {
-            if let statement = entries[Int(oldest)].statement { dropped.append(statement) }
+            if let statement = entries[Int(oldest)].statement { evicted.append(statement) }
             remove(at: oldest)
         }
         let entry = Entry(
@@ -97,14 +97,14 @@ package struct StatementCache {
         byteCount += size
         for id in ids { entryIndexes[id] = index }
         linkAsNewest(index)
-        return dropped
+        return evicted
     }
 
-    package mutating func keepOnly(_ isWanted: (PreparedStatement) -> Bool) {
+    package mutating func keepOnly(_ isIncluded: (PreparedStatement) -> Bool) {
         var index: Int32 = oldest
         while index != StatementCache.none {
             let next: Int32 = entries[Int(index)].newer
-            if let statement = entries[Int(index)].statement, !isWanted(statement) { remove(at: index) }
+            if let statement = entries[Int(index)].statement, !isIncluded(statement) { remove(at: index) }
             index = next
         }
     }

@@ -99,8 +99,8 @@ package struct StatementPreparer {
             .listPermissions:
             return .access(statement)
         default:
-            if let refusal = UnsupportedStatements.error(of: statement, keyspace) {
-                return .unavailable(statement, refusal)
+            if let error = UnsupportedStatements.error(of: statement, keyspace) {
+                return .unavailable(statement, error)
             }
             return .nothing
         }

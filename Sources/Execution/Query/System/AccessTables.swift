@@ -23,15 +23,15 @@ enum AccessTables {
     static let identities: TableDefinition = make(
         "identity_to_role", "mtls authorized identities lookup table", [("identity", .text)],
         regular: [("role", .text)])
-    static let networkNames: TableDefinition = make(
+    static let cidrPermissions: TableDefinition = make(
         "cidr_permissions", "user cidr permissions", [("role", .text)],
         regular: [("cidr_groups", .frozenSet(.text))])
-    static let networks: TableDefinition = make(
+    static let cidrGroups: TableDefinition = make(
         "cidr_groups", "cidr groups to cidrs mapping", [("cidr_group", .text)],
         regular: [("cidrs", .frozenSet(.tuple([.inet, .smallint])))])
 
     static let definitions: [TableDefinition] = [
-        roles, members, permissions, resources, datacenters, identities, networkNames, networks,
+        roles, members, permissions, resources, datacenters, identities, cidrPermissions, cidrGroups,
     ]
 
     static let all: [any ComputedTable] = [
@@ -72,12 +72,12 @@ enum AccessTables {
                 ["identity": NativeValue.text($0.key), "role": NativeValue.text($0.value)]
             }
         },
-        ComputedRows(networkNames) { context in
+        ComputedRows(cidrPermissions) { context in
             context.access.roles.values.filter { !$0.networks.isEmpty }.map {
                 ["role": NativeValue.text($0.name), "cidr_groups": NativeValue.set($0.networks)]
             }
         },
-        ComputedRows(networks) { context in
+        ComputedRows(cidrGroups) { context in
             context.access.networks.map { name, ranges in
                 [
                     "cidr_group": NativeValue.text(name),

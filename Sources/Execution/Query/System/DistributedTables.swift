@@ -2,7 +2,7 @@ internal import DataModel
 
 /// The tables of `system_distributed`, which record cluster-wide maintenance such as repairs and view builds.
 enum DistributedTables {
-    private static let month: Int32 = 30 * 86_400
+    private static let historyTTLSeconds: Int32 = 30 * 86_400
 
     static let all: [TableDefinition] = [repairHistory, parentRepairHistory, viewBuildStatus, partitionDenylist]
 
@@ -16,7 +16,7 @@ enum DistributedTables {
                 ("exception_message", .text), ("exception_stacktrace", .text), ("status", .text),
                 ("started_at", .timestamp), ("finished_at", .timestamp),
             ])
-        table.options.defaultTimeToLive = month
+        table.options.defaultTimeToLive = historyTTLSeconds
         return table.build()
     }()
 
@@ -30,7 +30,7 @@ enum DistributedTables {
                 ("requested_ranges", .setOf(.text)), ("successful_ranges", .setOf(.text)),
                 ("options", .mapOf(.text, .text)),
             ])
-        table.options.defaultTimeToLive = month
+        table.options.defaultTimeToLive = historyTTLSeconds
         return table.build()
     }()
 

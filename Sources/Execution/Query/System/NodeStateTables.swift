@@ -41,7 +41,7 @@ package enum NodeStateTables {
     package typealias Row = [String: VirtualTableValue]
 
     static let definitions: [TableDefinition] =
-        work + files + cluster + latencies("read") + latencies("write") + latencies("scan") + [
+        activityTables + storageTables + cluster + latencies("read") + latencies("write") + latencies("scan") + [
             perRead("rows_per_read", "rows per read"), perRead("tombstones_per_read", "tombstones per read"),
             RunningStatementsTable.definition, AvailabilityTable.definition,
         ]
@@ -68,7 +68,7 @@ package enum NodeStateTables {
 
     private static let tableKey: [(String, CQLType)] = [("keyspace_name", .text), ("table_name", .text)]
 
-    private static let work: [TableDefinition] = [
+    private static let activityTables: [TableDefinition] = [
         view(
             "caches", "system caches", partition: [("name", .text)],
             [
@@ -139,7 +139,7 @@ package enum NodeStateTables {
             ]),
     ]
 
-    private static let files: [TableDefinition] = [
+    private static let storageTables: [TableDefinition] = [
         view(
             "snapshots", "available snapshots", partition: [("name", .text)],
             clustering: tableKey,
@@ -175,9 +175,9 @@ package enum NodeStateTables {
     ]
 
     private static func latencies(_ kind: String) -> [TableDefinition] {
-        ["coordinator", "local"].map { place in
+        ["coordinator", "local"].map { scope in
             view(
-                "\(place)_\(kind)_latency", "\(place) \(kind) latency of tables", partition: tableKey,
+                "\(scope)_\(kind)_latency", "\(scope) \(kind) latency of tables", partition: tableKey,
                 [
                     ("count", .bigint), ("max_ms", .double), ("p50th_ms", .double), ("p99th_ms", .double),
                     ("per_second", .double),

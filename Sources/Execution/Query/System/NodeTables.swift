@@ -17,8 +17,8 @@ enum NodeTables {
     /// An index answers queries as soon as it exists, so each one counts as built.
     private static func indexes(_ context: SystemContext) -> [ComputedRows.Row] {
         context.schema.sortedKeyspaces.flatMap(\.visibleTables).flatMap { table -> [ComputedRows.Row] in
-            table.indexes.map { found in
-                ["table_name": NativeValue.text(table.keyspace), "index_name": NativeValue.text(found.index.name)]
+            table.indexes.map { columnIndex in
+                ["table_name": NativeValue.text(table.keyspace), "index_name": NativeValue.text(columnIndex.index.name)]
             }
         }
     }

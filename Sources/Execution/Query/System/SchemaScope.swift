@@ -22,8 +22,8 @@ enum SchemaScope {
             guard var keyspace = schema.keyspaces[name] else { continue }
             if namesTables {
                 // Change logs have no rows here, but determine the `cdc` column of their tables.
-                keyspace.tables = keyspace.tables.filter { name, each in
-                    each.isChangeLog || keyspaceSlices.contains { mayContain($0, name) }
+                keyspace.tables = keyspace.tables.filter { name, definition in
+                    definition.isChangeLog || keyspaceSlices.contains { mayContain($0, name) }
                 }
             }
             scope.keyspaces[name] = keyspace

@@ -159,15 +159,15 @@ enum SchemaTables {
     }
 
     private static func indexRows(_ table: TableDefinition) -> [ComputedRows.Row] {
-        table.indexes.map { found in
-            var options: [String: String] = found.index.options
-            options["target"] = found.index.target(of: CQLIdentifier.quotedIfNeeded(found.column.name))
-            options["class_name"] = found.index.className
+        table.indexes.map { columnIndex in
+            var options: [String: String] = columnIndex.index.options
+            options["target"] = columnIndex.index.target(of: CQLIdentifier.quotedIfNeeded(columnIndex.column.name))
+            options["class_name"] = columnIndex.index.className
             return [
                 "keyspace_name": NativeValue.text(table.keyspace),
                 "table_name": NativeValue.text(table.name),
-                "index_name": NativeValue.text(found.index.name),
-                "kind": NativeValue.text(found.index.className == nil ? "COMPOSITES" : "CUSTOM"),
+                "index_name": NativeValue.text(columnIndex.index.name),
+                "kind": NativeValue.text(columnIndex.index.className == nil ? "COMPOSITES" : "CUSTOM"),
                 "options": NativeValue.map(options),
             ]
         }

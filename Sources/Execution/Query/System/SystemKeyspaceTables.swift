@@ -63,9 +63,9 @@ enum SystemKeyspaceTables {
         clustering: [("index_name", .text)], regular: [("value", .blob)]
     ).build()
 
-    static let stored: [TableDefinition] = work + activity + ranges + legacy
+    static let stored: [TableDefinition] = workInProgress + activity + ranges + legacy
 
-    private static let work: [TableDefinition] = {
+    private static let workInProgress: [TableDefinition] = {
         var batches = make(
             "batches", "batches awaiting replay", partition: [("id", .timeuuid)],
             regular: [("mutations", .listOf(.blob)), ("version", .int)])

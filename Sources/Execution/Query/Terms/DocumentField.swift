@@ -12,7 +12,7 @@ package struct DocumentField: Sendable {
 
     /// Parses a document into its values by column name.
     func parse(_ document: Expression, _ bindings: borrowing Bindings) throws(CQLError) -> [String: JSONValue] {
-        guard let bytes = try document.evaluate(bindings).bytes else { throw DocumentField.isNull }
+        guard let bytes = try document.evaluate(bindings).bytes else { throw DocumentField.nullDocumentError }
         try bindings.meter.add(16 * bytes.count)
         let text = String(decoding: bytes, as: UTF8.self)
         var found: [String: JSONValue] = [:]
@@ -26,15 +26,15 @@ package struct DocumentField: Sendable {
         return found
     }
 
-    func value(in document: [String: JSONValue], _ work: WorkMeter) throws(CQLError) -> TermValue {
+    func value(in document: [String: JSONValue], _ meter: WorkMeter) throws(CQLError) -> TermValue {
         guard let found = document[name] else { return leavesUnset ? .unset : .null }
-        try work.add(json: found, as: type)
+        try meter.add(json: found, as: type)
         do throws(InvalidValue) {
             return try type.valueBytes(ofWholeJSON: found).map(TermValue.bytes) ?? .null
         } catch { throw .invalid(message: "Error decoding JSON value for \(name): \(error.description)") }
     }
 
-    private static let isNull = CQLError.invalid(message: "Got null for INSERT JSON values")
+    private static let nullDocumentError = CQLError.invalid(message: "Got null for INSERT JSON values")
 
     private static func members(of text: String) throws(CQLError) -> [JSONValue.Member] {
         var reason = "it is not a JSON object"
@@ -43,7 +43,7 @@ package struct DocumentField: Sendable {
             if case .object(let members) = document { return members }
             if document == .null { reason = "" }
         } catch { reason = error.description }
-        if reason.isEmpty { throw isNull }
+        if reason.isEmpty { throw nullDocumentError }
         throw .invalid(message: "Could not decode JSON string as a map: \(reason). (String was: \(text.prefix(256)))")
     }
 }

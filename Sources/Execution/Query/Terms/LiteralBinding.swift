@@ -7,20 +7,20 @@ package enum LiteralBinding {
     /// Returns nil for null.
     package static func bytes(of literal: Literal, as type: CQLType, named name: String) throws(CQLError) -> [UInt8]? {
         let kind: LiteralKind
-        let word: String
+        let kindName: String
         switch literal {
         case .null: return nil
-        case .string: (kind, word) = (.string, "STRING")
-        case .integer: (kind, word) = (.integer, "INTEGER")
-        case .float, .notANumber, .infinity, .negativeInfinity: (kind, word) = (.float, "FLOAT")
-        case .boolean: (kind, word) = (.boolean, "BOOLEAN")
-        case .uuid: (kind, word) = (.uuid, "UUID")
-        case .blob: (kind, word) = (.hexadecimal, "HEX")
-        case .duration: (kind, word) = (.duration, "DURATION")
+        case .string: (kind, kindName) = (.string, "STRING")
+        case .integer: (kind, kindName) = (.integer, "INTEGER")
+        case .float, .notANumber, .infinity, .negativeInfinity: (kind, kindName) = (.float, "FLOAT")
+        case .boolean: (kind, kindName) = (.boolean, "BOOLEAN")
+        case .uuid: (kind, kindName) = (.uuid, "UUID")
+        case .blob: (kind, kindName) = (.hexadecimal, "HEX")
+        case .duration: (kind, kindName) = (.duration, "DURATION")
         }
         guard type.accepts(kind) else {
             throw .invalid(
-                message: "Invalid \(word) constant (\(literal.rawText)) for \"\(name)\" of type \(type.cqlName)")
+                message: "Invalid \(kindName) constant (\(literal.rawText)) for \"\(name)\" of type \(type.cqlName)")
         }
         do throws(InvalidValue) {
             return try type.valueBytes(ofText: literal.rawText)
@@ -56,8 +56,8 @@ extension LiteralBinding {
 
     private static func number(_ text: UnsafeRawBufferPointer) -> Int64 {
         let isNegative: Bool = text.first == UInt8(ascii: "-")
-        let size: Int64 = text.dropFirst(isNegative ? 1 : 0).reduce(0) { $0 &* 10 &+ Int64($1 & 0x0F) }
-        return isNegative ? -size : size
+        let magnitude: Int64 = text.dropFirst(isNegative ? 1 : 0).reduce(0) { $0 &* 10 &+ Int64($1 & 0x0F) }
+        return isNegative ? -magnitude : magnitude
     }
 
     private static func appendBlob(_ digits: UnsafeRawBufferPointer, to writer: inout ByteWriter) -> Bool {

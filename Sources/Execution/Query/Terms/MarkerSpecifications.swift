@@ -3,7 +3,7 @@ import DataModel
 
 /// The metadata of a statement's bind markers. It is filled in during planning and returned to clients by PREPARE.
 package struct MarkerSpecifications: Sendable {
-    private var found: [Int: ColumnSpecification] = [:]
+    private var specifications: [Int: ColumnSpecification] = [:]
     private let names: [String?]
     /// For each partition key column, the marker that supplies its value, if any.
     package var partitionKeyMarkers: [Int?]
@@ -25,21 +25,21 @@ package struct MarkerSpecifications: Sendable {
     /// A copy for one statement of a batch. It starts empty, so that filling it in does not copy the others' markers.
     var forNestedStatement: MarkerSpecifications {
         var nestedMarkers: MarkerSpecifications = self
-        (nestedMarkers.found, nestedMarkers.partitionKeyMarkers) = ([:], [])
+        (nestedMarkers.specifications, nestedMarkers.partitionKeyMarkers) = ([:], [])
         return nestedMarkers
     }
 
-    mutating func merge(_ forNestedStatement: MarkerSpecifications) {
-        found.merge(forNestedStatement.found) { _, later in later }
-        partitionKeyMarkers = forNestedStatement.partitionKeyMarkers
+    mutating func merge(_ nested: MarkerSpecifications) {
+        specifications.merge(nested.specifications) { _, later in later }
+        partitionKeyMarkers = nested.partitionKeyMarkers
     }
 
     /// Records the specification of the marker at `index`. A named marker keeps its own name.
     package mutating func set(_ index: Int, _ specification: ColumnSpecification) {
         guard names.indices.contains(index) else { return }
-        var shown = specification
-        if let name = names[index] { shown.name = name }
-        found[index] = shown
+        var named = specification
+        if let name = names[index] { named.name = name }
+        specifications[index] = named
     }
 
     package func name(of index: Int) -> String? { names[index] }
@@ -48,7 +48,7 @@ package struct MarkerSpecifications: Sendable {
     package func complete() throws(CQLError) -> [ColumnSpecification] {
         var all: [ColumnSpecification] = []
         for index in names.indices {
-            guard let specification = found[index] else {
+            guard let specification = specifications[index] else {
                 throw .invalid(message: "Cannot infer type of a bind marker; add a type hint in front of it")
             }
             all.append(specification)

@@ -7,7 +7,7 @@ package struct TermBinder {
     package var markers: MarkerSpecifications
     private let table: CompiledTable
     private let resolver: TypeResolver
-    private var work: WorkMeter { markers.meter }
+    private var meter: WorkMeter { markers.meter }
 
     /// - Parameter definition: the table's keyspace, whose types the statement may name.
     package init(markers: MarkerSpecifications, table: CompiledTable, keyspace definition: KeyspaceDefinition) {
@@ -31,7 +31,7 @@ package struct TermBinder {
         case .literal(.string(let word)) where type == .timestamp && word.lowercased() == "now":
             return .call(try ScalarFunctions.resolve(TermBinder.now, [], receiver: type, in: .term), [])
         case .literal(let literal):
-            try work.add(literal: literal, as: type)
+            try meter.add(literal: literal, as: type)
             return .constant(try LiteralBinding.bytes(of: literal, as: type, named: name))
         case .bindMarker(let marker):
             markers.set(marker.index, specification(name, type))
@@ -63,8 +63,8 @@ package struct TermBinder {
             return try bindUserType(fields, to: type, named: name)
         case .call(let function, let arguments):
             return try bindCall(function, arguments, to: type, named: name)
-        case .hint(let written, let inner):
-            let hinted = try resolver.resolve(written)
+        case .hint(let typeName, let inner):
+            let hinted = try resolver.resolve(typeName)
             guard FunctionArgument(inner).fit(to: hinted) != .none else {
                 throw .invalid(message: "Cannot cast value \(inner.cqlText) to type \(hinted.cqlName)")
             }
@@ -85,9 +85,9 @@ package struct TermBinder {
     private static let now = QualifiedName(name: "current_timestamp")
 
     /// Rejects a part of a literal that cannot have the expected type, before its value is examined.
-    private func check(_ part: Term, is type: CQLType, _ shown: @autoclosure () -> String) throws(CQLError) {
+    private func check(_ part: Term, is type: CQLType, _ subject: @autoclosure () -> String) throws(CQLError) {
         guard FunctionArgument(part).fit(to: type) == .none else { return }
-        throw .invalid(message: "\(shown()) is not of type \(type.cqlName)")
+        throw .invalid(message: "\(subject()) is not of type \(type.cqlName)")
     }
 
     private mutating func bindSequence(
@@ -166,7 +166,7 @@ package struct TermBinder {
         guard case .userDefined(let definition, _) = type else {
             throw .invalid(message: "Invalid user type literal for \(name) of type \(type.cqlName)")
         }
-        try work.add(8 * (fields.count + 8) * definition.fieldNames.count)
+        try meter.add(8 * (fields.count + 8) * definition.fieldNames.count)
         for field in fields where !definition.fieldNames.contains(field.field) {
             throw .invalid(
                 message: "Unknown field '\(field.field)' in value of user defined type \(definition.name)")
@@ -276,7 +276,7 @@ package struct TermBinder {
         guard let source = try argument(inner).inferredType else {
             throw .invalid(message: "Ambiguous call to function CAST: the type of its argument is not known")
         }
-        let function = try Casts.function(from: source, to: CQLType(target), shown: inner.cqlText)
+        let function = try Casts.function(from: source, to: CQLType(target), operandText: inner.cqlText)
         try checkResult(of: function, fits: type, named: name)
         return .call(function, [try bind(inner, to: source, named: name)])
     }
@@ -290,17 +290,17 @@ package struct TermBinder {
 
     /// Describes an argument for overload resolution.
     private func argument(_ term: Term) throws(CQLError) -> FunctionArgument {
-        let known: FunctionArgument =
+        let described: FunctionArgument =
             try type(of: term).map { FunctionArgument(text: term.cqlText, type: $0) } ?? FunctionArgument(term)
         // A term is printed again for each call around it.
-        try work.add(8 * known.text.utf8.count)
-        return known
+        try meter.add(8 * described.text.utf8.count)
+        return described
     }
 
     /// Returns a term's own type, or nil if only its receiver can determine it.
     package func type(of term: Term) throws(CQLError) -> CQLType? {
         switch term {
-        case .hint(let written, _): return try resolver.resolve(written)
+        case .hint(let typeName, _): return try resolver.resolve(typeName)
         case .cast(_, let target): return CQLType(target)
         case .reference(let reference): return try type(of: reference)
         case .call(let name, let arguments):

@@ -30,13 +30,13 @@ package final class TimeUUIDSource: Sendable {
 
     package func next() -> UUID {
         let now: UInt64 = time.map { UInt64(bitPattern: $0.wallMicroseconds &* 10 &+ UUID.unixEpoch) } ?? 0
-        var known: UInt64 = last.load(ordering: .relaxed)
+        var previous: UInt64 = last.load(ordering: .relaxed)
         while true {
-            let nextTimestamp: UInt64 = max(now, known &+ 1)
+            let nextTimestamp: UInt64 = max(now, previous &+ 1)
             let (isExchanged, original) = last.compareExchange(
-                expected: known, desired: nextTimestamp, ordering: .relaxed)
+                expected: previous, desired: nextTimestamp, ordering: .relaxed)
             if isExchanged { return UUID.timeBased(timestamp: nextTimestamp, low: nodeBits) }
-            known = original
+            previous = original
         }
     }
 

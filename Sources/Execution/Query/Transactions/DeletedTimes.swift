@@ -9,7 +9,7 @@ import Synchronization
 ///
 /// The rows are not retained, so they may have any size. Rows from an earlier attempt count too, which is harmless.
 final class DeletedTimes: Sendable {
-    private let found: Mutex<StoredTimes> = Mutex(StoredTimes())
+    private let rangeTimes: Mutex<StoredTimes> = Mutex(StoredTimes())
 
     /// The reads of the steps that delete ranges.
     func reads(of work: PartitionWork, nowSeconds: Int64) throws -> [PartitionRead] {
@@ -21,7 +21,7 @@ final class DeletedTimes: Sendable {
             var read: PartitionRead = PartitionRead(
                 work.table.pageRequest(command, nowSeconds: nowSeconds, rowLimit: StoredPartition.rowLimit)
             ) { [self] (pages: [MergedPage]) in
-                try found.withLock { times in for page in pages { try times.add(page) } }
+                try rangeTimes.withLock { times in for page in pages { try times.add(page) } }
                 return false
             }
             read.keepsPages = false
@@ -32,10 +32,10 @@ final class DeletedTimes: Sendable {
     /// Returns the first timestamp after these rows, and after the rows in `pages` that the work overwrites. Unrelated
     /// rows must not pass a future timestamp on to it.
     func time(after pages: [MergedPage], of work: PartitionWork) throws -> Int64 {
-        let named: StoredTimes = try StoredTimes(pages, rows: Set(try work.clusteringKeys()))
+        let rowTimes: StoredTimes = try StoredTimes(pages, rows: Set(try work.clusteringKeys()))
         let next: Int64 = max(
-            named.next(static: work.changesStatics, rows: work.changesRows),
-            found.withLock { $0.next(static: work.changesStatics, rows: work.changesRows) })
+            rowTimes.next(static: work.changesStatics, rows: work.changesRows),
+            rangeTimes.withLock { $0.next(static: work.changesStatics, rows: work.changesRows) })
         guard next < .max - Int64(UInt32.max) else {
             throw CQLError.invalid(
                 message: "A transaction cannot write over a row of \(work.table.name) that has the greatest possible "

@@ -11,7 +11,7 @@ extension ShardWriter {
     func writeSerially(_ workItems: [PartitionWork], _ kind: BatchStatement.Kind?, _ context: RequestContext) async throws
         -> QueryResult
     {
-        let levels: DecisionLevels = try decisionLevels(context)
+        let options: PaxosOptions = try paxosOptions(context)
         if workItems.contains(where: { $0.steps.contains { $0.plan.timestamp != nil } }) {
             for work in workItems { try work.table.checkAcceptsTimestamps() }
         }
@@ -24,9 +24,9 @@ extension ShardWriter {
         }
         do {
             if workItems.count == 1, !workItems[0].deletesRanges {
-                _ = try await decide(workItems[0], isBatch: kind != nil, levels, context.trace)
+                _ = try await decide(workItems[0], isBatch: kind != nil, options, context.trace)
             } else {
-                try await commit(workItems, levels, context.trace)
+                try await commit(workItems, options, context.trace)
             }
         } catch {
             let batch: WriteType = kind == .logged ? .batch : .unloggedBatch
@@ -35,7 +35,7 @@ extension ShardWriter {
         return QueryResult(.void, warnings: warnings)
     }
 
-    private func commit(_ workItems: [PartitionWork], _ levels: DecisionLevels, _ trace: RequestTrace?) async throws {
+    private func commit(_ workItems: [PartitionWork], _ options: PaxosOptions, _ trace: RequestTrace?) async throws {
         if workItems.count > 1, !limits.acceptsTransactions { throw TransactionPlanner.disabled }
         try TransactionRun.check(partitionCount: workItems.count, keyByteCount: workItems.reduce(0) { $0 + $1.key.count })
         let (budget, now): (TransactionBudget, Int64) = (TransactionBudget(host.time), host.time.wallSeconds)
@@ -48,20 +48,20 @@ extension ShardWriter {
                 table: work.table.definition.id, key: work.key,
                 reads: [rows] + (try times.reads(of: work, nowSeconds: now)))
         }
-        let request: TransactionRequest = TransactionRequest(partitions, levels, configuration.timeouts, trace)
+        let request: TransactionRequest = TransactionRequest(partitions, options, configuration.timeouts, trace)
         let mutations: [[UInt8]] = try await group.coordination.transactions.run(request) { snapshots in
             workItems.first?.steps.first?.bindings.meter.reset()
-            let earliest: Int64 = dataClock.next()
+            let minimumTimestamp: Int64 = dataClock.next()
             let mutations: [[UInt8]] = try workItems.indices.map { (index: Int) in
                 let (work, pages): (PartitionWork, [MergedPage]) = (workItems[index], snapshots[index].pages[0])
-                let time: Int64 = max(earliest, try deleted[index].time(after: pages, of: work))
+                let time: Int64 = max(minimumTimestamp, try deleted[index].time(after: pages, of: work))
                 return try work.written(at: time, tie: host.entropy.next(), host.entropy)
                     .encoded(after: try StoredPartition(pages))
             }
             try TransactionRun.check(writtenByteCount: mutations.reduce(0) { $0 + $1.count })
             return (mutations.map { PartitionEffect(mutation: $0) }, mutations)
         }
-        for mutation in mutations where !mutation.isEmpty { try await confirmSchema(of: mutation, levels) }
+        for mutation in mutations where !mutation.isEmpty { try await confirmSchema(of: mutation, options) }
     }
 
     /// A client that has sent a plain write does not expect the errors of a conditional one.

@@ -7,10 +7,10 @@ extension TermBinder {
     mutating func bindReference(_ reference: RowReference, to type: CQLType, named name: String) throws(CQLError)
         -> Expression
     {
-        let (expression, found): (Expression, CQLType) = try bind(reference)
-        guard ScalarFunctions.isAssignable(found, to: type) else {
+        let (expression, referenceType): (Expression, CQLType) = try bind(reference)
+        guard ScalarFunctions.isAssignable(referenceType, to: type) else {
             throw .invalid(
-                message: "Type error: cannot assign \(Term.reference(reference).cqlText) (type \(found.cqlName)) to "
+                message: "Type error: cannot assign \(Term.reference(reference).cqlText) (type \(referenceType.cqlName)) to "
                     + "\(name) (type \(type.cqlName)); convert it with CAST")
         }
         markers.transaction?.recordUse(of: try value(of: reference))

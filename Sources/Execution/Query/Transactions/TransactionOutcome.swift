@@ -24,10 +24,10 @@ struct TransactionOutcome {
             throw CQLError.invalid(message: "The ID of a transaction cannot be null, empty or unset")
         }
         let key: [UInt8] = OutcomeKey.make(id: id, role: role ?? "")
-        let nothing: PageRequest = table.pageRequest(
+        let emptyRead: PageRequest = table.pageRequest(
             StoredPartition.command(key, clustering: []), nowSeconds: bindings.nowSeconds, rowLimit: 1)
         partition = TransactionRequest.Partition(
-            table: table.definition.id, key: key, reads: [PartitionRead(nothing) { _ in true }])
+            table: table.definition.id, key: key, reads: [PartitionRead(emptyRead) { _ in true }])
         work = PartitionWork(table: table, key: key, steps: [])
         var request: ByteWriter = ByteWriter()
         request.write(plan.metadata.id)

@@ -70,15 +70,15 @@ struct TransactionPartition {
     ///
     /// - Parameters:
     ///   - bindings: includes the values of the variables.
-    ///   - earliest: the timestamp to use, unless the overwritten data has a later one.
+    ///   - minimumTimestamp: the timestamp to use, unless the overwritten data has a later one.
     /// - Returns: the mutation, which may be empty, and the statements with all their values.
     func write(
-        branch: Int, over existing: StoredPartition, _ snapshot: PartitionSnapshot, _ bindings: Bindings, earliest: Int64,
+        branch: Int, over existing: StoredPartition, _ snapshot: PartitionSnapshot, _ bindings: Bindings, minimumTimestamp: Int64,
         _ entropy: any Entropy
     ) throws -> (mutation: [UInt8], executed: [ModificationExecution]) {
         var branchWork: PartitionWork = work(of: steps[branch])
         if branchWork.steps.isEmpty { return ([], []) }
-        var timestamp: Int64 = max(earliest, try deletedTimes[branch].time(after: snapshot.pages[0], of: branchWork))
+        var timestamp: Int64 = max(minimumTimestamp, try deletedTimes[branch].time(after: snapshot.pages[0], of: branchWork))
         var (current, written): (StoredPartition, StoredPartition) = (existing, StoredPartition())
         var isEmpty: Bool = true
         for (index, step) in steps[branch].enumerated() {

@@ -20,7 +20,7 @@ package struct TransactionPlan: Sendable {
         let writes: [Write]
     }
 
-    enum Answer: Sendable {
+    enum Output: Sendable {
         case none
         case values([Expression])
         case select(SelectPlan)
@@ -60,7 +60,7 @@ package struct TransactionPlan: Sendable {
 
     let id: Expression?
     let variables: [Variable]
-    let answer: Answer
+    let output: Output
     let metadata: ResultMetadata
     let branches: [Branch]
     /// The number of bind markers plus `TransactionValues` slots.
@@ -69,7 +69,7 @@ package struct TransactionPlan: Sendable {
 
     /// The SELECTs of the variables, followed by that of the result.
     var selects: [SelectPlan] {
-        guard case .select(let last) = answer else { return variables.map(\.select) }
+        guard case .select(let last) = output else { return variables.map(\.select) }
         return variables.map(\.select) + [last]
     }
 

@@ -28,7 +28,7 @@ struct TransactionPlanner {
             try TransactionPlanner.checkOneRow(select, variable.name)
             try values.declare(variable.name, select)
         }
-        let (answer, metadata): (TransactionPlan.Answer, ResultMetadata) = try answer(statement.resultClause, &markers)
+        let (output, metadata): (TransactionPlan.Output, ResultMetadata) = try output(statement.resultClause, &markers)
         markers.transaction = values
         var writes: [[TransactionPlan.Write]] = []
         for branch in statement.branches {
@@ -37,7 +37,7 @@ struct TransactionPlanner {
             writes.append(branchWrites)
         }
         var readTable: CompiledTable? = values.variables.first?.select.table
-        if case .select(let select) = answer { readTable = readTable ?? select.table }
+        if case .select(let select) = output { readTable = readTable ?? select.table }
         guard let table = readTable ?? writes.first?.first?.plan.table, !writes.isEmpty || !metadata.columns.isEmpty
         else {
             throw .invalid(message: "The transaction neither returns nor writes anything")
@@ -55,7 +55,7 @@ struct TransactionPlanner {
         if id?.isVolatile == true { throw .invalid(message: "The ID of a transaction must be the same in each retry") }
         markers = binder.markers
         return TransactionPlan(
-            id: id, variables: values.variables, answer: answer, metadata: metadata, branches: branches,
+            id: id, variables: values.variables, output: output, metadata: metadata, branches: branches,
             slotCount: values.slotCount, maskedUses: values.maskedUses)
     }
 
@@ -90,10 +90,10 @@ struct TransactionPlanner {
         }
     }
 
-    private func answer(_ answer: TransactionStatement.ResultClause, _ markers: inout MarkerSpecifications)
-        throws(CQLError) -> (TransactionPlan.Answer, ResultMetadata)
+    private func output(_ clause: TransactionStatement.ResultClause, _ markers: inout MarkerSpecifications)
+        throws(CQLError) -> (TransactionPlan.Output, ResultMetadata)
     {
-        switch answer {
+        switch clause {
         case .none: return (.none, .empty)
         case .select(let statement):
             let plan: SelectPlan = try select(statement, &markers)

@@ -28,7 +28,7 @@ final class TransactionRun: @unchecked Sendable {
     private let context: RequestContext
     /// The context as the client sent it.
     private let sentContext: RequestContext
-    private let levels: DecisionLevels
+    private let options: PaxosOptions
     private let budget: TransactionBudget
     /// The slots of `TransactionValues` are null.
     private let bindings: Bindings
@@ -58,7 +58,7 @@ final class TransactionRun: @unchecked Sendable {
         (self.plan, self.executor, self.context) = (plan, executor, transactionContext)
         sentContext = context
         (self.text, budget) = (text, TransactionBudget(executor.time))
-        levels = DecisionLevels(
+        options = PaxosOptions(
             serial: transactionContext.serialConsistency,
             commit: plan.isReadOnly ? .any : transactionContext.consistency,
             schemaEpoch: context.schemaEpoch ?? executor.catalog.epoch, timeout: context.timeout)
@@ -127,9 +127,9 @@ final class TransactionRun: @unchecked Sendable {
         try executor.writer.partition([(write.plan, bindings.values)], nil, isConditional: true, context, into: &workItems)
         for work in workItems {
             let step: ModificationExecution = work.steps[0]
-            let named: [ClusteringSlice] = try step.plan.restrictions.slices(work.table, step.bindings)
-            try count(named)
-            if !write.storedValues.isEmpty, named.count > 1 {
+            let selectedSlices: [ClusteringSlice] = try step.plan.restrictions.slices(work.table, step.bindings)
+            try count(selectedSlices)
+            if !write.storedValues.isEmpty, selectedSlices.count > 1 {
                 throw CQLError.invalid(
                     message:
                         "An UPDATE that adds to or subtracts from \(write.storedValues[0].column.name) cannot have "
@@ -140,9 +140,9 @@ final class TransactionRun: @unchecked Sendable {
         }
     }
 
-    private func count(_ named: [ClusteringSlice]) throws(CQLError) {
-        slices.count += max(1, named.count)
-        slices.byteCount += named.reduce(0) { $0 + $1.start.count + $1.end.count }
+    private func count(_ selectedSlices: [ClusteringSlice]) throws(CQLError) {
+        slices.count += max(1, selectedSlices.count)
+        slices.byteCount += selectedSlices.reduce(0) { $0 + $1.start.count + $1.end.count }
         guard slices.count <= TransactionRun.sliceLimit else {
             throw .invalid(message: "A transaction can name at most \(TransactionRun.sliceLimit) rows and ranges")
         }
@@ -183,9 +183,9 @@ final class TransactionRun: @unchecked Sendable {
         }
         if let result { return result }
         if plan.isReadOnly {
-            throw clientError(.writeTimedOut(.compareAndSet, levels.serial, received: 0, required: 1))
+            throw clientError(.writeTimedOut(.compareAndSet, options.serial, received: 0, required: 1))
         }
-        throw clientError(.outcomeUnknown(levels.serial, received: 0, required: 1))
+        throw clientError(.outcomeUnknown(options.serial, received: 0, required: 1))
     }
 
     private func runBetweenTruncations() async throws -> QueryResult {
@@ -202,10 +202,10 @@ final class TransactionRun: @unchecked Sendable {
             try $0.request(nowSeconds: bindings.nowSeconds, budget)
         }
         let request: TransactionRequest = TransactionRequest(
-            requested + (outcome.map { [$0.partition] } ?? []), levels, executor.configuration.timeouts, context.trace)
+            requested + (outcome.map { [$0.partition] } ?? []), options, executor.configuration.timeouts, context.trace)
         do {
             let last: Evaluation = try await executor.group.coordination.transactions.run(request) { snapshots in
-                if let outcome, let stored = firstOutcome(in: snapshots) {
+                if let outcome, let stored = storedOutcome(in: snapshots) {
                     context.trace?.add("Returning the stored result of the transaction with this ID")
                     return ([], Evaluation(rows: try outcome.rows(of: stored)))
                 }
@@ -215,7 +215,7 @@ final class TransactionRun: @unchecked Sendable {
                 return (effects, evaluation)
             }
             for mutation in last.mutations where !mutation.isEmpty {
-                try await executor.writer.confirmSchema(of: mutation, levels)
+                try await executor.writer.confirmSchema(of: mutation, options)
             }
             return QueryResult(last.rows.map(QueryResult.Kind.rows) ?? .void, warnings: last.warnings)
         } catch let failure as CoordinationFailure {
@@ -225,7 +225,7 @@ final class TransactionRun: @unchecked Sendable {
         }
     }
 
-    private func firstOutcome(in snapshots: [PartitionSnapshot]) -> [UInt8]? {
+    private func storedOutcome(in snapshots: [PartitionSnapshot]) -> [UInt8]? {
         #if PLANTS
         if InjectedBug.isEnabled(.applyRetryTwice) { return nil }
         #endif
@@ -243,7 +243,7 @@ final class TransactionRun: @unchecked Sendable {
         for (variable, rows) in zip(plan.variables, results) {
             try TransactionRun.assign(rows, to: variable, &bindings)
         }
-        switch plan.answer {
+        switch plan.output {
         case .none: break
         case .select: evaluation.rows = results.last
         case .values(let expressions):
@@ -259,7 +259,7 @@ final class TransactionRun: @unchecked Sendable {
         for (index, partition) in partitions.enumerated() {
             guard let branch, !partition.steps[branch].isEmpty else { continue }
             let written: (mutation: [UInt8], executed: [ModificationExecution]) = try partition.write(
-                branch: branch, over: storedPartitions[index], snapshots[index], bindings, earliest: timestamp,
+                branch: branch, over: storedPartitions[index], snapshots[index], bindings, minimumTimestamp: timestamp,
                 executor.host.entropy)
             byteCount += written.mutation.count
             try TransactionRun.check(writtenByteCount: byteCount)
@@ -274,7 +274,7 @@ final class TransactionRun: @unchecked Sendable {
     }
 
     /// The rows of each SELECT.
-    private func results(_ found: [StoredPartition], _ snapshots: [PartitionSnapshot], warnings: inout [String]) throws
+    private func results(_ storedPartitions: [StoredPartition], _ snapshots: [PartitionSnapshot], warnings: inout [String]) throws
         -> [QueryRows]
     {
         let deadline: Deadline = budget.evaluationDeadline()
@@ -282,7 +282,7 @@ final class TransactionRun: @unchecked Sendable {
         return try selects.map { (select: TransactionSelect, sources: [Source]) in
             let pages: [[MergedPage]] = try sources.map { (source: Source) -> [MergedPage] in
                 switch source {
-                case .row(let index, let clustering): [try partitions[index].page(of: clustering, in: found[index])]
+                case .row(let index, let clustering): [try partitions[index].page(of: clustering, in: storedPartitions[index])]
                 case .range(let index, let read): snapshots[index].pages[read]
                 }
             }
@@ -349,10 +349,10 @@ final class TransactionRun: @unchecked Sendable {
 }
 
 extension TransactionRequest {
-    init(_ partitions: [Partition], _ levels: DecisionLevels, _ timeouts: RequestTimeouts, _ trace: RequestTrace?) {
+    init(_ partitions: [Partition], _ options: PaxosOptions, _ timeouts: RequestTimeouts, _ trace: RequestTrace?) {
         self.init(
-            partitions: partitions, serial: levels.serial, commit: levels.commit, schemaEpoch: levels.schemaEpoch,
-            timeouts: timeouts.paxos(requested: levels.timeout), trace: trace)
+            partitions: partitions, serial: options.serial, commit: options.commit, schemaEpoch: options.schemaEpoch,
+            timeouts: timeouts.paxos(requested: options.timeout), trace: trace)
     }
 }
 

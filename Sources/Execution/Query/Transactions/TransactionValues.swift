@@ -83,8 +83,8 @@ final class TransactionValues: @unchecked Sendable {
         _ sign: ArithmeticOperator, _ operand: Term, to column: CompiledColumn, _ binder: inout TermBinder
     ) throws(CQLError) -> Expression {
         let isTemporal: Bool = column.type == .timestamp || column.type == .date
-        let natural: CQLType = isTemporal ? .duration : column.type
-        let type: CQLType = try binder.type(of: operand) ?? natural
+        let defaultType: CQLType = isTemporal ? .duration : column.type
+        let type: CQLType = try binder.type(of: operand) ?? defaultType
         let function: ScalarFunction = try Arithmetic.function(
             sign, FunctionArgument(text: column.name, type: column.type),
             FunctionArgument(text: operand.cqlText, type: type), receiver: nil)

@@ -129,7 +129,7 @@ package struct ViewFilter {
                 message: "Cannot use \(term.cqlText) when defining a materialized view: its value is not constant")
         }
         guard let value = try expression.evaluate(bindings).bytes else {
-            throw Restrictions.noValue(column.name, isNull: true)
+            throw Restrictions.missingValueError(column.name, isNull: true)
         }
         return value
     }

@@ -6,7 +6,7 @@ import Primitives
 struct ViewKeyLimit: Equatable, Sendable {
     private let viewName: String
     private let keyColumnID: UInt16?
-    private let partitionCount: Int
+    private let partitionKeyCount: Int
     /// The position of each view key column in the base table's primary key, or nil for the regular column.
     private let sources: [Int?]
 
@@ -16,15 +16,15 @@ struct ViewKeyLimit: Equatable, Sendable {
     /// Nil if all key columns are small and of a fixed size.
     init?(_ view: TableDefinition, of base: TableDefinition) {
         let columns: [ColumnDefinition] = view.partitionKey + view.clustering
-        let small: [CQLType] = [
+        let fixedSizeTypes: [CQLType] = [
             .bigint, .boolean, .date, .double, .float, .inet, .int, .smallint, .time, .timestamp, .timeuuid, .tinyint,
             .uuid,
         ]
-        if columns.allSatisfy({ small.contains($0.type) }) { return nil }
+        if columns.allSatisfy({ fixedSizeTypes.contains($0.type) }) { return nil }
         let baseNames: [String] = (base.partitionKey + base.clustering).map(\.name)
         viewName = view.name
         keyColumnID = view.view?.keyColumnID
-        partitionCount = view.partitionKey.count
+        partitionKeyCount = view.partitionKey.count
         sources = columns.map { baseNames.firstIndex(of: $0.name) }
     }
 
@@ -49,10 +49,10 @@ struct ViewKeyLimit: Equatable, Sendable {
             guard let value else { return }
             byteCounts.append(value.count)
         }
-        let overhead: Int = partitionCount > 1 ? partitionCount * ViewKeyLimit.componentOverhead : 0
-        let partition: Int = byteCounts[..<partitionCount].reduce(overhead, +)
+        let overhead: Int = partitionKeyCount > 1 ? partitionKeyCount * ViewKeyLimit.componentOverhead : 0
+        let partition: Int = byteCounts[..<partitionKeyCount].reduce(overhead, +)
         do throws(CQLError) {
-            try Restrictions.checkKeyLength(max(partition, byteCounts[partitionCount...].reduce(0, +)))
+            try Restrictions.checkKeyLength(max(partition, byteCounts[partitionKeyCount...].reduce(0, +)))
         } catch { throw .invalid(message: "\(error.message) in materialized view \(viewName)") }
     }
 }

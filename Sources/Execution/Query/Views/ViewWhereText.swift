@@ -104,7 +104,7 @@ package enum ViewWhereText {
         return .operation(arguments[0], found.sign, arguments[1])
     }
 
-    private static func rewriting(_ relation: Relation, _ change: @escaping (Term) -> Term) -> Relation {
+    private static func rewriting(_ relation: Relation, _ transform: @escaping (Term) -> Term) -> Relation {
         func visit(_ term: Term) -> Term {
             switch term {
             case .literal, .bindMarker, .reference: term
@@ -115,9 +115,9 @@ package enum ViewWhereText {
             case .userType(let fields): .userType(fields.map { FieldTerm(field: $0.field, value: visit($0.value)) })
             case .hint(let type, let inner): .hint(type, visit(inner))
             case .cast(let inner, let type): .cast(visit(inner), to: type)
-            case .call(let function, let arguments): change(.call(function, arguments.map(visit)))
-            case .operation(let left, let sign, let right): change(.operation(visit(left), sign, visit(right)))
-            case .negation(let inner): change(.negation(visit(inner)))
+            case .call(let function, let arguments): transform(.call(function, arguments.map(visit)))
+            case .operation(let left, let sign, let right): transform(.operation(visit(left), sign, visit(right)))
+            case .negation(let inner): transform(.negation(visit(inner)))
             }
         }
         return switch relation.predicate {

@@ -8,7 +8,7 @@ import Testing
         var forecast = PageForecast()
         return (0..<count).filter { number in
             guard forecast.isWorthTrying() else { return false }
-            if fits(number) { forecast.fitted() } else { forecast.missed() }
+            if fits(number) { forecast.recordHit() } else { forecast.recordMiss() }
             return true
         }
     }

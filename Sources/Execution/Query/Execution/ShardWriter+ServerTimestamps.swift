@@ -24,8 +24,8 @@ extension ShardWriter {
         var written: [PartitionWork] = []
         for work in workItems {
             // Counter deltas add up regardless of their timestamps, but a deletion must be later than they are.
-            let isTimed: Bool = !work.table.isCounter || work.steps.allSatisfy { $0.plan.kind == .delete }
-            guard isTimed, let time = work.steps.first?.times, work.steps.allSatisfy(\.times.usesDefaultTimestamp)
+            let timestampMatters: Bool = !work.table.isCounter || work.steps.allSatisfy { $0.plan.kind == .delete }
+            guard timestampMatters, let time = work.steps.first?.times, work.steps.allSatisfy(\.times.usesDefaultTimestamp)
             else {
                 written.append(work)
                 continue
@@ -41,13 +41,13 @@ extension ShardWriter {
 
     /// Returns the first timestamp after the rows that a lightweight transaction deletes without reading them, or
     /// `.min` if no clock is known to be or have been wrong. Runs on the partition's shard.
-    func timestampAfterRangeTombstones(_ work: PartitionWork, _ levels: DecisionLevels, _ trace: RequestTrace?) async throws -> Int64
+    func timestampAfterDeletedRows(_ work: PartitionWork, _ options: PaxosOptions, _ trace: RequestTrace?) async throws -> Int64
     {
         guard work.deletesRanges else { return .min }
         // The clock notices that it was set back only when it is read.
         _ = dataClock.current
         guard dataClock.latestFutureTimestamp != nil || !dataClock.skew.skewedPeers.isEmpty else { return .min }
-        return try await timestampAfter(work, levels.serial == .localSerial ? .localQuorum : .quorum, levels.timeout, trace)
+        return try await timestampAfter(work, options.serial == .localSerial ? .localQuorum : .quorum, options.timeout, trace)
     }
 
     /// Returns the first timestamp after all data that a request overwrites, read at the write's consistency level.
