@@ -20,14 +20,14 @@ final class AdminExchange: ConnectionHandler, @unchecked Sendable {
     private let idleTimeout: Duration
     /// Called with each line, and returns whether to continue. Nil if the response is a single message.
     private let onLine: (@Sendable (JSONValue) -> Bool)?
-    private var arrived: [UInt8] = []
+    private var buffer: [UInt8] = []
     private var isStreaming = false
     private var connection: (any Connection)?
     private var outcome: Outcome?
     private var continuation: UnsafeContinuation<Outcome, Never>?
     private var timer: (any LoopTimer)?
 
-    private static let lineLimit = 64 << 20
+    private static let maximumLineByteCount = 64 << 20
 
     init(
         _ request: [UInt8], on loop: any Loop, idleTimeout: Duration, onLine: (@Sendable (JSONValue) -> Bool)?
@@ -66,7 +66,7 @@ final class AdminExchange: ConnectionHandler, @unchecked Sendable {
     }
 
     func received(_ bytes: UnsafeRawBufferPointer) -> Int {
-        arrived += bytes
+        buffer += bytes
         startTimer()
         parseResponse(isAtEnd: false)
         return bytes.count
@@ -85,14 +85,14 @@ final class AdminExchange: ConnectionHandler, @unchecked Sendable {
     private func parseResponse(isAtEnd: Bool) {
         guard outcome == nil else { return }
         if isStreaming { return consumeLines() }
-        if onLine != nil, let head = arrived.withUnsafeBytes({ try? HTTPHead($0, limit: 16 << 10) }),
+        if onLine != nil, let head = buffer.withUnsafeBytes({ try? HTTPHead($0, limit: 16 << 10) }),
             head.header("content-type") == HTTPResponse.lineStreamType
         {
             isStreaming = true
-            arrived.removeFirst(head.byteCount)
+            buffer.removeFirst(head.byteCount)
             return consumeLines()
         }
-        let next: HTTPResponseParser.Outcome = arrived.withUnsafeBytes {
+        let next: HTTPResponseParser.Outcome = buffer.withUnsafeBytes {
             HTTPResponseParser().next($0, isAtEnd: isAtEnd)
         }
         switch next {
@@ -104,14 +104,14 @@ final class AdminExchange: ConnectionHandler, @unchecked Sendable {
     }
 
     private func consumeLines() {
-        while let end = arrived.firstIndex(of: 0x0A) {
-            let line = String(decoding: arrived[..<end], as: UTF8.self)
-            arrived.removeFirst(end + 1)
+        while let end = buffer.firstIndex(of: 0x0A) {
+            let line = String(decoding: buffer[..<end], as: UTF8.self)
+            buffer.removeFirst(end + 1)
             guard let json = try? JSONValue(parsing: line) else {
                 return finish(.malformed("A line of the response is not JSON."))
             }
             if let onLine, !onLine(json) { return finish(.ended) }
         }
-        if arrived.count > AdminExchange.lineLimit { finish(.malformed("A line of the response is too long.")) }
+        if buffer.count > AdminExchange.maximumLineByteCount { finish(.malformed("A line of the response is too long.")) }
     }
 }

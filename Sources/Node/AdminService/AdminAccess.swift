@@ -12,14 +12,14 @@ package struct AdminAccess: Sendable {
     package init(text: String) throws(ConfigurationError) {
         var passwords: [[UInt8]: [UInt8]] = [:]
         for (index, line) in text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline).enumerated() {
-            let words: [ArraySlice<UInt8>] = Array(line.utf8).split(maxSplits: 1, whereSeparator: AdminAccess.isBlank)
-            if words.isEmpty || words[0].first == UInt8(ascii: "#") { continue }
-            let password: [UInt8] = words.count == 2 ? AdminAccess.trimmed(words[1]) : []
+            let fields: [ArraySlice<UInt8>] = Array(line.utf8).split(maxSplits: 1, whereSeparator: AdminAccess.isBlank)
+            if fields.isEmpty || fields[0].first == UInt8(ascii: "#") { continue }
+            let password: [UInt8] = fields.count == 2 ? AdminAccess.trimmed(fields[1]) : []
             guard !password.isEmpty else {
                 throw ConfigurationError(
                     "Line \(index + 1) of admin_password_file is not a username and a password separated by a space.")
             }
-            passwords[Array(words[0])] = password
+            passwords[Array(fields[0])] = password
         }
         guard !passwords.isEmpty else { throw ConfigurationError("admin_password_file has no entries.") }
         self.passwords = passwords
@@ -28,15 +28,15 @@ package struct AdminAccess: Sendable {
     func admits(_ request: HTTPRequest) -> Bool {
         guard let given = request.header("authorization").flatMap({ BasicCredentials.parse($0) }) else { return false }
         // Compare for unknown users too, so that timing does not reveal which names exist.
-        let known: [UInt8]? = passwords[Array(given.user.utf8)]
-        let isSame: Bool = AdminAccess.areEqual(Array(given.password.utf8), known ?? Array("\(given.user)?".utf8))
-        return known != nil && isSame
+        let expected: [UInt8]? = passwords[Array(given.user.utf8)]
+        let isSame: Bool = AdminAccess.areEqual(Array(given.password.utf8), expected ?? Array("\(given.user)?".utf8))
+        return expected != nil && isSame
     }
 
     /// Compares in a time that depends only on the length of `given`, not on where it differs.
-    private static func areEqual(_ given: [UInt8], _ known: [UInt8]) -> Bool {
-        var difference: Int = given.count ^ known.count
-        for index in given.indices { difference |= Int(given[index] ^ known[index % known.count]) }
+    private static func areEqual(_ given: [UInt8], _ expected: [UInt8]) -> Bool {
+        var difference: Int = given.count ^ expected.count
+        for index in given.indices { difference |= Int(given[index] ^ expected[index % expected.count]) }
         return difference == 0
     }
 

@@ -118,7 +118,7 @@ package final class AdminPort: NodeManagement {
     }
 
     package func beginMaintenance(on host: Host) -> any BackgroundWork {
-        administration.snapshots.watchSnapshots(host)
+        administration.snapshots.startSnapshotExpiry(host)
     }
 
     package func nodeWillStop() {

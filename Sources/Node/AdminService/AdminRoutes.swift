@@ -8,7 +8,7 @@ package struct AdminRoutes: Sendable {
     private let routes: [String: [AdminRoute]]
     private let node: any NodeAdministration
     /// The paths that need no authentication. They reveal only whether the node works.
-    private static let open: Set<String> = ["/health", "/ready"]
+    private static let unauthenticatedPaths: Set<String> = ["/health", "/ready"]
 
     /// The password file; nil if none is configured.
     private let access: AdminAccess?
@@ -35,17 +35,17 @@ package struct AdminRoutes: Sendable {
     /// The read-only routes of the unauthenticated probe port, for monitors, load balancers and orchestrators.
     package static func probes(_ node: any NodeAdministration) -> AdminRoutes {
         let paths: Set<String> = ["/health", "/ready", "/stop", "/metrics"]
-        let known: [AdminRoute] = (commonRoutes(node) + node.routes).filter {
+        let matchingRoutes: [AdminRoute] = (commonRoutes(node) + node.routes).filter {
             $0.method == .get && paths.contains($0.path)
         }
-        return AdminRoutes(node, known, access: nil, isForProbesOnly: true)
+        return AdminRoutes(node, matchingRoutes, access: nil, isForProbesOnly: true)
     }
 
     /// Handles a request: GET reads and POST changes. An unknown path or method changes nothing.
     package func answer(_ request: HTTPRequest, from caller: AdminCaller = AdminCaller()) async -> AdminResponse {
         // Prevents cross-site request forgery: a page from another origin could otherwise act with its visitor's
         // permissions.
-        if let origin = request.header("origin"), !AdminRoutes.isOwn(origin, of: request) {
+        if let origin = request.header("origin"), !AdminRoutes.isSameOrigin(origin, of: request) {
             return .failure(status: 403, reason: "Cross-origin requests are not allowed.")
         }
         // Prevents DNS rebinding, in which a page points its own name at this machine to appear same-origin. That gains
@@ -56,33 +56,33 @@ package struct AdminRoutes: Sendable {
                 status: 421,
                 reason: "The admin port accepts IP addresses and localhost as the host, not the name \(name).")
         }
-        let named: String? = request.header("authorization").flatMap { BasicCredentials.parse($0) }?.user
-        if let access, !AdminRoutes.open.contains(request.path), !access.admits(request) {
+        let username: String? = request.header("authorization").flatMap { BasicCredentials.parse($0) }?.user
+        if let access, !AdminRoutes.unauthenticatedPaths.contains(request.path), !access.admits(request) {
             let lacksCredentials: Bool = request.header("authorization") == nil
-            if !lacksCredentials { node.auditor?.didRejectLogin(named, from: caller.address) }
+            if !lacksCredentials { node.auditor?.didRejectLogin(username, from: caller.address) }
             return .failure(
                 status: 401,
                 reason: lacksCredentials ? "A username and a password are required." : "The username or password is incorrect.")
         }
         var caller: AdminCaller = caller
-        if let roles, !AdminRoutes.open.contains(request.path),
+        if let roles, !AdminRoutes.unauthenticatedPaths.contains(request.path),
             let refusal = await roles.refusal(of: request, from: &caller, changes: request.method == "POST")
         {
-            let user: String? = roles.certifiedRole(of: caller) ?? named
+            let user: String? = roles.certifiedRole(of: caller) ?? username
             if case .failure(403, _) = refusal { node.auditor?.didForbid(request, by: user, from: caller.address) }
             if case .failure(401, _) = refusal, user != nil || request.header("authorization") != nil {
                 node.auditor?.didRejectLogin(user, from: caller.address)
             }
             return refusal
         }
-        guard let known = routes[request.path] else {
+        guard let matchingRoutes = routes[request.path] else {
             return .failure(status: 404, reason: "There is no endpoint \(request.path).")
         }
-        guard let route = known.first(where: { AdminRoutes.methods(of: $0).contains(request.method) }) else {
-            let methods: String = known.flatMap(AdminRoutes.methods).joined(separator: " and ")
+        guard let route = matchingRoutes.first(where: { AdminRoutes.methods(of: $0).contains(request.method) }) else {
+            let methods: String = matchingRoutes.flatMap(AdminRoutes.methods).joined(separator: " and ")
             return .failure(status: 405, reason: "\(request.path) accepts only \(methods).")
         }
-        if route.method == .post { node.auditor?.willChange(request, by: caller.role ?? named, from: caller.address) }
+        if route.method == .post { node.auditor?.willChange(request, by: caller.role ?? username, from: caller.address) }
         do throws(AdminFailure) {
             return try await route.answer(request, caller)
         } catch {
@@ -97,7 +97,7 @@ package struct AdminRoutes: Sendable {
     }
 
     /// Whether a request comes from the page that this port serves.
-    private static func isOwn(_ origin: String, of request: HTTPRequest) -> Bool {
+    private static func isSameOrigin(_ origin: String, of request: HTTPRequest) -> Bool {
         guard let host = request.header("host"), let scheme = origin.firstRange(of: "://") else { return false }
         return ["http", "https"].contains(origin[..<scheme.lowerBound])
             && origin[scheme.upperBound...].lowercased() == host.lowercased()

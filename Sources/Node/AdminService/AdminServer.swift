@@ -98,13 +98,13 @@ final class AdminConnectionRegistry: @unchecked Sendable {
     }
 
     /// Registers a connection. Returns false if the limit is reached.
-    func enter(_ connection: AdminConnection) -> Bool {
+    func register(_ connection: AdminConnection) -> Bool {
         guard connections.count < limits.connections else { return false }
         connections[ObjectIdentifier(connection)] = connection
         return true
     }
 
-    func leave(_ connection: AdminConnection) {
+    func unregister(_ connection: AdminConnection) {
         connections[ObjectIdentifier(connection)] = nil
     }
 
@@ -139,7 +139,7 @@ final class AdminConnection: ConnectionHandler, @unchecked Sendable {
 
     func opened(_ connection: any Connection) {
         self.connection = connection
-        guard registry.enter(self) else {
+        guard registry.register(self) else {
             return send(AdminRoutes.failure(503, "Too many connections."), isLast: true)
         }
         startTimer()
@@ -182,7 +182,7 @@ final class AdminConnection: ConnectionHandler, @unchecked Sendable {
         state = .ended
         timer?.cancel()
         connection = nil
-        registry.leave(self)
+        registry.unregister(self)
     }
 
     func end() {
@@ -199,7 +199,7 @@ final class AdminConnection: ConnectionHandler, @unchecked Sendable {
         let caller = AdminCaller(address: connection?.remoteAddress, certificate: connection?.peerCertificate)
         registry.background.run("admin request", on: loop) { [self] in
             let answer: AdminResponse = await registry.routes.answer(request, from: caller)
-            if case .operation(let operation) = answer { return await follow(operation) }
+            if case .operation(let operation) = answer { return await streamProgress(operation) }
             guard let response = registry.routes.response(answer, to: request) else { return }
             loop.execute { [self] in finish(request, response) }
         }
@@ -208,35 +208,35 @@ final class AdminConnection: ConnectionHandler, @unchecked Sendable {
     /// A line is sent at least this often, so that the client can tell that the node is alive.
     private static let lineInterval: Duration = .milliseconds(500)
     /// Progress lines are skipped while a slow reader has more unsent bytes than this.
-    private static let unreadLimit = 64 << 10
+    private static let maximumUnsentByteCount = 64 << 10
     /// Responses are sent in chunks of this size, so that the buffer memory is reused.
-    private static let partByteCount = 64 << 10
+    private static let chunkByteCount = 64 << 10
 
     /// Streams progress until the operation finishes or the client disconnects.
-    private func follow(_ operation: Operation) async {
+    private func streamProgress(_ operation: Operation) async {
         loop.execute { [self] in write(HTTPResponse.streamHead(contentType: HTTPResponse.lineStreamType), isLast: false) }
-        var pause: Duration = .milliseconds(2)
-        var silent: Duration = .zero
+        var pollInterval: Duration = .milliseconds(2)
+        var sinceLastLine: Duration = .zero
         while state == .answering {
             let report: OperationReport = await operation.currentReport()
             let isLast: Bool = report.state != .running
-            if isLast || silent >= AdminConnection.lineInterval {
-                silent = .zero
+            if isLast || sinceLastLine >= AdminConnection.lineInterval {
+                sinceLastLine = .zero
                 let line: [UInt8] = Array((report.json.compactText + "\n").utf8)
                 loop.execute { [self] in write(line, isLast: isLast) }
             }
             if isLast { return }
             do throws(CancellationError) {
-                try await registry.time.sleep(for: pause)
+                try await registry.time.sleep(for: pollInterval)
             } catch { return }
-            silent += pause
-            pause = min(pause * 2, AdminConnection.lineInterval)
+            sinceLastLine += pollInterval
+            pollInterval = min(pollInterval * 2, AdminConnection.lineInterval)
         }
     }
 
     private func write(_ bytes: [UInt8], isLast: Bool) {
         guard state == .answering, let connection else { return }
-        if isLast || connection.unsentByteCount < AdminConnection.unreadLimit {
+        if isLast || connection.unsentByteCount < AdminConnection.maximumUnsentByteCount {
             var writer = ByteWriter()
             writer.write(bytes)
             connection.send(&writer)
@@ -259,10 +259,10 @@ final class AdminConnection: ConnectionHandler, @unchecked Sendable {
         writer.write(response.head(keepsConnection: !isLast))
         var rest: Range<Int> = 0..<(hasBody ? body.byteCount : 0)
         repeat {
-            let part: Range<Int> = rest.prefix(AdminConnection.partByteCount)
-            writer.write(body.extracting(part))
+            let chunk: Range<Int> = rest.prefix(AdminConnection.chunkByteCount)
+            writer.write(body.extracting(chunk))
             connection?.send(&writer)
-            rest = part.upperBound..<rest.upperBound
+            rest = chunk.upperBound..<rest.upperBound
         } while !rest.isEmpty
         if isLast { end() }
     }

@@ -13,7 +13,7 @@ final class NodeLifecycle: Sendable {
 
     private let state = Mutex(LifecycleState.starting)
 
-    fileprivate var now: LifecycleState { state.withLock { $0 } }
+    fileprivate var currentState: LifecycleState { state.withLock { $0 } }
 
     func started(_ services: Node.Services) {
         state.withLock { $0 = .running(services) }
@@ -25,7 +25,7 @@ final class NodeLifecycle: Sendable {
 }
 
 /// Gives a group of routes only those services of the running node that it uses.
-struct PartsSource<Services>: Sendable {
+struct ServiceSource<Services>: Sendable {
     private let lifecycle: NodeLifecycle
     private let narrow: @Sendable (Node.Services) -> Services
 
@@ -35,12 +35,12 @@ struct PartsSource<Services>: Sendable {
     }
 
     var isStarting: Bool {
-        if case .starting = lifecycle.now { return true }
+        if case .starting = lifecycle.currentState { return true }
         return false
     }
 
     func current() throws(AdminFailure) -> (services: Services, metadata: ClusterMetadata) {
-        switch lifecycle.now {
+        switch lifecycle.currentState {
         case .starting: throw .unavailable("The node is starting.")
         case .stopping: throw .unavailable("The node is stopping.")
         case .running(let services):

@@ -34,7 +34,7 @@ enum StoredTables {
     }
 }
 
-extension PartsSource {
+extension ServiceSource {
     /// The stored tables that a request names with `keyspace` and any number of `table`, with `keyspaces`, or
     /// with `tables` as `keyspace.table`; all when it names none. Each table is listed once.
     func chosenTables(_ request: HTTPRequest) throws(AdminFailure) -> [TableDefinition] {

@@ -86,8 +86,8 @@ package struct BackupContext: Sendable {
         _ items: [Item], width: Int, _ body: @escaping @Sendable (Item) async throws -> Value
     ) async throws -> [Value] {
         let results: MapResults<Value> = MapResults()
-        let lanes: [any BackgroundWork] = (0..<min(width, items.count)).map { lane in
-            host.background.run("backup transfer", on: host.loops[lane % host.loops.count]) {
+        let workers: [any BackgroundWork] = (0..<min(width, items.count)).map { worker in
+            host.background.run("backup transfer", on: host.loops[worker % host.loops.count]) {
                 while !Task.isCancelled, let index = results.nextIndex(below: items.count) {
                     do {
                         let value: Value = try await body(items[index])
@@ -99,9 +99,9 @@ package struct BackupContext: Sendable {
             }
         }
         await withTaskCancellationHandler {
-            for lane in lanes { await lane.wait() }
+            for worker in workers { await worker.wait() }
         } onCancel: {
-            for lane in lanes { lane.cancel() }
+            for worker in workers { worker.cancel() }
         }
         let state: MapResults<Value>.State = results.state.withLock { $0 }
         guard state.values.count == items.count else { throw state.failure ?? CancellationError() }

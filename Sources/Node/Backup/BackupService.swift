@@ -15,7 +15,7 @@ package final class BackupService: Sendable {
     private let supervisor: JobSupervisor
     private let visibility: RestoreVisibility
     package let archiver: Archiver
-    private let rounds: Mutex<(any BackgroundWork)?> = Mutex(nil)
+    private let supervisorTask: Mutex<(any BackgroundWork)?> = Mutex(nil)
 
     private static let maximumScheduleCount: Int = 100
 
@@ -53,12 +53,12 @@ package final class BackupService: Sendable {
             await supervisor.stop()
             await watch.wait()
         }
-        rounds.withLock { $0 = work }
+        supervisorTask.withLock { $0 = work }
     }
 
     /// Leaves this node's jobs to be resumed by other nodes, or after its restart.
     package func stop() async {
-        let work: (any BackgroundWork)? = rounds.withLock { $0.take() }
+        let work: (any BackgroundWork)? = supervisorTask.withLock { $0.take() }
         work?.cancel()
         await work?.wait()
     }
@@ -115,7 +115,7 @@ package final class BackupService: Sendable {
                 job.outcome.warnings += warnings
                 return job
             }
-            guard rounds.withLock({ $0 != nil }) else {
+            guard supervisorTask.withLock({ $0 != nil }) else {
                 throw BackupError.unavailable("The node is stopping. Job \(id) goes on; see SHOW BACKUP JOBS.")
             }
             try await check()

@@ -17,7 +17,7 @@ import Views
 
 /// The running node's cluster, as the target of an import.
 package final class LiveImportTarget: ImportTarget {
-    private struct TableImport: Sendable {
+    private struct ActiveImport: Sendable {
         /// Receives no files. It only detects whether the table was truncated or dropped since the import started.
         let ingest: TableIngest
         let hold: ImportHold
@@ -26,7 +26,7 @@ package final class LiveImportTarget: ImportTarget {
         let truncationCutoff: Int64
     }
 
-    private let tableImports: Mutex<[TableImport]> = Mutex([])
+    private let activeImports: Mutex<[ActiveImport]> = Mutex([])
     private let services: any ImportServices
     private let writes: PartitionWrites
     private static let timeoutMilliseconds: UInt32 = 10_000
@@ -74,7 +74,7 @@ package final class LiveImportTarget: ImportTarget {
     }
 
     package func begin(_ table: UUID) async throws {
-        if tableImports.withLock({ $0.contains { $0.ingest.tableID == table } }) {
+        if activeImports.withLock({ $0.contains { $0.ingest.tableID == table } }) {
             _ = try await ticket(for: table)
             return
         }
@@ -93,14 +93,14 @@ package final class LiveImportTarget: ImportTarget {
         }
         let hold: ImportHold = services.importHold(of: table)
         try await hold.begin()
-        tableImports.withLock {
-            $0.append(TableImport(ingest: ingest, hold: hold, startMicroseconds: start, truncationCutoff: truncationCutoff))
+        activeImports.withLock {
+            $0.append(ActiveImport(ingest: ingest, hold: hold, startMicroseconds: start, truncationCutoff: truncationCutoff))
         }
     }
 
     package func end() async {
-        await ImportHold.end(tableImports.withLock { $0.map(\.hold) })
-        for table in tableImports.withLock({ exchange(&$0, with: []) }) { services.views.noteImport(into: table.ingest.tableID) }
+        await ImportHold.end(activeImports.withLock { $0.map(\.hold) })
+        for table in activeImports.withLock({ exchange(&$0, with: []) }) { services.views.noteImport(into: table.ingest.tableID) }
     }
 
     /// Returns a ticket with the import's start time, so that replicas reject the rows after any later truncation.
@@ -108,7 +108,7 @@ package final class LiveImportTarget: ImportTarget {
     ///
     /// - Throws: if the table has been truncated or dropped on this node since then.
     private func ticket(for table: UUID) async throws -> WriteTicket {
-        let found: TableImport? = tableImports.withLock { $0.first { $0.ingest.tableID == table } }
+        let found: ActiveImport? = activeImports.withLock { $0.first { $0.ingest.tableID == table } }
         try await (found?.ingest.check() ?? .dropped).requireLive()
         let truncations: TruncationTimes = services.coordination.services.truncations
         let truncationCutoff: Int64 = found?.truncationCutoff ?? 0

@@ -73,7 +73,7 @@ package enum MetricsTables {
         ("martlet_table_compactions_total", "Completed compactions.", { $0.compactionCount }),
         ("martlet_table_compacted_bytes_total", "Bytes written by compactions.", { $0.compactedByteCount }),
     ]
-    private static let times: [(StaticString, StaticString, @Sendable (StorageMetricsSnapshot) -> [LogHistogram])] = [
+    private static let latencies: [(StaticString, StaticString, @Sendable (StorageMetricsSnapshot) -> [LogHistogram])] = [
         ("martlet_table_read_latency_seconds", "Local single-partition read latency.", { $0.readNanoseconds }),
         ("martlet_table_range_latency_seconds", "Local range read latency.", { $0.rangeNanoseconds }),
         ("martlet_table_write_latency_seconds", "Local write latency.", { $0.writeNanoseconds }),
@@ -81,12 +81,12 @@ package enum MetricsTables {
 
     /// Writes the metrics, calling `pause` after each family so that client requests can run.
     package static func write(
-        _ writer: inout MetricsWriter, _ tables: MetricsLabels, _ numbers: StorageMetricsSnapshot,
+        _ writer: inout MetricsWriter, _ tables: MetricsLabels, _ snapshot: StorageMetricsSnapshot,
         pause: () async -> Void
     ) async {
         let families: [(name: StaticString, help: StaticString, kind: MetricsWriter.Kind, value: Value)] =
             gauges.map { ($0, $1, .gauge, $2) } + counters.map { ($0, $1, .counter, $2) }
-        let values: [Int] = values(families.map(\.value), numbers.statistics)
+        let values: [Int] = values(families.map(\.value), snapshot.statistics)
         for (family, entry) in families.enumerated() {
             writer.family(entry.name, entry.kind, entry.help)
             let first: Int = family * tables.labels.count
@@ -94,15 +94,15 @@ package enum MetricsTables {
             await pause()
         }
         writer.family("martlet_table_pending_compactions", .gauge, "Pending compactions.")
-        for (id, labels) in zip(tables.ids, tables.labels) { writer.sample(labels, numbers.pending[id] ?? 0) }
-        for (name, help, histograms) in times {
+        for (id, labels) in zip(tables.ids, tables.labels) { writer.sample(labels, snapshot.pending[id] ?? 0) }
+        for (name, help, histograms) in latencies {
             writer.family(name, .histogram, help)
             // Empty histograms are omitted.
-            writer.histograms(tables.labels, histograms(numbers), bounds: .coarseTimes, isTime: true)
+            writer.histograms(tables.labels, histograms(snapshot), bounds: .coarseTimes, isTime: true)
             await pause()
         }
         writer.family("martlet_table_sstables_per_read", .histogram, "SSTables accessed per read.")
-        writer.histograms(tables.labels, numbers.filesPerRead, bounds: .counts, isTime: false)
+        writer.histograms(tables.labels, snapshot.filesPerRead, bounds: .counts, isTime: false)
     }
 
     /// Returns the values ordered by family, then table. Each table is visited once, since its statistics are large.

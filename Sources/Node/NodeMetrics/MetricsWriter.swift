@@ -36,30 +36,30 @@ package struct MetricsWriter: ~Copyable {
                 writer.append("=")
                 writer.appendQuoted(value)
             }
-            let own: [UInt8] = writer.finish()
-            plain = own.isEmpty ? Array(" ".utf8) : Array("{".utf8) + own + Array("} ".utf8)
-            bucket = Array("{".utf8) + own + Array((own.isEmpty ? "le=\"" : ",le=\"").utf8)
+            let encoded: [UInt8] = writer.finish()
+            plain = encoded.isEmpty ? Array(" ".utf8) : Array("{".utf8) + encoded + Array("} ".utf8)
+            bucket = Array("{".utf8) + encoded + Array((encoded.isEmpty ? "le=\"" : ",le=\"").utf8)
         }
 
         package static let none = Labels([:])
     }
 
-    private static let partByteCount = 32 << 10
+    private static let chunkByteCount = 32 << 10
 
     /// The completed chunks.
-    private var full: [UInt8] = []
-    private var part = ByteWriter(capacity: 1_024)
+    private var output: [UInt8] = []
+    private var chunk = ByteWriter(capacity: 1_024)
     /// The name of the current family, and the name of its buckets.
     private var name: [UInt8] = []
     private var bucketName: [UInt8] = []
 
     package init(capacity: Int = 0) {
-        full.reserveCapacity(capacity)
+        output.reserveCapacity(capacity)
     }
 
     package consuming func finish() -> [UInt8] {
-        endPart()
-        return full
+        flushChunk()
+        return output
     }
 
     package mutating func family(_ name: StaticString, _ kind: Kind, _ help: StaticString) {
@@ -78,15 +78,15 @@ package struct MetricsWriter: ~Copyable {
 
     /// Writes one sample of the current family.
     package mutating func sample(_ labels: Labels = .none, _ value: Int) {
-        part.write(name)
-        part.write(labels.plain)
+        chunk.write(name)
+        chunk.write(labels.plain)
         append(value)
         endLine()
     }
 
     package mutating func sample(_ labels: Labels = .none, _ value: UInt64) {
-        part.write(name)
-        part.write(labels.plain)
+        chunk.write(name)
+        chunk.write(labels.plain)
         append(value)
         endLine()
     }
@@ -96,16 +96,16 @@ package struct MetricsWriter: ~Copyable {
         let name: [UInt8] = name
         let (labels, values) = (labels.span, values.span)
         for position in labels.indices {
-            part.write(name.span.bytes)
-            part.write(labels[position].plain.span.bytes)
+            chunk.write(name.span.bytes)
+            chunk.write(labels[position].plain.span.bytes)
             append(values[position])
             endLine()
         }
     }
 
     package mutating func sample(_ labels: Labels = .none, seconds nanoseconds: UInt64) {
-        part.write(name)
-        part.write(labels.plain)
+        chunk.write(name)
+        chunk.write(labels.plain)
         append(seconds: nanoseconds)
         endLine()
     }
@@ -132,47 +132,47 @@ package struct MetricsWriter: ~Copyable {
         let (labels, all) = (labels.span, histograms.span)
         let (buckets, texts) = (bounds.buckets.span, bounds.texts.span)
         for entry in labels.indices where includesEmpty || !all[entry].isEmpty {
-            var seen: UInt64 = 0
+            var cumulativeCount: UInt64 = 0
             var next = 0
             for position in buckets.indices {
-                seen &+= all[entry].count(inBuckets: next..<buckets[position])
+                cumulativeCount &+= all[entry].count(inBuckets: next..<buckets[position])
                 next = buckets[position]
-                part.write(bucketName.span.bytes)
-                part.write(labels[entry].bucket.span.bytes)
-                part.write(texts[position].span.bytes)
-                append(seen)
+                chunk.write(bucketName.span.bytes)
+                chunk.write(labels[entry].bucket.span.bytes)
+                chunk.write(texts[position].span.bytes)
+                append(cumulativeCount)
                 endLine()
             }
-            part.write(bucketName.span.bytes)
-            part.write(labels[entry].bucket.span.bytes)
-            part.write(MetricsBounds.infinite)
+            chunk.write(bucketName.span.bytes)
+            chunk.write(labels[entry].bucket.span.bytes)
+            chunk.write(MetricsBounds.infinite)
             append(all[entry].count)
             endLine()
-            part.write(name.span.bytes)
+            chunk.write(name.span.bytes)
             append("_sum")
-            part.write(labels[entry].plain.span.bytes)
+            chunk.write(labels[entry].plain.span.bytes)
             if isTime { append(seconds: all[entry].sum) } else { append(all[entry].sum) }
             endLine()
-            part.write(name.span.bytes)
+            chunk.write(name.span.bytes)
             append("_count")
-            part.write(labels[entry].plain.span.bytes)
+            chunk.write(labels[entry].plain.span.bytes)
             append(all[entry].count)
             endLine()
         }
     }
 
     private mutating func endLine() {
-        part.write(UInt8(ascii: "\n"))
-        if part.count >= MetricsWriter.partByteCount { endPart() }
+        chunk.write(UInt8(ascii: "\n"))
+        if chunk.count >= MetricsWriter.chunkByteCount { flushChunk() }
     }
 
-    private mutating func endPart() {
-        part.withUnsafeBytes { full.append(contentsOf: $0) }
-        part.removeAll()
+    private mutating func flushChunk() {
+        chunk.withUnsafeBytes { output.append(contentsOf: $0) }
+        chunk.removeAll()
     }
 
     private mutating func append(_ text: StaticString) {
-        unsafe part.write(UnsafeRawBufferPointer(start: text.utf8Start, count: text.utf8CodeUnitCount))
+        unsafe chunk.write(UnsafeRawBufferPointer(start: text.utf8Start, count: text.utf8CodeUnitCount))
     }
 
     fileprivate mutating func appendQuoted(_ value: String) {
@@ -182,7 +182,7 @@ package struct MetricsWriter: ~Copyable {
             case UInt8(ascii: "\""): append("\\\"")
             case UInt8(ascii: "\\"): append("\\\\")
             case 0x0A: append("\\n")
-            default: part.write(byte)
+            default: chunk.write(byte)
             }
         }
         append("\"")
@@ -194,7 +194,7 @@ package struct MetricsWriter: ~Copyable {
     }
 
     private mutating func append(_ value: UInt64, places: Int = 0) {
-        if value < 10, places < 2 { return part.write(UInt8(ascii: "0") &+ UInt8(truncatingIfNeeded: value)) }
+        if value < 10, places < 2 { return chunk.write(UInt8(ascii: "0") &+ UInt8(truncatingIfNeeded: value)) }
         var digits = InlineArray<20, UInt8>(repeating: 0)
         var start = 20
         var rest: UInt64 = value
@@ -203,7 +203,7 @@ package struct MetricsWriter: ~Copyable {
             digits[start] = UInt8(ascii: "0") &+ UInt8(truncatingIfNeeded: rest % 10)
             rest /= 10
         } while rest > 0 || 20 - start < places
-        part.write(digits.span.bytes.extracting(start..<20))
+        chunk.write(digits.span.bytes.extracting(start..<20))
     }
 
     private mutating func append(seconds nanoseconds: UInt64) {

@@ -22,7 +22,7 @@ package struct HTTPRequestParser: Sendable {
         } catch {
             switch error {
             case .incomplete:
-                if HTTPRequestParser.mayBegin(bytes) { return .incomplete }
+                if HTTPRequestParser.isPossibleRequestStart(bytes) { return .incomplete }
                 return .refused(status: 400, reason: "This port expects HTTP.")
             case .tooLong: return .refused(status: 431, reason: "The request headers are too long.")
             case .malformed(let reason): return .refused(status: 400, reason: reason)
@@ -32,7 +32,7 @@ package struct HTTPRequestParser: Sendable {
 
     /// Whether the bytes can be the start of a request. A client of another protocol, such as JMX, would otherwise hang
     /// waiting for a response.
-    private static func mayBegin(_ bytes: UnsafeRawBufferPointer) -> Bool {
+    private static func isPossibleRequestStart(_ bytes: UnsafeRawBufferPointer) -> Bool {
         for (index, byte) in bytes.prefix(maximumMethodByteCount).enumerated() {
             if byte == 0x20 { return index > 0 }
             guard HTTPHead.isTokenByte(byte) else { return false }

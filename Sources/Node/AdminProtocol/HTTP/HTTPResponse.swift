@@ -107,11 +107,11 @@ package struct HTTPResponseParser: Sendable {
         guard parts.count >= 2, String(decoding: parts[0], as: UTF8.self).hasPrefix("HTTP/1."),
             let status = Int(String(decoding: parts[1], as: UTF8.self)), (100...599).contains(status)
         else { return .malformed("The response is not HTTP.") }
-        let present: Int = bytes.count - head.byteCount
-        guard (length ?? present) <= maximumBodyByteCount else { return .malformed("The response is too long.") }
-        if let length, present < length { return isAtEnd ? .malformed("The response is truncated.") : .incomplete }
+        let receivedByteCount: Int = bytes.count - head.byteCount
+        guard (length ?? receivedByteCount) <= maximumBodyByteCount else { return .malformed("The response is too long.") }
+        if let length, receivedByteCount < length { return isAtEnd ? .malformed("The response is truncated.") : .incomplete }
         if length == nil, !isAtEnd { return .incomplete }
-        let end: Int = head.byteCount + (length ?? present)
+        let end: Int = head.byteCount + (length ?? receivedByteCount)
         var response = HTTPResponse(
             status: status, contentType: head.header("content-type") ?? "",
             body: [UInt8](bytes[head.byteCount..<end]))

@@ -33,7 +33,7 @@ package struct JSONRecord {
     }
 
     package func text(_ name: String) throws(MalformedReport) -> String {
-        guard case .string(let text)? = self[name] else { throw wrong(name, "a string") }
+        guard case .string(let text)? = self[name] else { throw typeMismatch(name, "a string") }
         return text
     }
 
@@ -43,7 +43,7 @@ package struct JSONRecord {
 
     package func integer(_ name: String) throws(MalformedReport) -> Int {
         guard case .number(let digits)? = self[name], let number = Int(digits) else {
-            throw wrong(name, "an integer")
+            throw typeMismatch(name, "an integer")
         }
         return number
     }
@@ -53,7 +53,7 @@ package struct JSONRecord {
     }
 
     package func decimal(_ name: String) throws(MalformedReport) -> Double {
-        guard case .number(let digits)? = self[name], let number = Double(digits) else { throw wrong(name, "a number") }
+        guard case .number(let digits)? = self[name], let number = Double(digits) else { throw typeMismatch(name, "a number") }
         return number
     }
 
@@ -62,19 +62,19 @@ package struct JSONRecord {
     }
 
     package func boolean(_ name: String) throws(MalformedReport) -> Bool {
-        guard case .boolean(let value)? = self[name] else { throw wrong(name, "true or false") }
+        guard case .boolean(let value)? = self[name] else { throw typeMismatch(name, "true or false") }
         return value
     }
 
     package func list(_ name: String) throws(MalformedReport) -> [JSONValue] {
-        guard case .array(let values)? = self[name] else { throw wrong(name, "a list") }
+        guard case .array(let values)? = self[name] else { throw typeMismatch(name, "a list") }
         return values
     }
 
     package func texts(_ name: String) throws(MalformedReport) -> [String] {
         var texts: [String] = []
         for value in try list(name) {
-            guard case .string(let text) = value else { throw wrong(name, "a list of strings") }
+            guard case .string(let text) = value else { throw typeMismatch(name, "a list of strings") }
             texts.append(text)
         }
         return texts
@@ -86,7 +86,7 @@ package struct JSONRecord {
         try list(name).map { (value) throws(MalformedReport) in try Element(json: value) }
     }
 
-    private func wrong(_ name: String, _ kind: String) -> MalformedReport {
+    private func typeMismatch(_ name: String, _ kind: String) -> MalformedReport {
         MalformedReport("The field \"\(name)\" is not \(kind).")
     }
 }

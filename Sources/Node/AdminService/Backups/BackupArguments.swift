@@ -7,7 +7,7 @@ import NodeRuntime
 /// Parses the query of an admin request as a backup statement. Unconsumed parameters become its options, so none is
 /// ignored.
 struct BackupArguments {
-    private var rest: [HTTPRequest.Parameter]
+    private var unconsumed: [HTTPRequest.Parameter]
 
     init(_ request: HTTPRequest) throws(AdminFailure) {
         try request.refuseBody()
@@ -15,12 +15,12 @@ struct BackupArguments {
         for parameter in request.query where parameter.value.isEmpty || !seen.insert(parameter.name).inserted {
             throw .invalid("The parameter \(parameter.name) must have exactly one value.")
         }
-        rest = request.query
+        unconsumed = request.query
     }
 
     mutating func optional(_ name: BackupParameter) -> String? {
-        guard let index = rest.firstIndex(where: { $0.name == name.rawValue }) else { return nil }
-        return rest.remove(at: index).value
+        guard let index = unconsumed.firstIndex(where: { $0.name == name.rawValue }) else { return nil }
+        return unconsumed.remove(at: index).value
     }
 
     mutating func required(_ name: BackupParameter) throws(AdminFailure) -> String {
@@ -58,7 +58,7 @@ struct BackupArguments {
     }
 
     func options() throws(AdminFailure) -> [Property] {
-        try rest.map { (parameter) throws(AdminFailure) in
+        try unconsumed.map { (parameter) throws(AdminFailure) in
             guard parameter.name == BackupStatement.Option.replication.rawValue else {
                 return Property(name: parameter.name, value: .literal(.string(parameter.value)))
             }

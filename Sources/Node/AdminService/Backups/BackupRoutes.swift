@@ -10,12 +10,12 @@ import Query
 
 /// The backup statements as admin routes, with the same options and permissions.
 struct BackupRoutes: Sendable {
-    private let source: PartsSource<any BackupServices>
+    private let source: ServiceSource<any BackupServices>
     private let time: any TimeSource
     private let operations: Operations
 
     init(_ lifecycle: NodeLifecycle, time: any TimeSource, operations: Operations) {
-        self.source = PartsSource(lifecycle) { $0 }
+        self.source = ServiceSource(lifecycle) { $0 }
         self.time = time
         self.operations = operations
     }

@@ -21,9 +21,9 @@ struct HistoryExchange: Sendable {
     private static let timeout: Duration = .seconds(2)
 
     func mirrors(of node: NodeID) -> [NodeID] {
-        let present: [NodeID] = members.filter { $0.state != .left }.map(\.id)
-        guard let index: Int = present.firstIndex(of: node) else { return [] }
-        return Array((present[(index + 1)...] + present[..<index]).prefix(Self.mirrorCount))
+        let ringMembers: [NodeID] = members.filter { $0.state != .left }.map(\.id)
+        guard let index: Int = ringMembers.firstIndex(of: node) else { return [] }
+        return Array((ringMembers[(index + 1)...] + ringMembers[..<index]).prefix(Self.mirrorCount))
     }
 
     func publish(_ sample: MetricSample, of local: NodeID) {
@@ -39,8 +39,8 @@ struct HistoryExchange: Sendable {
         // A smaller difference may be the time in transit.
         guard lagSeconds.magnitude >= MetricHistory.sampleSeconds else { return excerpt }
         let since: UInt64 = UInt64(clamping: Int64(clamping: query.sinceSeconds) &- lagSeconds)
-        let own: HistoryQuery = HistoryQuery(node: query.node, stepSeconds: query.stepSeconds, sinceSeconds: since)
-        return try await request(own, from: node).shifted(bySeconds: lagSeconds, stepSeconds: query.stepSeconds)
+        let shiftedQuery: HistoryQuery = HistoryQuery(node: query.node, stepSeconds: query.stepSeconds, sinceSeconds: since)
+        return try await request(shiftedQuery, from: node).shifted(bySeconds: lagSeconds, stepSeconds: query.stepSeconds)
     }
 
     private func request(_ query: HistoryQuery, from node: NodeID) async throws(MessageFailure) -> HistoryExcerpt {

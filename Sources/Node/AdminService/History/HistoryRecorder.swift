@@ -61,7 +61,7 @@ struct HistoryRecorder: Sendable {
     private mutating func run() async {
         sampler.beginInterval(services.host.time)
         await load()
-        noteOwn(.started, "started")
+        recordLocalEvent(.started, "started")
         var count: Int = 0
         while await waitForEndOfInterval() {
             followRing()
@@ -70,12 +70,12 @@ struct HistoryRecorder: Sendable {
             store.add(sample)
             exchange.publish(sample, of: local)
             if let elapsed: UInt64 = sample[.duration], elapsed >= Self.stallMilliseconds {
-                noteOwn(.stalled, "resumed after a stall: no sample for \(elapsed / 1_000) s")
+                recordLocalEvent(.stalled, "resumed after a stall: no sample for \(elapsed / 1_000) s")
             }
             count += 1
             if count.isMultiple(of: Self.samplesPerSave) { await save() }
         }
-        noteOwn(.stopped, "shut down")
+        recordLocalEvent(.stopped, "shut down")
         await save()
     }
 
@@ -107,8 +107,8 @@ struct HistoryRecorder: Sendable {
         for sample in await exchange.fetchMirrored(query)?.samples ?? [] { store.add(sample) }
     }
 
-    private func noteOwn(_ kind: HistoryEvent.Kind, _ predicate: String) {
-        if let own: Member = members.first(where: { $0.id == local }) { store.note(kind, own, predicate) }
+    private func recordLocalEvent(_ kind: HistoryEvent.Kind, _ predicate: String) {
+        if let localMember: Member = members.first(where: { $0.id == local }) { store.note(kind, localMember, predicate) }
     }
 
     private func load() async {

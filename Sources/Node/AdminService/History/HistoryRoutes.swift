@@ -22,12 +22,12 @@ struct HistoryRoutes: Sendable {
         let excerpt: HistoryExcerpt?
     }
 
-    private let source: PartsSource<any HistoryServices>
+    private let source: ServiceSource<any HistoryServices>
     private let draining: DrainState
     private let failures: HistoryFailures = HistoryFailures()
 
     init(_ lifecycle: NodeLifecycle, draining: DrainState) {
-        self.source = PartsSource(lifecycle) { $0 }
+        self.source = ServiceSource(lifecycle) { $0 }
         self.draining = draining
     }
 

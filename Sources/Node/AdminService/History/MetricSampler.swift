@@ -27,8 +27,8 @@ struct MetricSampler: Sendable {
     private static let coverageIntervalNanoseconds: UInt64 = 30_000_000_000
     /// Computing repair coverage visits every range of every table. With a large schema, the delay until the next
     /// computation is this multiple of the time that the last one took.
-    private static let coverageRestFactor: UInt64 = 2_000
-    private static let counted: [(RequestKind, HistoryMetric)] = [
+    private static let coverageDelayFactor: UInt64 = 2_000
+    private static let requestMetrics: [(RequestKind, HistoryMetric)] = [
         (.read, .reads), (.write, .writes), (.range, .scans), (.conditionalRead, .serialReads),
         (.conditionalWrite, .conditionalWrites),
     ]
@@ -78,7 +78,7 @@ struct MetricSampler: Sendable {
 
     private func addRequests(_ current: RequestStatistics, to sample: inout MetricSample) {
         sample[.failures] = current.shedCount &- requests.shedCount
-        for (kind, metric) in Self.counted {
+        for (kind, metric) in Self.requestMetrics {
             let (now, before): (RequestCounts, RequestCounts) = (current[kind], requests[kind])
             sample[metric] = now.nanoseconds.count &- before.nanoseconds.count
             sample[.timeouts] = (sample[.timeouts] ?? 0) &+ now.timeouts &- before.timeouts
@@ -101,9 +101,9 @@ struct MetricSampler: Sendable {
         let nowNanoseconds: UInt64 = time.monotonicNanoseconds
         if nowNanoseconds >= coverageDueNanoseconds {
             repairedPermille = coverage.repairedPercent().flatMap { UInt64(exactly: ($0 * 10).rounded(.down)) }
-            let rest: UInt64 = (time.monotonicNanoseconds &- nowNanoseconds) &* Self.coverageRestFactor
+            let delayNanoseconds: UInt64 = (time.monotonicNanoseconds &- nowNanoseconds) &* Self.coverageDelayFactor
             let shortest: UInt64 = Self.coverageIntervalNanoseconds
-            coverageDueNanoseconds = nowNanoseconds &+ min(max(shortest, rest), 20 * shortest)
+            coverageDueNanoseconds = nowNanoseconds &+ min(max(shortest, delayNanoseconds), 20 * shortest)
         }
         return repairedPermille
     }

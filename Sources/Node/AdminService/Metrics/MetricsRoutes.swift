@@ -15,7 +15,7 @@ import Views
 
 /// Serves the node's metrics in the Prometheus format.
 final class MetricsRoutes: Sendable {
-    private let source: PartsSource<any MetricsServices>
+    private let source: ServiceSource<any MetricsServices>
     private let time: any TimeSource
     private let uptime: Uptime
     private let memory: MemoryProbe?
@@ -29,7 +29,7 @@ final class MetricsRoutes: Sendable {
         _ lifecycle: NodeLifecycle, time: any TimeSource, uptime: Uptime, memory: MemoryProbe?, stalls: LoopStalls,
         certificates: NodeCertificates, statistics: NodeStatistics
     ) {
-        self.source = PartsSource(lifecycle) { $0 }
+        self.source = ServiceSource(lifecycle) { $0 }
         self.time = time
         self.uptime = uptime
         self.memory = memory
@@ -49,7 +49,7 @@ final class MetricsRoutes: Sendable {
     private func metrics() async throws(AdminFailure) -> [UInt8] {
         let (services, metadata) = try source.current()
         let tables: MetricsLabels = metricsLabels(metadata)
-        let numbers: StorageMetricsSnapshot = try await withAdminFailure {
+        let storageMetrics: StorageMetricsSnapshot = try await withAdminFailure {
             StorageMetricsSnapshot(
                 try await services.engine.tableMetrics(of: tables.ids, withPartitions: false),
                 pending: try await services.engine.pendingCompactions(), work: try await services.engine.work())
@@ -58,13 +58,13 @@ final class MetricsRoutes: Sendable {
         await writeNode(&writer, services, metadata)
         await writeStorage(&writer, services)
         let loop: any Loop = services.host.loops[0]
-        await MetricsTables.write(&writer, tables, numbers) {
+        await MetricsTables.write(&writer, tables, storageMetrics) {
             await withUnsafeContinuation { continuation in loop.execute { continuation.resume() } }
         }
         try await writeClients(&writer, services)
         writeGuardrails(&writer, services.group.guardrails)
-        writeStages(&writer, try await statistics.stages(numbers.statistics, numbers.work))
-        MetricsTables.writeCache(&writer, numbers.work)
+        writeStages(&writer, try await statistics.stages(storageMetrics.statistics, storageMetrics.work))
+        MetricsTables.writeCache(&writer, storageMetrics.work)
         await writeInternode(&writer, services, metadata)
         await writeHints(&writer, services)
         writeBatchLog(&writer, services)
@@ -77,7 +77,7 @@ final class MetricsRoutes: Sendable {
     }
 
     private func metricsLabels(_ metadata: ClusterMetadata) -> MetricsLabels {
-        if let known = labels.withLock({ $0 }), known.epoch == metadata.schema.epoch { return known }
+        if let cached = labels.withLock({ $0 }), cached.epoch == metadata.schema.epoch { return cached }
         let newLabels = MetricsLabels(
             StoredTables.all(in: metadata), epoch: metadata.schema.epoch)
         labels.withLock { $0 = newLabels }
@@ -112,8 +112,8 @@ final class MetricsRoutes: Sendable {
         let now: Int64 = time.wallMicroseconds / 1_000_000
         writer.family(
             "martlet_certificate_remaining_seconds", .gauge, "Time until each port's TLS certificate expires.")
-        for end in certificates.expiries {
-            writer.sample(MetricsWriter.Labels(["port": end.port.rawValue]), Int(clamping: end.seconds - now))
+        for expiry in certificates.expiries {
+            writer.sample(MetricsWriter.Labels(["port": expiry.port.rawValue]), Int(clamping: expiry.seconds - now))
         }
         let ports: UnprotectedPorts = services.unprotectedPorts
         writer.family("martlet_open_doors", .gauge, "1 for each kind of access that is not protected.")
@@ -231,13 +231,13 @@ final class MetricsRoutes: Sendable {
     }
 
     private func writeHints(_ writer: inout MetricsWriter, _ services: any MetricsServices) async {
-        let kept = await services.hints.currentCounters()
+        let storeCounters = await services.hints.currentCounters()
         let delivered = await services.delivery.currentCounters()
         let backlog: [HintStore.Backlog] = await services.hints.backlog()
         writer.family("martlet_hints_created_total", .counter, "Hints stored for other nodes.")
-        writer.sample(.none, kept.created)
+        writer.sample(.none, storeCounters.created)
         writer.family("martlet_hints_refused_total", .counter, "Hints that were not stored.")
-        writer.sample(.none, kept.refused)
+        writer.sample(.none, storeCounters.refused)
         writer.family("martlet_hints_delivered_total", .counter, "Hints delivered.")
         writer.sample(.none, delivered.delivered)
         writer.family("martlet_hints_pending_bytes", .gauge, "Bytes of pending hints.")

@@ -11,7 +11,7 @@ extension Node.Services {
     /// Waits until no node is still fetching ranges of these keyspaces that it gained without streaming, since it would
     /// reject a repair or rebuild. Does not wait while any node is down, because the fetch might never finish.
     func waitForNewRanges(of keyspaces: [String], _ operation: Operation) async throws {
-        while let present = metadata.current, let node = await fillingMember(of: keyspaces, in: present) {
+        while let clusterMetadata = metadata.current, let node = await fillingMember(of: keyspaces, in: clusterMetadata) {
             try operation.checkCancellation()
             operation.note(
                 "Waiting for \(node.internode.hostText) to fetch its new ranges; see nodetool verify --status there. "
@@ -20,8 +20,8 @@ extension Node.Services {
         }
     }
 
-    private func fillingMember(of keyspaces: [String], in present: ClusterMetadata) async -> Member? {
-        let members: [Member] = present.members.filter { $0.state != .left }
+    private func fillingMember(of keyspaces: [String], in clusterMetadata: ClusterMetadata) async -> Member? {
+        let members: [Member] = clusterMetadata.members.filter { $0.state != .left }
         guard members.allSatisfy({ gossip.liveness.isAlive($0.id) }) else { return nil }
         var conditions: [NodeID: NodeHealth] = [:]
         for endpoint in await gossip.endpoints() {

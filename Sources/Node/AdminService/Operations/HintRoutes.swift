@@ -9,11 +9,11 @@ import Primitives
 
 /// Reports and controls hinted handoff.
 struct HintRoutes: HandoffControl {
-    private let source: PartsSource<any HintServices>
+    private let source: ServiceSource<any HintServices>
     private let settings: SettingRoutes
 
     init(_ lifecycle: NodeLifecycle, settings: SettingRoutes) {
-        self.source = PartsSource(lifecycle) { $0 }
+        self.source = ServiceSource(lifecycle) { $0 }
         self.settings = settings
     }
 
@@ -42,8 +42,8 @@ struct HintRoutes: HandoffControl {
     }
 
     func handoff() async throws(AdminFailure) -> HandoffReport {
-        let switches = try await source.current().services.hints.handoffStatus()
-        return HandoffReport(isEnabled: switches.isEnabled, disabledDatacenters: switches.disabledDatacenters)
+        let status = try await source.current().services.hints.handoffStatus()
+        return HandoffReport(isEnabled: status.isEnabled, disabledDatacenters: status.disabledDatacenters)
     }
 
     func setHandoff(enabled: Bool) async throws(AdminFailure) {
@@ -73,11 +73,11 @@ struct HintRoutes: HandoffControl {
         if await !services.hints.backlog().isEmpty { services.repair.missed.noteEverything() }
         guard let node else { return await services.hints.truncate() }
         // A node that has left may still have hints here, and may be known only by its ID.
-        let named: [Member] = metadata.members.filter { member in
+        let matches: [Member] = metadata.members.filter { member in
             member.id.description == node || member.internode.hostText == node || member.internode.description == node
         }
         // A replacement may have the address of a node that has left.
-        let member: Member? = named.first { $0.state != .left } ?? named.first
+        let member: Member? = matches.first { $0.state != .left } ?? matches.first
         guard let target = member?.id ?? UUID(text: node).map({ NodeID($0) }) else {
             throw .invalid("There is no node \(node).")
         }

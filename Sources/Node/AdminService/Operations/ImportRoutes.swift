@@ -19,12 +19,12 @@ import Views
 /// Imports SSTables. SSTables from a snapshot of this cluster are linked unchanged. Cassandra SSTables, and any that
 /// are imported without a table name, are written row by row.
 struct ImportRoutes: Sendable {
-    private let source: PartsSource<any ImportServices>
+    private let source: ServiceSource<any ImportServices>
     private let operations: Operations
     private let draining: DrainState
 
     init(_ lifecycle: NodeLifecycle, operations: Operations, draining: DrainState) {
-        self.source = PartsSource(lifecycle) { $0 }
+        self.source = ServiceSource(lifecycle) { $0 }
         self.operations = operations
         self.draining = draining
     }
@@ -75,11 +75,11 @@ struct ImportRoutes: Sendable {
             progress.note = { operation.note($0) }
             progress.count = { operation.note(done: $0, of: $1) }
             progress.isStopRequested = { operation.isStopRequested }
-            let work = TableImport(
+            let tableImport = TableImport(
                 to: LiveImportTarget(services), from: services.host.disk, nowSeconds: services.host.time.wallSeconds,
                 into: targetTable, verifies: verifies, progress: progress
             )
-            let report: JSONValue = try ImportRoutes.report(try await work.run(folders))
+            let report: JSONValue = try ImportRoutes.report(try await tableImport.run(folders))
             try await requireOpenArchive(services)
             return report
         }
@@ -122,16 +122,16 @@ struct ImportRoutes: Sendable {
     /// - Throws: if any table failed, with the reasons and a list of what was imported.
     private static func report(_ all: [TableImport.Outcome]) throws(AdminFailure) -> JSONValue {
         let outcomes: [TableImport.Outcome] = all.filter { !$0.isSkipped }
-        let good: [TableImport.Outcome] = outcomes.filter { $0.failure == nil }
+        let succeeded: [TableImport.Outcome] = outcomes.filter { $0.failure == nil }
         let warnings: [String] = all.compactMap(\.warning)
-        guard good.count == outcomes.count else {
-            let done: [String] = good.map { outcome in
+        guard succeeded.count == outcomes.count else {
+            let done: [String] = succeeded.map { outcome in
                 "\(outcome.table ?? outcome.folder) was imported: \(outcome.counts.rows) rows in "
                     + "\(outcome.counts.partitions) partitions, from \(outcome.folder)."
             }
             throw .unavailable(
-                "\(outcomes.count - good.count) of \(outcomes.count) tables were not imported"
-                    + (good.isEmpty ? "" : ", the others were") + ". "
+                "\(outcomes.count - succeeded.count) of \(outcomes.count) tables were not imported"
+                    + (succeeded.isEmpty ? "" : ", the others were") + ". "
                     + (failures(outcomes) + done + warnings).joined(separator: "\n"))
         }
         return .record([
@@ -155,9 +155,9 @@ struct ImportRoutes: Sendable {
         for outcome in outcomes {
             guard let failure = outcome.failure else { continue }
             let end: String = failure.hasSuffix(".") || failure.hasSuffix(";") ? "" : "."
-            let began: String =
+            let partialNote: String =
                 outcome.counts.partitions > 0 ? " It was partly imported; importing it again is safe." : ""
-            let reason: String = failure + end + began
+            let reason: String = failure + end + partialNote
             if tables[reason] == nil { reasons.append(reason) }
             tables[reason, default: []].append(outcome.table.map { "\($0) (\(outcome.folder))" } ?? outcome.folder)
         }

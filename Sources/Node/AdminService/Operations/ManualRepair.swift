@@ -55,9 +55,9 @@ struct ManualRepair: Sendable {
             isRunning = try await poll(at: job, operation)
             let report: RepairReport = job.report
             pollCount += 1
-            let gap: Int =
+            let pollsUntilCheckpoint: Int =
                 ManualRepair.pollsPerCheckpoint + report.doneRangeCount / ManualRepair.checkpointRangesPerPoll
-            if isRunning, pollCount < gap || report.doneRangeCount == checkpoint.doneRangeCount { continue }
+            if isRunning, pollCount < pollsUntilCheckpoint || report.doneRangeCount == checkpoint.doneRangeCount { continue }
             pollCount = 0
             (checkpoint.rangeCount, checkpoint.doneRangeCount) = (report.rangeCount, report.doneRangeCount)
             checkpoint.progress = job.progress
@@ -131,7 +131,7 @@ struct ManualRepair: Sendable {
         var text =
             "\(report.id) \(Int(report.doneShare * 1_000)) \(report.counts.rowsCompared) \(report.counts.rowsStreamed) "
             + "\(report.counts.bytesStreamed)"
-        if let left = report.remainingMilliseconds { text += " \(left)" }
+        if let remainingMilliseconds = report.remainingMilliseconds { text += " \(remainingMilliseconds)" }
         operation.note(text)
     }
 
@@ -139,12 +139,12 @@ struct ManualRepair: Sendable {
         var lines: [String] = [
             "\(report.failedRangeCount) of \(report.rangeCount) ranges were not repaired (repair \(report.id)):"
         ]
-        for obstacle in report.failureGroups.sorted(by: { $0.rangeCount > $1.rangeCount }).prefix(10) {
-            let count: String = obstacle.rangeCount == 1 ? "1 range" : "\(obstacle.rangeCount) ranges"
-            lines.append("  \(obstacle.message): \(count) not repaired")
+        for group in report.failureGroups.sorted(by: { $0.rangeCount > $1.rangeCount }).prefix(10) {
+            let count: String = group.rangeCount == 1 ? "1 range" : "\(group.rangeCount) ranges"
+            lines.append("  \(group.message): \(count) not repaired")
         }
-        let hidden: Int = report.failureGroups.count - 10
-        if hidden > 0 { lines.append("  and \(hidden) more reasons") }
+        let omittedCount: Int = report.failureGroups.count - 10
+        if omittedCount > 0 { lines.append("  and \(omittedCount) more reasons") }
         if !report.findings.tables.isEmpty {
             lines.append("Differences were found; 'nodetool repair_admin summarize \(report.id)' shows them.")
         }

@@ -8,11 +8,11 @@ import Views
 
 /// Shows the state of materialized views, and checks them on request.
 struct MaterializedViewRoutes: Sendable {
-    private let source: PartsSource<NodeViews>
+    private let source: ServiceSource<NodeViews>
     private let operations: Operations
 
     init(_ lifecycle: NodeLifecycle, operations: Operations) {
-        self.source = PartsSource(lifecycle) { $0.views }
+        self.source = ServiceSource(lifecycle) { $0.views }
         self.operations = operations
     }
 

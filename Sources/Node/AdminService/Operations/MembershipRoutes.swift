@@ -11,12 +11,12 @@ import Synchronization
 
 /// The routes that add, remove and move nodes, and report on those changes.
 struct MembershipRoutes: Sendable {
-    private let source: PartsSource<any MembershipServices>
+    private let source: ServiceSource<any MembershipServices>
     private let operations: Operations
     private let draining: DrainState
 
     init(_ lifecycle: NodeLifecycle, operations: Operations, draining: DrainState) {
-        self.source = PartsSource(lifecycle) { $0 }
+        self.source = ServiceSource(lifecycle) { $0 }
         self.operations = operations
         self.draining = draining
     }
@@ -106,15 +106,15 @@ struct MembershipRoutes: Sendable {
                 try request.refuseParameters(except: "change")
                 let name: String? = request.parameter("change")
                 return try self.change("ring change") { ring, _ in
-                    let found: [RingOperations.Report] = await ring.reports.filter { report in
+                    let matches: [RingOperations.Report] = await ring.reports.filter { report in
                         if report.isQueued, report.change.target == nil { return false }
                         guard let name else { return !report.waitReason.isEmpty }
                         return name == report.change.id.description || name == report.change.target?.keyspace
                     }
-                    guard let report = found.first else {
+                    guard let report = matches.first else {
                         throw AdminFailure.invalid("No such ring change is waiting.")
                     }
-                    guard found.count == 1 else {
+                    guard matches.count == 1 else {
                         throw AdminFailure.invalid(
                             "Several ring changes are waiting: specify one by its ID or keyspace.")
                     }
@@ -282,15 +282,15 @@ struct MembershipRoutes: Sendable {
     {
         let metadata: ClusterMetadata = try source.current().metadata
         try request.refuseParameters(except: "change", "kind", "node")
-        var found: [RingChange] = metadata.changes + waiting.filter { metadata.change($0.id) == nil }
-        if let text = request.parameter("change") { found = found.filter { $0.id.description == text } }
-        if let kind = request.parameter("kind") { found = found.filter { "\($0.kind)" == kind } }
+        var matches: [RingChange] = metadata.changes + waiting.filter { metadata.change($0.id) == nil }
+        if let text = request.parameter("change") { matches = matches.filter { $0.id.description == text } }
+        if let kind = request.parameter("kind") { matches = matches.filter { "\($0.kind)" == kind } }
         if request.parameter("node") != nil {
             let node: NodeID = try node(request)
-            found = found.filter { $0.node == node || $0.replaced == node }
+            matches = matches.filter { $0.node == node || $0.replaced == node }
         }
-        guard let first = found.first else { throw .invalid("No such ring change is in progress.") }
-        guard found.count == 1 else { throw .invalid("Several ring changes are in progress: specify one.") }
+        guard let first = matches.first else { throw .invalid("No such ring change is in progress.") }
+        guard matches.count == 1 else { throw .invalid("Several ring changes are in progress: specify one.") }
         return first
     }
 
@@ -302,13 +302,13 @@ struct MembershipRoutes: Sendable {
 
     private func node(named text: String) throws(AdminFailure) -> NodeID {
         let members: [Member] = try source.current().metadata.members
-        let found: [Member] = members.filter { member in
+        let matches: [Member] = members.filter { member in
             member.id.description == text
                 || member.state != .left
                     && (member.internode.hostText == text || member.internode.description == text)
         }
-        guard let member = found.first else { throw .invalid("Host ID \(text) not found.") }
-        guard found.count == 1 else {
+        guard let member = matches.first else { throw .invalid("Host ID \(text) not found.") }
+        guard matches.count == 1 else {
             throw .invalid("Several nodes have the address \(text): specify one by its host ID.")
         }
         return member.id

@@ -29,16 +29,16 @@ extension RepairReport {
             "cluster": .boolean(options.isClusterWide), "ranges_resumed": .integer(resumedRangeCount),
             "failures": .texts(failures),
             "obstacles": .array(
-                failureGroups.map { obstacle in
+                failureGroups.map { group in
                     var nodes: [NodeID] = []
-                    switch obstacle.failure {
+                    switch group.failure {
                     case .participant(let node, _): nodes = [node]
                     case .down(let down): nodes = down
                     case .cancelled: break
                     }
                     return .record([
-                        "nodes": .texts(nodes.map(\.description)), "reason": .string(obstacle.message),
-                        "ranges": .integer(obstacle.rangeCount),
+                        "nodes": .texts(nodes.map(\.description)), "reason": .string(group.message),
+                        "ranges": .integer(group.rangeCount),
                     ])
                 }),
         ])
@@ -59,15 +59,15 @@ extension RepairReport {
         return .object(json.members + details.members)
     }
 
-    private static func json(of found: RepairFindings.DifferingTable, _ metadata: ClusterMetadata?) -> JSONValue {
-        let definition: TableDefinition? = metadata?.schema.table(found.table.keyspace, found.table.name)
-        let columns: [ColumnDefinition] = definition.flatMap { $0.id == found.table.id ? $0.partitionKey : nil } ?? []
-        let keys: [String] = found.sampleKeys.map { key in
+    private static func json(of differing: RepairFindings.DifferingTable, _ metadata: ClusterMetadata?) -> JSONValue {
+        let definition: TableDefinition? = metadata?.schema.table(differing.table.keyspace, differing.table.name)
+        let columns: [ColumnDefinition] = definition.flatMap { $0.id == differing.table.id ? $0.partitionKey : nil } ?? []
+        let keys: [String] = differing.sampleKeys.map { key in
             let text: String = PartitionKeyText.text(of: key, columns)
             guard text.unicodeScalars.count > keyLengthLimit else { return text }
             return String(text.unicodeScalars.prefix(keyLengthLimit)) + "…"
         }
-        let ranges: [JSONValue] = found.ranges.map { range in
+        let ranges: [JSONValue] = differing.ranges.map { range in
             .record([
                 "start_token": .string(range.range.start.description),
                 "end_token": .string(range.range.end.description), "differences": .integer(range.rowCount),
@@ -76,9 +76,9 @@ extension RepairReport {
             ])
         }
         return .record([
-            "keyspace": .string(found.table.keyspace), "table": .string(found.table.name),
-            "differences": .integer(found.rowCount), "ranges_differing": .integer(found.rangeCount),
-            "nodes": json(of: found.nodes, metadata), "sample_keys": .texts(keys), "ranges": .array(ranges),
+            "keyspace": .string(differing.table.keyspace), "table": .string(differing.table.name),
+            "differences": .integer(differing.rowCount), "ranges_differing": .integer(differing.rangeCount),
+            "nodes": json(of: differing.nodes, metadata), "sample_keys": .texts(keys), "ranges": .array(ranges),
         ])
     }
 

@@ -12,13 +12,13 @@ import Storage
 
 /// The routes that start and monitor repairs, and report the verification status of ranges.
 struct RepairRoutes: Sendable {
-    private let source: PartsSource<any RepairServices>
+    private let source: ServiceSource<any RepairServices>
     private let operations: Operations
     private let settings: SettingRoutes
     private let slot: ClusterRepairSlot = ClusterRepairSlot()
 
     init(_ lifecycle: NodeLifecycle, operations: Operations, settings: SettingRoutes) {
-        self.source = PartsSource(lifecycle) { $0 }
+        self.source = ServiceSource(lifecycle) { $0 }
         self.operations = operations
         self.settings = settings
     }

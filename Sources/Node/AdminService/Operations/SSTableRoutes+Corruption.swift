@@ -25,7 +25,7 @@ extension SSTableRoutes {
             SSTableRoutes.follow(tables, of: engine, operation)
             var count = 0
             var corruptFiles: [JSONValue] = []
-            var waits: [String] = []
+            var pendingReasons: [String] = []
             for table in tables {
                 try operation.checkCancellation()
                 operation.note("\(table.keyspace).\(table.name)")
@@ -34,13 +34,13 @@ extension SSTableRoutes {
                 }
                 count += outcome.fileCount
                 corruptFiles += outcome.corrupt.map { SSTableRoutes.record($0) }
-                for found in outcome.corrupt {
-                    guard case .pending(let reason) = found.outcome else { continue }
-                    let sentence: String = "\(found.file.name) is still incomplete: \(reason)."
-                    if !waits.contains(sentence) { waits.append(sentence) }
+                for finding in outcome.corrupt {
+                    guard case .pending(let reason) = finding.outcome else { continue }
+                    let sentence: String = "\(finding.file.name) is still incomplete: \(reason)."
+                    if !pendingReasons.contains(sentence) { pendingReasons.append(sentence) }
                 }
             }
-            guard waits.isEmpty else { throw AdminFailure.unavailable(waits.joined(separator: " ")) }
+            guard pendingReasons.isEmpty else { throw AdminFailure.unavailable(pendingReasons.joined(separator: " ")) }
             return .record([
                 "files": .integer(count), "snapshot": .optional(snapshotName), "damaged": .array(corruptFiles),
             ])
@@ -48,9 +48,9 @@ extension SSTableRoutes {
     }
 
     /// Reports what a scrub recovered from an SSTable, and what was lost.
-    private static func record(_ found: ScrubOutcome.Finding) -> JSONValue {
+    private static func record(_ finding: ScrubOutcome.Finding) -> JSONValue {
         let outcome: (name: String, reason: String?) =
-            switch found.outcome {
+            switch finding.outcome {
             case .nothingLost: ("nothing_lost", nil)
             case .healed: ("mended", nil)
             case .pending(let reason): ("waits", reason)
@@ -59,11 +59,11 @@ extension SSTableRoutes {
             case .lostWithDeletions: ("lost_with_deletions", nil)
             }
         return .object(
-            members(of: found.file) + [
+            members(of: finding.file) + [
                 .init(name: "outcome", value: .string(outcome.name)),
                 .init(name: "waits_for", value: .optional(outcome.reason)),
-                .init(name: "saved_partitions", value: .integer(found.savedPartitionCount)),
-                .init(name: "saved_rows", value: .integer(found.savedRowCount)),
+                .init(name: "saved_partitions", value: .integer(finding.savedPartitionCount)),
+                .init(name: "saved_rows", value: .integer(finding.savedRowCount)),
             ])
     }
 

@@ -9,12 +9,12 @@ import Storage
 
 /// The routes that flush, compact, verify and rewrite SSTables.
 struct SSTableRoutes: Sendable {
-    let source: PartsSource<any SSTableRouteServices>
+    let source: ServiceSource<any SSTableRouteServices>
     let time: any TimeSource
     let operations: Operations
 
     init(_ lifecycle: NodeLifecycle, time: any TimeSource, operations: Operations) {
-        self.source = PartsSource(lifecycle) { $0 }
+        self.source = ServiceSource(lifecycle) { $0 }
         self.time = time
         self.operations = operations
     }
@@ -218,14 +218,14 @@ struct SSTableRoutes: Sendable {
     private func stopCompactions(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
         let engine: StorageEngine = try source.current().services.engine
         var kind: CompactionKind?
-        if let word = request.parameter("kind")?.lowercased() {
-            let known: [String: CompactionKind] = [
+        if let kindName = request.parameter("kind")?.lowercased() {
+            let kindsByName: [String: CompactionKind] = [
                 "compaction": .compaction, "scrub": .scrub, "upgrade_sstables": .upgrade,
                 "garbage_collect": .garbageCollection, "cleanup": .cleanup,
             ]
-            guard let found = known[word] else {
+            guard let found = kindsByName[kindName] else {
                 throw .invalid(
-                    "Cannot stop \(word): the operation types are \(known.keys.sorted().joined(separator: ", ")).")
+                    "Cannot stop \(kindName): the operation types are \(kindsByName.keys.sorted().joined(separator: ", ")).")
             }
             kind = found
         }

@@ -10,7 +10,7 @@ import Storage
 
 /// Creates, lists and removes snapshots, and removes expired ones automatically.
 struct SnapshotRoutes: Sendable {
-    private let source: PartsSource<any SnapshotServices>
+    private let source: ServiceSource<any SnapshotServices>
     private let time: any TimeSource
     private let links: SnapshotLinker
     private let operations: Operations
@@ -20,7 +20,7 @@ struct SnapshotRoutes: Sendable {
         _ lifecycle: NodeLifecycle, time: any TimeSource, links: SnapshotLinker, operations: Operations,
         logs: DeferredLog
     ) {
-        self.source = PartsSource(lifecycle) { $0 }
+        self.source = ServiceSource(lifecycle) { $0 }
         self.time = time
         self.links = links
         self.operations = operations
@@ -70,8 +70,8 @@ struct SnapshotRoutes: Sendable {
             }
             ttlMilliseconds = nanoseconds / 1_000_000
         }
-        let present: [Snapshot] = try await snapshots()
-        for table in tables where present.contains(where: { $0.name == name && $0.tableID == table.id }) {
+        let existing: [Snapshot] = try await snapshots()
+        for table in tables where existing.contains(where: { $0.name == name && $0.tableID == table.id }) {
             throw .invalid("The snapshot \(name) of \(table.keyspace).\(table.name) already exists.")
         }
         let flushes: Bool = !request.flag("skip_flush")
@@ -112,22 +112,22 @@ struct SnapshotRoutes: Sendable {
             throw .invalid("Specify only one of snapshot name or --all.")
         }
         let keyspaces: [String] = request.parameters("keyspace")
-        var latest: Int64?
+        var cutoffMilliseconds: Int64?
         if let text = request.parameter("older_than") {
             guard let nanoseconds = SettingText.duration(text) else {
                 throw .invalid("\(text) is not a duration such as 1d.")
             }
-            latest = time.wallMicroseconds / 1_000 - nanoseconds / 1_000_000
+            cutoffMilliseconds = time.wallMicroseconds / 1_000 - nanoseconds / 1_000_000
         }
         if let text = request.parameter("older_than_timestamp") {
             guard let milliseconds = try? TimestampText.milliseconds(text) else {
                 throw .invalid("\(text) is not a timestamp such as 2026-01-31T12:00:00Z.")
             }
-            latest = min(latest ?? .max, milliseconds)
+            cutoffMilliseconds = min(cutoffMilliseconds ?? .max, milliseconds)
         }
         let chosen: [Snapshot] = try await snapshots().filter { snapshot in
             (name == nil || snapshot.name == name) && (keyspaces.isEmpty || keyspaces.contains(snapshot.keyspace))
-                && snapshot.createdMilliseconds < latest ?? .max
+                && snapshot.createdMilliseconds < cutoffMilliseconds ?? .max
         }
         try await withAdminFailure { try await engine.remove(chosen) }
         try await withAdminFailure { try await links.prune() }
@@ -135,7 +135,7 @@ struct SnapshotRoutes: Sendable {
     }
 
     /// Removes expired snapshots once a minute, for as long as the node runs.
-    func watchSnapshots(_ host: Host) -> any BackgroundWork {
+    func startSnapshotExpiry(_ host: Host) -> any BackgroundWork {
         host.background.run("remove old snapshots", on: host.loops[0]) { [self] in
             var hasWarned = false
             while true {
@@ -143,7 +143,7 @@ struct SnapshotRoutes: Sendable {
                     try await host.time.sleep(for: .seconds(60))
                 } catch { return }
                 do {
-                    try await removeOldSnapshots(host.time.wallMicroseconds / 1_000)
+                    try await removeExpiredSnapshots(host.time.wallMicroseconds / 1_000)
                     hasWarned = false
                 } catch {
                     // Retry every minute, but log only the first failure.
@@ -158,10 +158,10 @@ struct SnapshotRoutes: Sendable {
         }
     }
 
-    private func removeOldSnapshots(_ now: Int64) async throws {
+    private func removeExpiredSnapshots(_ now: Int64) async throws {
         let engine: StorageEngine = try source.current().services.engine
-        let over: [Snapshot] = try await snapshots().filter { $0.expiresMilliseconds.map { $0 <= now } ?? false }
-        if !over.isEmpty { try await engine.remove(over) }
+        let expired: [Snapshot] = try await snapshots().filter { $0.expiresMilliseconds.map { $0 <= now } ?? false }
+        if !expired.isEmpty { try await engine.remove(expired) }
         try await engine.reclaimDiskSpace()
         try await links.prune()
     }

@@ -14,7 +14,7 @@ import Views
 
 /// The routes that enable and disable services at run time, and that drain the node.
 struct SwitchRoutes: Sendable {
-    private let source: PartsSource<any SwitchServices>
+    private let source: ServiceSource<any SwitchServices>
     private let settings: LiveSettings
     private let operations: Operations
     private let certificates: NodeCertificates
@@ -26,7 +26,7 @@ struct SwitchRoutes: Sendable {
         _ lifecycle: NodeLifecycle, settings: LiveSettings, operations: Operations, certificates: NodeCertificates,
         draining: DrainState
     ) {
-        self.source = PartsSource(lifecycle) { $0 }
+        self.source = ServiceSource(lifecycle) { $0 }
         self.settings = settings
         self.operations = operations
         self.certificates = certificates
@@ -38,8 +38,8 @@ struct SwitchRoutes: Sendable {
             .get("/gossip") { (_) throws(AdminFailure) in
                 .record(["running": .boolean(try await self.source.current().services.gossip.isGossipRunning())])
             },
-            .change("/gossip/enable") { (_) throws(AdminFailure) in try self.serving().gossip.start() },
-            .change("/gossip/disable") { (_) throws(AdminFailure) in await (try self.serving()).gossip.stop() },
+            .change("/gossip/enable") { (_) throws(AdminFailure) in try self.servicesUnlessDraining().gossip.start() },
+            .change("/gossip/disable") { (_) throws(AdminFailure) in await (try self.servicesUnlessDraining()).gossip.stop() },
             .get("/backup") { (_) throws(AdminFailure) in
                 .record(["running": .boolean(self.settings.current[.incrementalBackups])])
             },
@@ -57,7 +57,7 @@ struct SwitchRoutes: Sendable {
             },
             .work("/drain") { (_) throws(AdminFailure) in try await self.drain() },
             .work("/replaybatchlog") { (_) throws(AdminFailure) in
-                let batchLog: BatchLog = try self.serving().coordination.batchLog
+                let batchLog: BatchLog = try self.servicesUnlessDraining().coordination.batchLog
                 return self.operations.begin("replaybatchlog") { _ in
                     await batchLog.replay()
                     return .record(["batches_left": .integer(batchLog.batchCount)])
@@ -67,7 +67,7 @@ struct SwitchRoutes: Sendable {
     }
 
     /// Throws once a drain has started.
-    private func serving() throws(AdminFailure) -> any SwitchServices {
+    private func servicesUnlessDraining() throws(AdminFailure) -> any SwitchServices {
         let services: any SwitchServices = try source.current().services
         try draining.requireNotDraining()
         return services
@@ -88,7 +88,7 @@ struct SwitchRoutes: Sendable {
             .change("/binary/enable") { (_) throws(AdminFailure) in
                 await self.transportChanges.enter()
                 defer { self.transportChanges.leave() }
-                let services: any SwitchServices = try self.serving()
+                let services: any SwitchServices = try self.servicesUnlessDraining()
                 try await self.requireStarted(services)
                 if services.metadata.current?.member(NodeID(services.local.hostID))?.state == .left {
                     throw AdminFailure.unavailable("The node has left the ring and cannot accept clients.")
@@ -100,7 +100,7 @@ struct SwitchRoutes: Sendable {
             .change("/binary/disable") { (_) throws(AdminFailure) in
                 await self.transportChanges.enter()
                 defer { self.transportChanges.leave() }
-                let services: any SwitchServices = try self.serving()
+                let services: any SwitchServices = try self.servicesUnlessDraining()
                 try await self.requireStarted(services)
                 services.gossip.publish(.nativeReady, "false")
                 await services.clientListener.close()

@@ -14,7 +14,7 @@ import Views
 
 /// Serves the dashboard at `/`, and the data that it polls.
 struct DashboardRoutes: Sendable {
-    private let source: PartsSource<any DashboardServices>
+    private let source: ServiceSource<any DashboardServices>
     private let time: any TimeSource
     private let uptime: Uptime
     private let memory: MemoryProbe?
@@ -26,8 +26,8 @@ struct DashboardRoutes: Sendable {
     private let repairs: RepairRoutes
     private let draining: DrainState
     /// The maximum number of tables listed, and of result rows shown.
-    private static let shownTables = 20
-    private static let shownRows = 100
+    private static let maximumTableCount = 20
+    private static let maximumRowCount = 100
     private static let statementTimeout: Duration = .seconds(30)
 
     init(
@@ -35,7 +35,7 @@ struct DashboardRoutes: Sendable {
         slowRequests: SlowRequests, statistics: NodeStatistics, cluster: ClusterStatus, membership: MembershipRoutes,
         repairs: RepairRoutes, draining: DrainState
     ) {
-        self.source = PartsSource(lifecycle) { $0 }
+        self.source = ServiceSource(lifecycle) { $0 }
         self.time = time
         self.uptime = uptime
         self.memory = memory
@@ -52,7 +52,7 @@ struct DashboardRoutes: Sendable {
         [
             AdminRoute(.get, "/") { (_) throws(AdminFailure) in .page(Array(DashboardPage.text.utf8)) },
             .get("/overview") { (_) throws(AdminFailure) in try await self.overview() },
-            .get("/overview/tables") { (request) throws(AdminFailure) in try await self.largestTables(request) },
+            .get("/overview/tables") { (request) throws(AdminFailure) in try await self.topTables(request) },
             .get("/slow") { (_) throws(AdminFailure) in .record(["requests": .array(try self.slowReports())]) },
             AdminRoute(
                 .post, "/query",
@@ -136,7 +136,7 @@ struct DashboardRoutes: Sendable {
     // MARK: Tables
 
     /// Returns the top tables by `size`, `reads`, `writes` or `tombstones`.
-    private func largestTables(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
+    private func topTables(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
         let (services, metadata) = try source.current()
         let order: String = request.parameter("by") ?? "size"
         let measures: [String: @Sendable (TableStatistics, TableMeters) -> Double] = [
@@ -165,7 +165,7 @@ struct DashboardRoutes: Sendable {
             let statistics: TableStatistics = measurements.statistics[index]
             return statistics.diskByteCount + statistics.memtableByteCount > 0 || statistics.readCount > 0
         }
-        let rows: [JSONValue] = inUse.prefix(Self.shownTables).map { index in
+        let rows: [JSONValue] = inUse.prefix(Self.maximumTableCount).map { index in
             let (statistics, meters): (TableStatistics, TableMeters) = (
                 measurements.statistics[index], measurements.meters[index]
             )
@@ -193,14 +193,14 @@ struct DashboardRoutes: Sendable {
             record = try JSONRecord(try JSONValue(parsing: String(decoding: request.body, as: UTF8.self)))
             input = (try record.text("statement"), try record.optionalText("consistency"))
             needsConfirmation = try record["ask_first"] != nil && record.boolean("ask_first")
-            let given: (user: String, password: String)? = request.header("authorization").flatMap {
+            let headerCredentials: (user: String, password: String)? = request.header("authorization").flatMap {
                 BasicCredentials.parse($0)
             }
-            let own: StatementService.Credentials? = try record.optionalText("user").map {
+            let bodyCredentials: StatementService.Credentials? = try record.optionalText("user").map {
                 (user) throws(MalformedReport) in
                 (user: user, password: try record.optionalText("password") ?? "")
             }
-            login = own ?? given
+            login = bodyCredentials ?? headerCredentials
         } catch {
             throw .invalid("The body is not a JSON object with a statement: \(error).")
         }
@@ -232,7 +232,7 @@ struct DashboardRoutes: Sendable {
         case .rows(let page):
             let (columns, rows): ([ColumnSpecification], [[[UInt8]?]]) = (page.metadata.columns, page.values)
             let hasMore: Bool = page.pagingState != nil
-            let shown: [JSONValue] = rows.prefix(Self.shownRows).map { row in
+            let shown: [JSONValue] = rows.prefix(Self.maximumRowCount).map { row in
                 .array(
                     zip(columns, row).map { column, value in
                         value.map { .string(Self.text($0, column.type)) } ?? .null
@@ -241,7 +241,7 @@ struct DashboardRoutes: Sendable {
             return .record([
                 "columns": .array(
                     columns.map { .record(["name": .string($0.name), "type": .string($0.type.frozen.cqlName)]) }),
-                "rows": .array(shown), "has_more": .boolean(hasMore || rows.count > Self.shownRows),
+                "rows": .array(shown), "has_more": .boolean(hasMore || rows.count > Self.maximumRowCount),
                 "microseconds": .integer(microseconds), "warnings": warnings, "consistency": .string(level.name),
             ])
         }
@@ -256,7 +256,7 @@ struct DashboardRoutes: Sendable {
             result = try await services.group.run(on: 0) { executor in
                 try await services.host.within(statementTimeout, on: executor.loop, "request") {
                     try await services.statements[0].query(
-                        statement.text, RequestContext(consistency: statement.consistency, pageSize: shownRows),
+                        statement.text, RequestContext(consistency: statement.consistency, pageSize: maximumRowCount),
                         as: login,
                         from: address ?? .loopback(port: 0))
                 }

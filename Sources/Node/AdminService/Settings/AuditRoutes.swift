@@ -6,11 +6,11 @@ import NodeRuntime
 
 /// Enables and disables audit logging. Changes last until the node restarts.
 struct AuditRoutes: AdminAuditing {
-    private let source: PartsSource<any AuditServices>
+    private let source: ServiceSource<any AuditServices>
     private let settings: LiveSettings
 
     init(_ lifecycle: NodeLifecycle, settings: LiveSettings) {
-        self.source = PartsSource(lifecycle) { $0 }
+        self.source = ServiceSource(lifecycle) { $0 }
         self.settings = settings
     }
 

@@ -7,10 +7,10 @@ import Query
 
 /// Manages the cluster-wide CIDR groups, which restrict the addresses from which roles may log in.
 struct NetworkRoutes: Sendable {
-    private let source: PartsSource<any NetworkServices>
+    private let source: ServiceSource<any NetworkServices>
 
     init(_ lifecycle: NodeLifecycle) {
-        self.source = PartsSource(lifecycle) { $0 }
+        self.source = ServiceSource(lifecycle) { $0 }
     }
 
     var routes: [AdminRoute] {

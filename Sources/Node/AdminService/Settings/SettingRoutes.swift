@@ -12,12 +12,12 @@ import Storage
 
 /// Reads and changes settings at run time.
 struct SettingRoutes: Sendable {
-    private let source: PartsSource<Node.Services>
+    private let source: ServiceSource<Node.Services>
     private let settings: LiveSettings
     private let logs: DeferredLog
 
     init(_ lifecycle: NodeLifecycle, settings: LiveSettings, logs: DeferredLog) {
-        self.source = PartsSource(lifecycle) { $0 }
+        self.source = ServiceSource(lifecycle) { $0 }
         self.settings = settings
         self.logs = logs
     }
@@ -45,8 +45,8 @@ struct SettingRoutes: Sendable {
                 var members: [JSONValue.Member] = [
                     JSONValue.Member(name: "root", value: .string(levels.defaultLevel.rawValue))
                 ]
-                for part in LogLevels.components {
-                    members.append(JSONValue.Member(name: part, value: .string(levels.level(of: part).rawValue)))
+                for component in LogLevels.components {
+                    members.append(JSONValue.Member(name: component, value: .string(levels.level(of: component).rawValue)))
                 }
                 return .record(["levels": .object(members)])
             },
@@ -145,17 +145,17 @@ struct SettingRoutes: Sendable {
 
     private func setLogLevel(_ request: HTTPRequest) throws(AdminFailure) {
         guard let level = request.parameter("level") else { return logs.current.resetLevels() }
-        guard let known = LogLevels.level(ofWord: level) else {
+        guard let parsedLevel = LogLevels.level(ofWord: level) else {
             throw .invalid(
                 "There is no log level \(level): use one of \(LogLevels.names.joined(separator: ", ")).")
         }
-        let part: String = request.parameter("part") ?? "root"
-        if part == "root" || part == "ROOT" { return logs.current.setLevel(known, of: nil) }
-        guard LogLevels.components.contains(part) else {
+        let component: String = request.parameter("part") ?? "root"
+        if component == "root" || component == "ROOT" { return logs.current.setLevel(parsedLevel, of: nil) }
+        guard LogLevels.components.contains(component) else {
             throw .invalid(
-                "There is no component \(part): use one of root, \(LogLevels.components.joined(separator: ", ")).")
+                "There is no component \(component): use one of root, \(LogLevels.components.joined(separator: ", ")).")
         }
-        logs.current.setLevel(known, of: part)
+        logs.current.setLevel(parsedLevel, of: component)
     }
 
     private func dataPaths() -> JSONValue {

@@ -12,12 +12,12 @@ import Storage
 
 /// Node-wide statistics of requests, stages, compactions and clients.
 struct NodeStatistics: Sendable {
-    let source: PartsSource<any StatisticsServices>
+    let source: ServiceSource<any StatisticsServices>
     private let settings: LiveSettings
     private let tableRoutes: TableRoutes
 
     init(_ lifecycle: NodeLifecycle, settings: LiveSettings, tableRoutes: TableRoutes) {
-        self.source = PartsSource(lifecycle) { $0 }
+        self.source = ServiceSource(lifecycle) { $0 }
         self.settings = settings
         self.tableRoutes = tableRoutes
     }
@@ -180,7 +180,7 @@ struct NodeStatistics: Sendable {
                 "reason": .string(StorageFailure.message(reason)),
             ])
         }
-        let left: Int = running.reduce(0) { $0 + $1.totalByteCount - $1.doneByteCount }
+        let remainingByteCount: Int = running.reduce(0) { $0 + $1.totalByteCount - $1.doneByteCount }
         return .record([
             "concurrent_compactors": .integer(services.host.loops.count * CompactionScheduler.concurrencyLimit),
             "pending_tasks": .integer(measurements.reduce(0) { $0 + $1.pendingCompactionCount }),
@@ -192,7 +192,7 @@ struct NodeStatistics: Sendable {
             "data_compacted": .integer(measurements.reduce(0) { $0 + $1.statistics.compactedByteCount }),
             "compaction_throughput": .integer(throughput),
             "compactions": .array(running.map { NodeStatistics.json($0) }),
-            "remaining_seconds": throughput == 0 || running.isEmpty ? .null : .integer(left / throughput),
+            "remaining_seconds": throughput == 0 || running.isEmpty ? .null : .integer(remainingByteCount / throughput),
         ])
     }
 

@@ -11,10 +11,10 @@ import Query
 
 /// Computes how much of each table has been verified as consistent across replicas.
 struct RepairCoverage: Sendable {
-    private let source: PartsSource<any CoverageServices>
+    private let source: ServiceSource<any CoverageServices>
 
     init(_ lifecycle: NodeLifecycle) {
-        self.source = PartsSource(lifecycle) { $0 }
+        self.source = ServiceSource(lifecycle) { $0 }
     }
 
     /// Returns the fraction of this node's ranges of each table that was verified within the repair window. Tables with

@@ -13,14 +13,14 @@ import Synchronization
 
 /// Per-table statistics, histograms, top partitions and token ranges.
 final class TableRoutes: Sendable {
-    private let source: PartsSource<any TableServices>
+    private let source: ServiceSource<any TableServices>
     private let time: any TimeSource
     private let coverage: RepairCoverage
     /// Whether a `toppartitions` sampling is running.
     private let isSampling = Atomic<Bool>(false)
 
     init(_ lifecycle: NodeLifecycle, time: any TimeSource, coverage: RepairCoverage) {
-        self.source = PartsSource(lifecycle) { $0 }
+        self.source = ServiceSource(lifecycle) { $0 }
         self.time = time
         self.coverage = coverage
     }
@@ -92,9 +92,9 @@ final class TableRoutes: Sendable {
         var firstIndex = 0
         while firstIndex < measurements.count {
             let keyspace: String = measurements[firstIndex].table.keyspace
-            let own: [TableMeasurements] = measurements[firstIndex...].prefix { $0.table.keyspace == keyspace }.map { $0 }
-            members.append(JSONValue.Member(name: keyspace, value: TableRoutes.keyspaceJSON(own)))
-            firstIndex += own.count
+            let keyspaceTables: [TableMeasurements] = measurements[firstIndex...].prefix { $0.table.keyspace == keyspace }.map { $0 }
+            members.append(JSONValue.Member(name: keyspace, value: TableRoutes.keyspaceJSON(keyspaceTables)))
+            firstIndex += keyspaceTables.count
         }
         return .object(members)
     }
@@ -115,11 +115,11 @@ final class TableRoutes: Sendable {
         }
         let shares: [QualifiedTable: Double] = (try? coverage.repairedShares()) ?? [:]
         return measurements.map { measurements in
-            var whole: TableMeasurements = measurements
-            whole.repairedShare =
+            var combined: TableMeasurements = measurements
+            combined.repairedShare =
                 shares[QualifiedTable(keyspace: measurements.table.keyspace, table: measurements.table.name)]
-            whole.speculationCount = counts[measurements.table.id] ?? 0
-            return whole
+            combined.speculationCount = counts[measurements.table.id] ?? 0
+            return combined
         }
     }
 

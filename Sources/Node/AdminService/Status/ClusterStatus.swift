@@ -10,10 +10,10 @@ import Storage
 
 /// Reports on all nodes, as this node sees them.
 struct ClusterStatus: ClusterReporting {
-    private let source: PartsSource<any ClusterServices>
+    private let source: ServiceSource<any ClusterServices>
 
     init(_ lifecycle: NodeLifecycle) {
-        self.source = PartsSource(lifecycle) { $0 }
+        self.source = ServiceSource(lifecycle) { $0 }
     }
 
     func ring(keyspace: String?, includesTokens: Bool) async throws(AdminFailure) -> RingReport {
@@ -117,11 +117,11 @@ struct ClusterStatus: ClusterReporting {
                 GossipReport.Value(name: "\(entry.key)", version: Int(entry.version), value: entry.value)
             }
             // The host ID and tokens come from the cluster metadata, not gossip, but operators expect them here.
-            let agreed: [(ApplicationState, String)] = [
+            let metadataValues: [(ApplicationState, String)] = [
                 (.hostID, member.id.description),
                 (.tokens, member.tokens.map(\.description).joined(separator: ";")),
             ]
-            for (key, value) in agreed where state[key] == nil {
+            for (key, value) in metadataValues where state[key] == nil {
                 values.append(GossipReport.Value(name: "\(key)", version: 0, value: value))
             }
             nodes.append(
@@ -186,15 +186,15 @@ private struct Ownership {
             }
             chosen = keyspace
         } else {
-            let users: [KeyspaceDefinition] = shared.sortedKeyspaces.filter { !SystemKeyspaceNames.isSystem($0.name) }
-            if let first = users.first, users.contains(where: { $0.replication != first.replication }) {
+            let userKeyspaces: [KeyspaceDefinition] = shared.sortedKeyspaces.filter { !SystemKeyspaceNames.isSystem($0.name) }
+            if let first = userKeyspaces.first, userKeyspaces.contains(where: { $0.replication != first.replication }) {
                 shares = nil
                 note =
                     "Non-system keyspaces don't have the same replication settings, effective ownership "
                     + "information is meaningless"
                 return
             }
-            chosen = users.first ?? schema.keyspace("system_traces")
+            chosen = userKeyspaces.first ?? schema.keyspace("system_traces")
         }
         let placement: Placement? = chosen.flatMap {
             try? topology.placement(forKeyspace: $0.name, replication: $0.replication)

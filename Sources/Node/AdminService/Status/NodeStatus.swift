@@ -11,7 +11,7 @@ import Storage
 
 /// Reports on this node: its readiness, identity and internode traffic.
 struct NodeStatus: NodeReporting {
-    private let source: PartsSource<any StatusServices>
+    private let source: ServiceSource<any StatusServices>
     private let uptime: Uptime
     private let draining: DrainState
     private let certificates: NodeCertificates
@@ -22,7 +22,7 @@ struct NodeStatus: NodeReporting {
         _ lifecycle: NodeLifecycle, uptime: Uptime, draining: DrainState, certificates: NodeCertificates,
         memory: MemoryProbe?, coverage: RepairCoverage
     ) {
-        self.source = PartsSource(lifecycle) { $0 }
+        self.source = ServiceSource(lifecycle) { $0 }
         self.uptime = uptime
         self.draining = draining
         self.certificates = certificates
@@ -63,24 +63,24 @@ struct NodeStatus: NodeReporting {
 
     func node() async throws(AdminFailure) -> NodeReport {
         let (services, metadata) = try source.current()
-        let own: Member? = metadata.member(NodeID(services.local.hostID))
+        let localMember: Member? = metadata.member(NodeID(services.local.hostID))
         let used: (resident: Int, machine: Int)? = memory?()
-        let internode: SocketAddress = own?.internode ?? services.messages.service.address ?? .loopback(port: 0)
+        let internode: SocketAddress = localMember?.internode ?? services.messages.service.address ?? .loopback(port: 0)
         return NodeReport(
             id: services.local.hostID.description, clusterName: metadata.clusterName,
-            endpoint: Endpoint(internode), native: Endpoint(own?.native ?? services.clientListener.address),
-            datacenter: services.local.dataCenter, rack: services.local.rack, state: RingState(own?.state ?? .joining),
+            endpoint: Endpoint(internode), native: Endpoint(localMember?.native ?? services.clientListener.address),
+            datacenter: services.local.dataCenter, rack: services.local.rack, state: RingState(localMember?.state ?? .joining),
             isGossiping: await services.gossip.isGossipRunning(), isServingClients: await services.clientListener.isOpen,
             loadByteCount: await NodeLoad.byteCount(of: services.engine, metadata.schema),
             generation: Int(services.local.generation),
             uptimeSeconds: Int(uptime.nanoseconds / 1_000_000_000),
             residentByteCount: used?.resident, memoryByteCount: used?.machine,
             shardCount: services.host.loops.count, epoch: Int(clamping: metadata.epoch),
-            releaseVersion: ServerVersions.release, tokens: (own?.tokens ?? []).map(\.value),
+            releaseVersion: ServerVersions.release, tokens: (localMember?.tokens ?? []).map(\.value),
             cache: try await cacheReport(services), percentRepaired: coverage.repairedPercent(),
             condition: services.condition.current.isHealthy ? nil : services.condition.current.description,
-            certificates: certificates.expiries.map { end in
-                NodeReport.Certificate(port: end.port.rawValue, endDate: CivilDate.text(ofSeconds: end.seconds))
+            certificates: certificates.expiries.map { expiry in
+                NodeReport.Certificate(port: expiry.port.rawValue, endDate: CivilDate.text(ofSeconds: expiry.seconds))
             })
     }
 
@@ -110,10 +110,10 @@ struct NodeStatus: NodeReporting {
                 name: name, pending: sum.outstandingRequests, completed: Int(clamping: sum.counts.sentMessages),
                 dropped: Int(clamping: sum.counts.droppedMessages))
         }
-        let own: Member? = metadata.member(NodeID(services.local.hostID))
+        let localMember: Member? = metadata.member(NodeID(services.local.hostID))
         let repairs: (attempted: Int, repaired: Int) = try await services.readRepairs()
         return NetworkReport(
-            mode: operationMode(own?.state), readRepairsAttempted: repairs.attempted,
+            mode: operationMode(localMember?.state), readRepairsAttempted: repairs.attempted,
             readRepairsBlocking: repairs.repaired, readRepairsBackground: 0, pools: pools,
             peers: traffic.compactMap { peer in
                 metadata.member(peer.node).map { NetworkReport.Peer(peer, at: Endpoint($0.internode)) }

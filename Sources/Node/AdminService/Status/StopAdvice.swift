@@ -22,7 +22,7 @@ struct StopSafetyCheck {
     }
 
     let node: NodeID
-    let holdings: [KeyspaceReplicas]
+    let keyspaces: [KeyspaceReplicas]
     /// The metadata voters, which agree on schema and ring changes.
     let voters: [NodeID]
     /// The datacenter of a node; nil if the node is unknown.
@@ -35,32 +35,32 @@ struct StopSafetyCheck {
 
     /// `alwaysUnsafe` takes precedence, so that the caller does not wait in vain.
     var advice: StopAdvice {
-        var wait: StopAdvice?
-        for holding in holdings {
-            for set in holding.placement.distinctSets where set.contains(node) {
-                switch advice(holding, set) {
+        var temporaryAdvice: StopAdvice?
+        for replicas in keyspaces {
+            for set in replicas.placement.distinctSets where set.contains(node) {
+                switch advice(replicas, set) {
                 case .yes: continue
-                case .temporarilyUnsafe(let reason): wait = wait ?? .temporarilyUnsafe(reason)
+                case .temporarilyUnsafe(let reason): temporaryAdvice = temporaryAdvice ?? .temporarilyUnsafe(reason)
                 case .alwaysUnsafe(let reason): return .alwaysUnsafe(reason)
                 }
             }
         }
-        return wait ?? votersAdvice
+        return temporaryAdvice ?? votersAdvice
     }
 
-    private func advice(_ holding: KeyspaceReplicas, _ set: ReplicaSet) -> StopAdvice {
+    private func advice(_ replicas: KeyspaceReplicas, _ set: ReplicaSet) -> StopAdvice {
         guard set.pending.isEmpty, set.transition == nil else {
             return .temporarilyUnsafe(
-                "The keyspace \(holding.keyspace) is being streamed between nodes; nodetool ringchanges shows the progress."
+                "The keyspace \(replicas.keyspace) is being streamed between nodes; nodetool ringchanges shows the progress."
             )
         }
         let others: [NodeID] = set.natural.filter { $0 != node }
-        let own: String? = datacenter(node)
-        let quorum: Int = holding.counts.required(.quorum, nodeCount: set.natural.count)
-        let whole: StopAdvice = advice(holding.keyspace, "QUORUM", others, quorum)
-        guard whole == .yes, holding.counts.isDatacenterAware else { return whole }
-        let local: Int = holding.counts.required(.localQuorum)
-        return advice(holding.keyspace, "LOCAL_QUORUM", others.filter { datacenter($0) == own }, local)
+        let localDatacenter: String? = datacenter(node)
+        let quorum: Int = replicas.counts.required(.quorum, nodeCount: set.natural.count)
+        let quorumAdvice: StopAdvice = advice(replicas.keyspace, "QUORUM", others, quorum)
+        guard quorumAdvice == .yes, replicas.counts.isDatacenterAware else { return quorumAdvice }
+        let local: Int = replicas.counts.required(.localQuorum)
+        return advice(replicas.keyspace, "LOCAL_QUORUM", others.filter { datacenter($0) == localDatacenter }, local)
     }
 
     private func advice(_ keyspace: String, _ level: String, _ others: [NodeID], _ required: Int) -> StopAdvice {
@@ -84,8 +84,8 @@ struct StopSafetyCheck {
     /// With one or two voters, stopping one always loses the majority, so waiting would not help.
     private var votersAdvice: StopAdvice {
         guard voters.count > 2, voters.contains(node) else { return .yes }
-        let left: Int = voters.count { $0 != node && isUsable($0) }
-        if left > voters.count / 2 { return .yes }
+        let remainingCount: Int = voters.count { $0 != node && isUsable($0) }
+        if remainingCount > voters.count / 2 { return .yes }
         return .temporarilyUnsafe("Without this node too few metadata voters would be up to change the schema.")
     }
 }

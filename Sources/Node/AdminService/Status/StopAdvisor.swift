@@ -10,34 +10,34 @@ import Synchronization
 
 /// Decides whether the node may be stopped without making data unavailable.
 final class StopAdvisor: StopAdvising {
-    private let source: PartsSource<any StopServices>
+    private let source: ServiceSource<any StopServices>
     private let time: any TimeSource
     private let draining: DrainState
     /// The number of requests waiting until the node may be stopped.
     private let stopWaiterCount = Atomic<Int>(0)
     private static let stopWaiterLimit = 8
-    private static let interval: Duration = .milliseconds(500)
+    private static let pollInterval: Duration = .milliseconds(500)
     private static let pingTimeout: Duration = .seconds(1)
 
     init(_ lifecycle: NodeLifecycle, time: any TimeSource, draining: DrainState) {
-        self.source = PartsSource(lifecycle) { $0 }
+        self.source = ServiceSource(lifecycle) { $0 }
         self.time = time
         self.draining = draining
     }
 
     func stopAdvice(within timeout: Duration) async throws(AdminFailure) -> StopAdvice {
-        var left: Duration = timeout
+        var remaining: Duration = timeout
         // Limit the waiters: a disconnect is not noticed until the response, and they must not crowd out other probes.
         let waiters: Int = stopWaiterCount.wrappingAdd(1, ordering: .relaxed).newValue
         defer { stopWaiterCount.wrappingSubtract(1, ordering: .relaxed) }
-        if waiters > StopAdvisor.stopWaiterLimit { left = .zero }
+        if waiters > StopAdvisor.stopWaiterLimit { remaining = .zero }
         while true {
             let advice: StopAdvice = try await currentAdvice()
-            guard case .temporarilyUnsafe = advice, left > .zero else { return advice }
+            guard case .temporarilyUnsafe = advice, remaining > .zero else { return advice }
             do throws(CancellationError) {
-                try await time.sleep(for: min(left, StopAdvisor.interval))
+                try await time.sleep(for: min(remaining, StopAdvisor.pollInterval))
             } catch { return advice }
-            left -= StopAdvisor.interval
+            remaining -= StopAdvisor.pollInterval
         }
     }
 
@@ -72,7 +72,7 @@ final class StopAdvisor: StopAdvising {
         let liveness: Liveness = services.gossip.liveness
         return StopSafetyCheck(
             node: local,
-            holdings: keyspaces.compactMap { keyspace in
+            keyspaces: keyspaces.compactMap { keyspace in
                 guard
                     let placement = try? topology.placement(
                         forKeyspace: keyspace.name, replication: keyspace.replication), placement.strategy != .local

@@ -21,12 +21,12 @@ extension SystemViewRows {
         for table in StoredTables.all(in: metadata) {
             let (purge, replicated): (TombstonePurge, ReplicaRanges) = repair.purge(of: table)
             let isHeld: Bool = repair.watermarks.holds.isHeld(table.id, nowSeconds: now)
-            let own: [RangeStatus] = ranges.filter { $0.keyspace == table.keyspace && $0.table == table.name }
+            let tableRanges: [RangeStatus] = ranges.filter { $0.keyspace == table.keyspace && $0.table == table.name }
             let engine: StorageEngine = services.engine
             let files: [StoredTombstones] = try await withAdminFailure { try await engine.tombstones(of: table.id) }
             for file in files {
                 let isIncoming: Bool = isHeld || replicated.pending.intersects(file.tokens)
-                let retention = TombstoneRetention(file, purge, own, isIncoming: isIncoming, nowSeconds: now)
+                let retention = TombstoneRetention(file, purge, tableRanges, isIncoming: isIncoming, nowSeconds: now)
                 var row: NodeStateTables.Row = [
                     "keyspace_name": .text(table.keyspace), "table_name": .text(table.name), "file": .text(file.file),
                     "tombstones": .bigint(file.count), "droppable": .bigint(retention.droppableCount),
@@ -74,16 +74,16 @@ struct TombstoneRetention {
         _ file: StoredTombstones, _ purge: TombstonePurge, _ ranges: [RangeStatus], isIncoming: Bool, nowSeconds: Int64
     ) {
         var start: Int64 = purge.grace.start(at: nowSeconds)
-        var slowest: RangeStatus?
+        var leastRecentlyVerified: RangeStatus?
         switch purge.mode {
         case .timeout: break
         case .immediate: start = nowSeconds + 1
         case .disabled: start = .min
         case .repair:
-            slowest = ranges.filter { $0.range.intersectsTokens(file.tokens) }.min {
+            leastRecentlyVerified = ranges.filter { $0.range.intersectsTokens(file.tokens) }.min {
                 ($0.watermarkSeconds ?? .min) < ($1.watermarkSeconds ?? .min)
             }
-            if let slowest { start = min(start, slowest.watermarkSeconds ?? .min) }
+            if let leastRecentlyVerified { start = min(start, leastRecentlyVerified.watermarkSeconds ?? .min) }
         }
         droppableCount = isIncoming ? 0 : file.times.count(before: start)
         oldestSeconds = file.oldestSeconds == .max ? nil : file.oldestSeconds
@@ -97,8 +97,8 @@ struct TombstoneRetention {
         } else {
             reason = file.mayShadowOtherData ? .older : nil
         }
-        verifiedAtSeconds = slowest?.verifiedAtSeconds
-        waitsFor = slowest?.waitsFor ?? []
+        verifiedAtSeconds = leastRecentlyVerified?.verifiedAtSeconds
+        waitsFor = leastRecentlyVerified?.waitsFor ?? []
     }
 }
 

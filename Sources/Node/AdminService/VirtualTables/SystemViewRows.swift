@@ -13,7 +13,7 @@ import Views
 
 /// Produces the rows of the `system_views` tables that show the node's live state.
 struct SystemViewRows: Sendable {
-    let source: PartsSource<any SystemViewServices>
+    let source: ServiceSource<any SystemViewServices>
     let time: any TimeSource
     private let uptime: Uptime
     let logs: DeferredLog
@@ -27,7 +27,7 @@ struct SystemViewRows: Sendable {
         _ lifecycle: NodeLifecycle, time: any TimeSource, uptime: Uptime, logs: DeferredLog, statistics: NodeStatistics,
         tableRoutes: TableRoutes, hints: HintRoutes, cluster: ClusterStatus, repairs: RepairRoutes
     ) {
-        self.source = PartsSource(lifecycle) { $0 }
+        self.source = ServiceSource(lifecycle) { $0 }
         self.time = time
         self.uptime = uptime
         self.logs = logs
@@ -215,7 +215,7 @@ struct SystemViewRows: Sendable {
             view.hasPrefix("coordinator") ? try await statistics.requests(byTable: true).byTable : [:]
         let seconds: Double = max(1, Double(uptime.nanoseconds) / 1e9)
         return measurements.map { measurements in
-            let own: TableRequests = requests[measurements.table.id] ?? TableRequests()
+            let tableRequests: TableRequests = requests[measurements.table.id] ?? TableRequests()
             let statistics: TableStatistics = measurements.statistics
             var row: NodeStateTables.Row
             switch view {
@@ -231,9 +231,9 @@ struct SystemViewRows: Sendable {
                 row = SystemViewRows.latency(measurements.meters.writeNanoseconds, statistics.writeCount, seconds)
             case "local_scan_latency":
                 row = SystemViewRows.latency(measurements.meters.rangeNanoseconds, statistics.rangeCount, seconds)
-            case "coordinator_read_latency": row = SystemViewRows.latency(own.readNanoseconds, nil, seconds)
-            case "coordinator_write_latency": row = SystemViewRows.latency(own.writeNanoseconds, nil, seconds)
-            default: row = SystemViewRows.latency(own.rangeNanoseconds, nil, seconds)
+            case "coordinator_read_latency": row = SystemViewRows.latency(tableRequests.readNanoseconds, nil, seconds)
+            case "coordinator_write_latency": row = SystemViewRows.latency(tableRequests.writeNanoseconds, nil, seconds)
+            default: row = SystemViewRows.latency(tableRequests.rangeNanoseconds, nil, seconds)
             }
             row["keyspace_name"] = .text(measurements.table.keyspace)
             row["table_name"] = .text(measurements.table.name)

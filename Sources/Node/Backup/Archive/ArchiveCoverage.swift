@@ -25,23 +25,23 @@ struct ArchiveCoverage {
     /// of one replica's gap and the start of another's.
     init(_ logs: [ArchiveLog], base: BackupManifest?, holes: [Hole] = []) {
         for log in logs.sorted(by: { $0.keys.start < $1.keys.start }) {
-            var known: [Chain] = chains[log.keys.node] ?? []
-            var index: Int? = log.origin == .continued ? known.lastIndex { $0.end == log.keys.start } : nil
+            var nodeChains: [Chain] = chains[log.keys.node] ?? []
+            var index: Int? = log.origin == .continued ? nodeChains.lastIndex { $0.end == log.keys.start } : nil
             #if PLANTS
-            if InjectedBug.isEnabled(.archiveHidesGap) { index = known.indices.last }
+            if InjectedBug.isEnabled(.archiveHidesGap) { index = nodeChains.indices.last }
             #endif
             if let index = index.take() {
-                known[index].end = log.end
+                nodeChains[index].end = log.end
             } else {
-                known.append(Chain(first: log, end: log.end))
+                nodeChains.append(Chain(first: log, end: log.end))
             }
-            chains[log.keys.node] = known
+            chains[log.keys.node] = nodeChains
         }
-        for (node, known) in chains {
+        for (node, nodeChains) in chains {
             var excluded: [Range<Int64>] = holes.filter { $0.node == node }.map(\.span)
             var reached: Int64 = .min
             var covered: [Range<Int64>] = []
-            for chain in known {
+            for chain in nodeChains {
                 let span: Range<Int64> = chain.span
                 // The clock was set back, so these times are ambiguous.
                 if reached > span.lowerBound { excluded.append(span.lowerBound..<min(reached, span.upperBound)) }
@@ -79,9 +79,9 @@ struct ArchiveCoverage {
 
     /// Explains why a node does not cover a time.
     func reason(_ node: NodeID, at time: Int64) -> String {
-        guard let known = chains[node], let last = known.last else { return "node \(node) has archived nothing" }
+        guard let nodeChains = chains[node], let last = nodeChains.last else { return "node \(node) has archived nothing" }
         let name: String = "node \(last.first.address)"
-        let next: Chain? = known.first { $0.first.keys.start + ArchiveLog.writeSpreadMicroseconds >= time }
+        let next: Chain? = nodeChains.first { $0.first.keys.start + ArchiveLog.writeSpreadMicroseconds >= time }
         switch next?.first.origin {
         case .restarted: return "\(name) crashed, or stopped before it had uploaded its writes"
         case .overflow: return "\(name) dropped writes because the destination was unreachable or too slow"

@@ -46,23 +46,23 @@ struct ArchiveGapWatch {
         }
     }
 
-    private mutating func check(_ seen: BackupSchedule, _ metadata: ClusterMetadata) async throws {
+    private mutating func check(_ observed: BackupSchedule, _ metadata: ClusterMetadata) async throws {
         let isExpiring: Bool = try metadata.openJobs().contains {
-            $0.request.kind == .expire && $0.state == .running && $0.request.destination == seen.destination
+            $0.request.kind == .expire && $0.state == .running && $0.request.destination == observed.destination
         }
-        guard seen.lastSuccessMicroseconds != nil, try !metadata.hasOpenJob(.backup, of: seen), !isExpiring,
-            let reason = try await gap(of: seen, metadata)
+        guard observed.lastSuccessMicroseconds != nil, try !metadata.hasOpenJob(.backup, of: observed), !isExpiring,
+            let reason = try await gap(of: observed, metadata)
         else { return }
         let now: Int64 = context.now
         try await context.change { metadata in
-            guard var schedule = try metadata.schedule(seen.name), schedule == seen else { return }
+            guard var schedule = try metadata.schedule(observed.name), schedule == observed else { return }
             schedule.nextMicroseconds = now
             metadata.store(schedule)
         }
-        cooldownRounds[seen.archiveID] = BackupSchedule.retryMicroseconds / ArchiveGapWatch.periodMicroseconds
+        cooldownRounds[observed.archiveID] = BackupSchedule.retryMicroseconds / ArchiveGapWatch.periodMicroseconds
         context.log.warning(
             "The archive has a gap; taking a new base backup",
-            metadata: ["schedule": "\(seen.name)", "reason": "\(reason)"])
+            metadata: ["schedule": "\(observed.name)", "reason": "\(reason)"])
     }
 
     /// Returns why a new backup is needed; nil if none is, or if it would not help yet.
@@ -72,10 +72,10 @@ struct ArchiveGapWatch {
         let expiry: UUID = try metadata.backupTotals().generation
         if newest[id]?.success != schedule.lastSuccessMicroseconds || newest[id]?.expiry != expiry {
             let all: [BackupManifest] = try await repository.listing(of: metadata.clusterID).backups
-            let own: [BackupManifest] = all.filter {
+            let scheduleBackups: [BackupManifest] = all.filter {
                 $0.belongs(to: schedule.name, schedule.scope, created: schedule.createdMicroseconds)
             }
-            newest[id] = (schedule.lastSuccessMicroseconds, expiry, own.max { $0.epoch < $1.epoch })
+            newest[id] = (schedule.lastSuccessMicroseconds, expiry, scheduleBackups.max { $0.epoch < $1.epoch })
         }
         let base: BackupManifest? = newest[id]?.base
         let index: ArchiveIndex = try await ArchiveIndex(

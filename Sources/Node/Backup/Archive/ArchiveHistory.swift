@@ -69,18 +69,18 @@ struct ArchiveHistory {
 
     /// Whether a backup taken at `now` would be followed by a continuous archive, as far as is known.
     func isRunning(at now: Int64) -> Bool {
-        fault(at: now - maximumLagMicroseconds, in: scope, ArchiveCoverage(logs, base: nil)) == nil
+        gapReason(at: now - maximumLagMicroseconds, in: scope, ArchiveCoverage(logs, base: nil)) == nil
     }
 
     func firstGap(after base: BackupManifest, in requested: BackupScope, holes: [ArchiveCoverage.Hole] = []) -> Gap {
         let coverage: ArchiveCoverage = ArchiveCoverage(logs, base: base, holes: holes)
-        let began: Int64 = base.startedMicroseconds
-        let times: [Int64] = Set(coverage.changes + versions.map(\.microseconds) + [began]).filter { $0 >= began }
+        let baseStart: Int64 = base.startedMicroseconds
+        let times: [Int64] = Set(coverage.changes + versions.map(\.microseconds) + [baseStart]).filter { $0 >= baseStart }
             .sorted()
-        var gaps: [Gap] = bypasses(after: base, in: requested)
+        var gaps: [Gap] = unarchivedChanges(after: base, in: requested)
         for (index, time) in times.enumerated() {
-            guard let reason = fault(at: time, in: requested, coverage) else { continue }
-            let resumes: Bool = times[index...].contains { fault(at: $0, in: requested, coverage) == nil }
+            guard let reason = gapReason(at: time, in: requested, coverage) else { continue }
+            let resumes: Bool = times[index...].contains { gapReason(at: $0, in: requested, coverage) == nil }
             gaps.append(Gap(from: time, reason: reason, isFinal: resumes))
             break
         }
@@ -89,7 +89,7 @@ struct ArchiveHistory {
     }
 
     /// Returns why a QUORUM write made at `time` may be missing; nil if none can be.
-    private func fault(at time: Int64, in requested: BackupScope, _ coverage: ArchiveCoverage) -> String? {
+    private func gapReason(at time: Int64, in requested: BackupScope, _ coverage: ArchiveCoverage) -> String? {
         guard let placement = placement(at: time) else { return "the archived replica placement is missing or corrupt" }
         let covered: Set<NodeID> = coverage.nodes(at: time)
         for group in placement.groups(in: requested) where group.nodes.count(where: covered.contains) < group.needed {
@@ -100,7 +100,7 @@ struct ArchiveHistory {
     }
 
     /// Returns the data changes that may be in neither the backup nor the archived mutations.
-    private func bypasses(after base: BackupManifest, in requested: BackupScope) -> [Gap] {
+    private func unarchivedChanges(after base: BackupManifest, in requested: BackupScope) -> [Gap] {
         var gaps: [Gap] = []
         func add(_ table: BackupScope, at time: Int64, _ reason: String) {
             if requested.contains(table) { gaps.append(Gap(from: time, reason: reason, isFinal: true)) }
@@ -112,8 +112,8 @@ struct ArchiveHistory {
             case .truncation: break
             }
         }
-        for one in truncations where one.first <= base.capturedMicroseconds && one.last >= base.startedMicroseconds {
-            add(one.name, at: base.startedMicroseconds, "the \(one.name) was truncated while the backup began")
+        for truncation in truncations where truncation.first <= base.capturedMicroseconds && truncation.last >= base.startedMicroseconds {
+            add(truncation.name, at: base.startedMicroseconds, "the \(truncation.name) was truncated while the backup began")
         }
         let atBase: ArchivePlacement? = versions.last { $0.epoch <= base.epoch }.flatMap { placements[$0.placement] }
         var known: Set<UUID> = Set(atBase?.restored.map(\.id) ?? [])

@@ -20,8 +20,8 @@ extension ArchivePlan {
         var losses: [Loss] = []
         for source in sources where source.segmentsEnd > source.keys.start {
             for table in tables {
-                let own: [ArchivedTruncation.Cutoff] = table.cutoffs.filter { $0.node == source.keys.node }
-                filter.setCutoffs(own.map { ($0.tokens, $0.microseconds) }, of: table.id)
+                let nodeCutoffs: [ArchivedTruncation.Cutoff] = table.cutoffs.filter { $0.node == source.keys.node }
+                filter.setCutoffs(nodeCutoffs.map { ($0.tokens, $0.microseconds) }, of: table.id)
             }
             losses += try await replay(source, filter, repository, apply)
         }

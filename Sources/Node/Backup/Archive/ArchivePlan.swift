@@ -43,17 +43,17 @@ struct ArchivePlan: Sendable {
     static func make(
         _ repository: BackupRepository, scope: BackupScope, asOfMicroseconds time: Int64, backup: UUID?
     ) async throws -> ArchivePlan {
-        let refusal: String = "The \(scope) cannot be restored as of \(ArchiveLog.text(time))"
+        let errorPrefix: String = "The \(scope) cannot be restored as of \(ArchiveLog.text(time))"
         let advice: String = "SHOW BACKUPS lists the times that can be restored."
         guard time <= repository.host.time.wallMicroseconds + ArchiveBuffer.clockToleranceMicroseconds else {
-            throw BackupError.invalid("\(refusal): that is in the future.")
+            throw BackupError.invalid("\(errorPrefix): that is in the future.")
         }
         let backups: [BackupManifest] = try await repository.candidates(backup, holding: nil)
         let index: ArchiveIndex = try await index(of: backups[0].clusterID, reaching: time, scope, repository)
         let problem: String = index.unreadable.first.map { " " + $0.reason } ?? ""
         guard index.histories.contains(where: { $0.scope.contains(scope) }) else {
             throw BackupError.invalid(
-                "\(refusal): \(repository.url) has no archive of it. AS OF needs a backup schedule with "
+                "\(errorPrefix): \(repository.url) has no archive of it. AS OF needs a backup schedule with "
                     + "continuous = true.\(problem)")
         }
         let choices: [(history: ArchiveHistory, base: BackupManifest)] = index.histories.flatMap { history in
@@ -73,10 +73,10 @@ struct ArchivePlan: Sendable {
         guard let gap = gaps.max(by: { $0.from < $1.from }) else {
             let subject: String = backup.map { "backup \($0) was not" } ?? "no backup was"
             throw BackupError.invalid(
-                "\(refusal): \(subject) taken of it between the start of the archive and then. \(advice)")
+                "\(errorPrefix): \(subject) taken of it between the start of the archive and then. \(advice)")
         }
         throw BackupError.invalid(
-            "\(refusal): the archive has a gap from \(ArchiveLog.text(gap.from)) (\(gap.reason)).\(problem) \(advice)")
+            "\(errorPrefix): the archive has a gap from \(ArchiveLog.text(gap.from)) (\(gap.reason)).\(problem) \(advice)")
     }
 
     /// Reads the logs once all running nodes have archived up to `time`, or should have.
@@ -113,13 +113,13 @@ struct ArchivePlan: Sendable {
         self.tables = catalog.tables.map { table in
             let old: TableDefinition? = saved.table(table.keyspace, table.name)
             let isSaved: Bool = old?.id == table.id && old?.incarnation == table.incarnation
-            for one in history.truncations.reversed() where one.table == table.id {
+            for truncation in history.truncations.reversed() where truncation.table == table.id {
                 let replicas: Set<NodeID> = Set(
-                    history.placement(at: one.first)?.groups(in: one.name).flatMap(\.nodes) ?? [])
-                guard one.isComplete(at: time, replicas: replicas, coverage) else { continue }
+                    history.placement(at: truncation.first)?.groups(in: truncation.name).flatMap(\.nodes) ?? [])
+                guard truncation.isComplete(at: time, replicas: replicas, coverage) else { continue }
                 return Table(
-                    id: table.id, usesBase: isSaved && one.last < base.startedMicroseconds,
-                    cutoffs: one.cutoffs(replicas: replicas, coverage))
+                    id: table.id, usesBase: isSaved && truncation.last < base.startedMicroseconds,
+                    cutoffs: truncation.cutoffs(replicas: replicas, coverage))
             }
             return Table(id: table.id, usesBase: isSaved, cutoffs: [])
         }

@@ -30,16 +30,16 @@ final class ArchiveWriter: @unchecked Sendable {
     /// The origin of the next log.
     private var origin: ArchiveLog.Origin
     /// The time up to which the buffer has been drained.
-    private var drained: Int64
+    private var drainedThroughMicroseconds: Int64
     /// The wall and monotonic clock readings at the last drain.
-    private var reading: (microseconds: Int64, nanoseconds: UInt64)
+    private var lastDrainTime: (microseconds: Int64, nanoseconds: UInt64)
     /// The version at the last drain, and all later ones.
     private var definitions: [Definitions] = []
     private var definitionsLostFrom: Int64 = .max
     /// Why the current metadata cannot be archived.
     private var metadataFault: String?
     /// The definitions already stored in the current log's folder.
-    private var stored: Set<UUID> = []
+    private var storedDigests: Set<UUID> = []
     private var archivedNanoseconds: UInt64
     /// When changes were last dropped.
     private var gapNanoseconds: UInt64 = 0
@@ -60,9 +60,9 @@ final class ArchiveWriter: @unchecked Sendable {
         self.context = context
         self.cluster = cluster
         self.origin = origin
-        self.drained = start
-        self.reading = (context.now, context.host.time.monotonicNanoseconds)
-        self.archivedNanoseconds = reading.nanoseconds
+        self.drainedThroughMicroseconds = start
+        self.lastDrainTime = (context.now, context.host.time.monotonicNanoseconds)
+        self.archivedNanoseconds = lastDrainTime.nanoseconds
     }
 
     var status: ArchiveStatus {
@@ -93,7 +93,7 @@ final class ArchiveWriter: @unchecked Sendable {
             definitionsLostFrom = min(definitionsLostFrom, definitions.removeLast().version.microseconds)
         }
         let version: ArchiveLog.Version = ArchiveLog.Version(
-            microseconds: max(context.now, drained + 1), epoch: Int(clamping: metadata.epoch),
+            microseconds: max(context.now, drainedThroughMicroseconds + 1), epoch: Int(clamping: metadata.epoch),
             catalog: ArchiveKeys.digest(encoded), placement: ArchiveKeys.digest(placement))
         definitions.append(Definitions(version: version, catalog: encoded, placement: placement))
         buffer.due.signal()
@@ -101,7 +101,7 @@ final class ArchiveWriter: @unchecked Sendable {
 
     /// Starts uploading. Called once all shards write to the buffer.
     func start() {
-        if origin != .continued { drained = context.now }
+        if origin != .continued { drainedThroughMicroseconds = context.now }
         let loop: any Loop = context.host.loops[0]
         // The other half of the interval is left for the upload.
         let period: Duration = .microseconds(schedule.archiveIntervalMicroseconds / 2)
@@ -116,7 +116,7 @@ final class ArchiveWriter: @unchecked Sendable {
                 let isLast: Bool = isFinishing
                 do throws(CancellationError) { try await flush() } catch { return }
                 guard isLast else { continue }
-                if origin == .continued { finishedMicroseconds = drained }
+                if origin == .continued { finishedMicroseconds = drainedThroughMicroseconds }
                 return
             }
         }
@@ -149,10 +149,10 @@ final class ArchiveWriter: @unchecked Sendable {
     private func flush() async throws(CancellationError) {
         let (now, nanoseconds): (Int64, UInt64) = (context.now, context.host.time.monotonicNanoseconds)
         var gapReason: String? = clockFault(now, nanoseconds)
-        let after: Int64 = drained
-        drained = gapReason == nil ? max(now, after + 1) : now
-        reading = (now, nanoseconds)
-        var batch: ArchiveBuffer.Batch = buffer.drain(through: drained)
+        let after: Int64 = drainedThroughMicroseconds
+        drainedThroughMicroseconds = gapReason == nil ? max(now, after + 1) : now
+        lastDrainTime = (now, nanoseconds)
+        var batch: ArchiveBuffer.Batch = buffer.drain(through: drainedThroughMicroseconds)
         let byteCount: Int = batch.blocks.reduce(0) { $0 + $1.count }
         defer { buffer.release(byteCount) }
         let versions: [Definitions] = definitions
@@ -161,19 +161,19 @@ final class ArchiveWriter: @unchecked Sendable {
         if InjectedBug.isEnabled(.archiveHidesGap) { lostFrom = .max }
         #endif
         definitions = definitions.suffix(1)
-        definitionsLostFrom = metadataFault == nil ? .max : drained
+        definitionsLostFrom = metadataFault == nil ? .max : drainedThroughMicroseconds
         if batch.latest > context.now + ArchiveBuffer.clockToleranceMicroseconds {
             gapReason = gapReason ?? "clock was set back"
         }
         if let gapReason {
             for index in definitions.indices { definitions[index].version.microseconds = now }
-            return leaveGap(.clock, "The node's \(gapReason), so its writes cannot be dated.")
+            return recordGap(.clock, "The node's \(gapReason), so its writes cannot be dated.")
         }
-        if case let through = min(drained, lostFrom - 1), through > after {
+        if case let through = min(drainedThroughMicroseconds, lostFrom - 1), through > after {
             try await upload(&batch, versions, after: after, through: through)
         }
         guard lostFrom == .max else {
-            return leaveGap(.overflow, metadataFault ?? "Writes were dropped because the archive buffer was full.")
+            return recordGap(.overflow, metadataFault ?? "Writes were dropped because the archive buffer was full.")
         }
         if failure != nil { context.log.notice("Archiving has resumed", metadata: ["schedule": "\(schedule.name)"]) }
         (archivedNanoseconds, failure) = (nanoseconds, nil)
@@ -181,8 +181,8 @@ final class ArchiveWriter: @unchecked Sendable {
 
     /// Returns why the times since the last drain cannot be trusted. NTP slews a clock by less than 0.1%.
     private func clockFault(_ now: Int64, _ nanoseconds: UInt64) -> String? {
-        let elapsed: Int64 = Int64((nanoseconds &- reading.nanoseconds) / 1_000)
-        let step: Int64 = abs(now - reading.microseconds - elapsed)
+        let elapsed: Int64 = Int64((nanoseconds &- lastDrainTime.nanoseconds) / 1_000)
+        let step: Int64 = abs(now - lastDrainTime.microseconds - elapsed)
         if step > ArchiveBuffer.clockToleranceMicroseconds + elapsed / 1_000 { return "clock was set" }
         return context.coordination.services.clock.data.skew.fault
     }
@@ -200,14 +200,14 @@ final class ArchiveWriter: @unchecked Sendable {
             segment = await ArchiveSegment.encode(&batch.blocks, key: key)
             next.segmentsEnd = through
         }
-        try await persist { repository in
+        try await retryUntilUploaded { repository in
             if let segment { try await repository.put(key, segment) }
             segment = nil
-            for one in versions {
-                for (digest, bytes) in [(one.version.catalog, one.catalog), (one.version.placement, one.placement)]
-                where !stored.contains(digest) {
+            for entry in versions {
+                for (digest, bytes) in [(entry.version.catalog, entry.catalog), (entry.version.placement, entry.placement)]
+                where !storedDigests.contains(digest) {
                     try await repository.put(next.keys.definition(digest), bytes)
-                    stored.insert(digest)
+                    storedDigests.insert(digest)
                 }
             }
             try await repository.put(next.keys.log, document: next)
@@ -216,7 +216,7 @@ final class ArchiveWriter: @unchecked Sendable {
     }
 
     private func beginLog(after start: Int64) -> ArchiveLog {
-        stored = []
+        storedDigests = []
         return ArchiveLog(
             keys: ArchiveKeys(
                 cluster: cluster, archive: id, node: context.local, start: start, unique: context.newID()),
@@ -226,21 +226,21 @@ final class ArchiveWriter: @unchecked Sendable {
     }
 
     /// Retries an upload until it succeeds or is cancelled.
-    private func persist(_ body: (BackupRepository) async throws -> Void) async throws(CancellationError) {
+    private func retryUntilUploaded(_ body: (BackupRepository) async throws -> Void) async throws(CancellationError) {
         while true {
             do {
                 if repository == nil { repository = try await context.destinations.open(schedule.destination) }
                 if let repository { return try await body(repository) }
             } catch {
-                note("\(BackupError(error))")
+                recordFailure("\(BackupError(error))")
                 // The log may expire during a long outage.
-                stored = []
+                storedDigests = []
             }
             try await context.host.time.sleep(for: .seconds(1))
         }
     }
 
-    private func leaveGap(_ cause: ArchiveLog.Origin, _ reason: String) {
+    private func recordGap(_ cause: ArchiveLog.Origin, _ reason: String) {
         if origin != cause {
             context.log.warning(
                 "This node's archive has a gap; SHOW BACKUPS tells whether other replicas cover it",
@@ -250,7 +250,7 @@ final class ArchiveWriter: @unchecked Sendable {
         gapNanoseconds = context.host.time.monotonicNanoseconds
     }
 
-    private func note(_ reason: String) {
+    private func recordFailure(_ reason: String) {
         if failure == nil {
             context.log.warning(
                 "Cannot upload to the archive; retrying",

@@ -26,12 +26,12 @@ struct ArchivedTruncation {
         for log in logs {
             for event in log.events where event.kind == .truncation {
                 let key: String = "\(event.table) \(event.stamp)"
-                var one: ArchivedTruncation =
+                var truncation: ArchivedTruncation =
                     found.removeValue(forKey: key)
                     ?? ArchivedTruncation(table: event.table, name: event.name, stamp: event.stamp)
-                (one.first, one.last) = (min(one.first, event.microseconds), max(one.last, event.microseconds))
-                one.recorded.append(Cutoff(node: log.keys.node, tokens: event.tokens, microseconds: event.microseconds))
-                found[key] = one
+                (truncation.first, truncation.last) = (min(truncation.first, event.microseconds), max(truncation.last, event.microseconds))
+                truncation.recorded.append(Cutoff(node: log.keys.node, tokens: event.tokens, microseconds: event.microseconds))
+                found[key] = truncation
             }
         }
         return found.sorted { ($0.value.stamp, $0.key) < ($1.value.stamp, $1.key) }.map(\.value)
@@ -53,15 +53,15 @@ struct ArchivedTruncation {
     /// that the node archived before the gap predates the truncation.
     func cutoffs(replicas: Set<NodeID>, _ coverage: ArchiveCoverage) -> [Cutoff] {
         coverage.chains.keys.sorted().flatMap { (node: NodeID) -> [Cutoff] in
-            let own: [Cutoff] = recorded.filter { $0.node == node }
+            let nodeCutoffs: [Cutoff] = recorded.filter { $0.node == node }
             var time: Int64 = last
             if replicas.contains(node), let end = chain(of: node, coverage)?.end,
                 end < first + BackupPlan.truncationMicroseconds
             {
                 time = max(time, end + 1)
             }
-            return own
-                + TokenRanges(own.map(\.tokens)).missing(in: Token.minimum...Token.maximum).map {
+            return nodeCutoffs
+                + TokenRanges(nodeCutoffs.map(\.tokens)).missing(in: Token.minimum...Token.maximum).map {
                     Cutoff(node: node, tokens: $0, microseconds: time)
                 }
         }

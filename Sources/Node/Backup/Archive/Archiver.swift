@@ -22,12 +22,12 @@ package struct ArchiveStatus: Sendable, Equatable {
 /// Callable from any loop. `Sendable` is unchecked because its state is used on loop 0 only.
 package final class Archiver: @unchecked Sendable {
     private let context: BackupContext
-    private let cleanStop: ArchiveStopRecord
+    private let stopRecord: ArchiveStopRecord
     private let gate: SerialGate = SerialGate()
     private var writers: [ArchiveWriter] = []
     /// The writers of dropped schedules, until their final upload is done.
     private var finishing: [ArchiveWriter] = []
-    private var followed: ClusterMetadata?
+    private var appliedMetadata: ClusterMetadata?
     private var stoppedAtMicroseconds: [UUID: Int64] = [:]
     private var isUploading: Bool = false
     private var isStopped: Bool = false
@@ -35,12 +35,12 @@ package final class Archiver: @unchecked Sendable {
     /// - Parameter directory: the node's metadata directory.
     package init(_ context: BackupContext, directory: String) {
         self.context = context
-        self.cleanStop = ArchiveStopRecord(disk: context.host.disk, directory: directory)
+        self.stopRecord = ArchiveStopRecord(disk: context.host.disk, directory: directory)
     }
 
     /// Must be called before `follow`, and before the node accepts writes.
     package func start() async throws {
-        let ends: [UUID: Int64] = try await cleanStop.consume(log: context.log)
+        let ends: [UUID: Int64] = try await stopRecord.consume(log: context.log)
         await exclusively { self.stoppedAtMicroseconds = ends }
     }
 
@@ -91,7 +91,7 @@ package final class Archiver: @unchecked Sendable {
             for writer in writers { writer.finish() }
             for writer in writers + finishing { await writer.wait() }
             for writer in writers { stoppedAtMicroseconds[writer.id] = writer.finishedMicroseconds }
-            await cleanStop.store(stoppedAtMicroseconds, log: context.log)
+            await stopRecord.store(stoppedAtMicroseconds, log: context.log)
         }
     }
 
@@ -104,7 +104,7 @@ package final class Archiver: @unchecked Sendable {
     }
 
     private func apply(_ metadata: ClusterMetadata) async {
-        guard !isStopped, metadata.epoch > followed?.epoch ?? 0 else { return }
+        guard !isStopped, metadata.epoch > appliedMetadata?.epoch ?? 0 else { return }
         var schedules: [BackupSchedule] = writers.map(\.schedule)
         do {
             schedules = try metadata.schedules().filter(\.isContinuous)
@@ -116,11 +116,11 @@ package final class Archiver: @unchecked Sendable {
         let added: [ArchiveWriter] = zip(schedules, archiveIDs).filter { _, id in !writers.contains { $0.id == id } }
             .map { makeWriter($0.0, metadata) }
         let isUnchanged: Bool =
-            followed?.schema.epoch == metadata.schema.epoch && followed?.placementEpoch == metadata.placementEpoch
-            && followed?.access == metadata.access
+            appliedMetadata?.schema.epoch == metadata.schema.epoch && appliedMetadata?.placementEpoch == metadata.placementEpoch
+            && appliedMetadata?.access == metadata.access
         writers = writers.filter { archiveIDs.contains($0.id) } + added
         finishing += dropped
-        (followed, stoppedAtMicroseconds) = (metadata, [:])
+        (appliedMetadata, stoppedAtMicroseconds) = (metadata, [:])
         for writer in isUnchanged ? added : writers + finishing { writer.follow(metadata) }
         if !added.isEmpty { await installTaps() }
         for writer in added where isUploading { writer.start() }

@@ -22,8 +22,8 @@ struct FileObjectUpload: ObjectUpload {
     }
 
     static func isAbandoned(_ temporaryName: String, atSeconds now: Int64) -> Bool {
-        guard let began = Int64(temporaryName.dropFirst(prefix.count).prefix { $0 != "-" }) else { return false }
-        return began < now - abandonedAfterSeconds
+        guard let createdSeconds = Int64(temporaryName.dropFirst(prefix.count).prefix { $0 != "-" }) else { return false }
+        return createdSeconds < now - abandonedAfterSeconds
     }
 
     static func begin(

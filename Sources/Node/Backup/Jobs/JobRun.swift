@@ -49,14 +49,14 @@ final class JobRun: Sendable {
 
     /// Retries until the job has finished, or until the task is cancelled because the node stops or the term has ended.
     func drive() async {
-        var pauses: ArraySlice<Int> = JobRun.retryDelaySeconds[...]
+        var remainingDelays: ArraySlice<Int> = JobRun.retryDelaySeconds[...]
         while !Task.isCancelled {
             do {
                 return try await request.kind.drive(self, in: try await context.destinations.open(request.destination))
             } catch {
                 if Task.isCancelled || error is CancellationError { return }
                 let failure: BackupError = BackupError(error)
-                guard failure.kind == .unavailable, let pause = pauses.popFirst() else { return await fail(failure) }
+                guard failure.kind == .unavailable, let pause = remainingDelays.popFirst() else { return await fail(failure) }
                 note("waiting to retry: \(failure)")
                 do { try await context.host.time.sleep(for: .seconds(pause)) } catch { return }
                 state.withLock { $0.attempt += 1 }
@@ -71,15 +71,15 @@ final class JobRun: Sendable {
     func change(
         _ body: @Sendable (inout BackupJob, inout ClusterMetadata) throws -> Void = { _, _ in }
     ) async throws -> (job: BackupJob, metadata: ClusterMetadata) {
-        let decided: ClusterMetadata = try await context.change { metadata in
-            var job: BackupJob = try own(in: metadata)
+        let committed: ClusterMetadata = try await context.change { metadata in
+            var job: BackupJob = try ownedJob(in: metadata)
             try body(&job, &metadata)
             metadata.store(job)
         }
-        return (try own(in: decided), decided)
+        return (try ownedJob(in: committed), committed)
     }
 
-    private func own(in metadata: ClusterMetadata) throws -> BackupJob {
+    private func ownedJob(in metadata: ClusterMetadata) throws -> BackupJob {
         guard let job = try metadata.job(id), job.term == term, !job.hasEnded else { throw CancellationError() }
         return job
     }
@@ -89,21 +89,21 @@ final class JobRun: Sendable {
         _ outcome: BackupJob.Outcome, with body: @Sendable (inout ClusterMetadata) throws -> Void = { _ in }
     ) async throws {
         try await context.change { metadata in
-            _ = try own(in: metadata)
+            _ = try ownedJob(in: metadata)
             try body(&metadata)
             try metadata.end(id, as: .succeeded, outcome, now: context.now)
         }
         for warning in outcome.warnings { warn(warning) }
-        context.log.info("A backup job succeeded", metadata: fields(outcome.message))
+        context.log.info("A backup job succeeded", metadata: logMetadata(outcome.message))
     }
 
-    func warn(_ text: String) { context.log.warning("A backup job has a warning", metadata: fields(text)) }
+    func warn(_ text: String) { context.log.warning("A backup job has a warning", metadata: logMetadata(text)) }
 
     private func fail(_ failure: BackupError) async {
-        context.log.error("A backup job failed", metadata: fields(failure.description))
+        context.log.error("A backup job failed", metadata: logMetadata(failure.description))
         do {
             try await context.change { metadata in
-                _ = try own(in: metadata)
+                _ = try ownedJob(in: metadata)
                 let outcome: BackupJob.Outcome = BackupJob.Outcome(message: failure.description, failure: failure)
                 try metadata.end(id, as: .failed, outcome, now: context.now)
             }
@@ -112,7 +112,7 @@ final class JobRun: Sendable {
         }
     }
 
-    private func fields(_ reason: String) -> Logger.Metadata {
+    private func logMetadata(_ reason: String) -> Logger.Metadata {
         ["job.id": "\(id)", "job.kind": "\(request.kind.rawValue)", "reason": "\(reason)"]
     }
 

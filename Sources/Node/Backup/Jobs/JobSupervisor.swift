@@ -11,7 +11,7 @@ final class JobSupervisor: @unchecked Sendable {
     let tasks: NodeTasks
     private var runs: [(run: JobRun, work: any BackgroundWork)] = []
     /// Since when the driver of a job has been down, on the monotonic clock.
-    private var orphaned: [UUID: UInt64] = [:]
+    private var orphanedSinceNanoseconds: [UUID: UInt64] = [:]
     private let gate: SerialGate = SerialGate()
     private var isStopped: Bool = false
     /// Why the last round could not start a job.
@@ -39,7 +39,7 @@ final class JobSupervisor: @unchecked Sendable {
             for (run, work) in runs where !open.contains(where: { $0.id == run.id && $0.term == run.term }) {
                 work.cancel()
             }
-            orphaned = orphaned.filter { entry in open.contains { $0.id == entry.key } }
+            orphanedSinceNanoseconds = orphanedSinceNanoseconds.filter { entry in open.contains { $0.id == entry.key } }
             let live: [NodeID] = context.liveMembers(in: metadata)
             for job in open where shouldClaim(job, live) { try await claim(job) }
             if context.runsSchedules(in: metadata) {
@@ -59,23 +59,23 @@ final class JobSupervisor: @unchecked Sendable {
             return false
         }
         guard !live.contains(job.driver) else {
-            orphaned[job.id] = nil
+            orphanedSinceNanoseconds[job.id] = nil
             return job.driver == context.local
         }
         let now: UInt64 = context.host.time.monotonicNanoseconds
-        let since: UInt64 = orphaned[job.id] ?? now
-        orphaned[job.id] = since
+        let since: UInt64 = orphanedSinceNanoseconds[job.id] ?? now
+        orphanedSinceNanoseconds[job.id] = since
         // The delay grows, so that two nodes which cannot see each other leave each other time to finish.
         return (now &- since) / 1_000_000_000 >= 2 * rank + 1 << min(job.term, 10)
     }
 
     private func claim(_ seen: BackupJob) async throws {
         guard try context.current().blockingJob(of: seen) == nil else { return }
-        let decided: ClusterMetadata = try await context.change { try $0.claim(seen, for: context.local) }
-        guard let job = try decided.job(seen.id), job.driver == context.local, job.term == seen.term + 1,
+        let committed: ClusterMetadata = try await context.change { try $0.claim(seen, for: context.local) }
+        guard let job = try committed.job(seen.id), job.driver == context.local, job.term == seen.term + 1,
             !job.hasEnded, !isStopped
         else { return }
-        orphaned[job.id] = nil
+        orphanedSinceNanoseconds[job.id] = nil
         let run: JobRun = JobRun(job, context)
         let work: any BackgroundWork = context.host.background.run("drive a backup job", on: context.host.loops[0]) {
             await run.drive()

@@ -12,16 +12,16 @@ struct RestoreDriver {
     private struct PlacementChanged: Error {}
 
     /// What the replicas have reported.
-    private struct Loads {
+    private struct LoadResults {
         var shares: [NodeID: RestorePlacement.Share] = [:]
         var byteCounts: [NodeID: Int] = [:]
         var warnings: Set<String> = []
         /// How often each node went down during its task.
-        var lossCounts: [NodeID: Int] = [:]
+        var outageCounts: [NodeID: Int] = [:]
     }
 
     /// A node that keeps going down is left to self-healing.
-    private static let lossLimit: Int = 2
+    private static let maximumOutageCount: Int = 2
 
     private let run: JobRun
     private let source: RestoreSource
@@ -44,7 +44,7 @@ struct RestoreDriver {
 
     func drive() async throws {
         let staged: RestoredSchema = try await stage()
-        var loads: Loads = Loads()
+        var loads: LoadResults = LoadResults()
         while true {
             guard let placement = try RestorePlacement(staged, in: try await run.change().metadata) else {
                 run.note("waiting for a ring change to end; see nodetool ringchanges")
@@ -53,7 +53,7 @@ struct RestoreDriver {
             }
             let unloaded: [NodeID] = placement.unloaded(after: loads.shares)
             let due: [NodeID] = unloaded.filter {
-                context.liveness.isAlive($0) && loads.lossCounts[$0, default: 0] < RestoreDriver.lossLimit
+                context.liveness.isAlive($0) && loads.outageCounts[$0, default: 0] < RestoreDriver.maximumOutageCount
             }
             try placement.requireReplicas(without: unloaded.filter { !due.contains($0) }, name: context.name)
             guard due.isEmpty else {
@@ -66,7 +66,7 @@ struct RestoreDriver {
 
     /// Records the backup, the archive plan and the staging tables, unless an earlier attempt has.
     private func stage() async throws -> RestoredSchema {
-        let decided: ClusterMetadata = try await run.change { job, metadata in
+        let committed: ClusterMetadata = try await run.change { job, metadata in
             let staged: RestoredSchema =
                 try metadata.staged(run.id)
                 ?? RestoredSchema(source.catalog, for: run.request, in: metadata, makeID: context.newID)
@@ -80,11 +80,11 @@ struct RestoreDriver {
             job.checkpoint = backup
             try metadata.stage(staged, plan: source.archive, for: run.id)
         }.metadata
-        guard let staged = try decided.staged(run.id) else { throw CancellationError() }
+        guard let staged = try committed.staged(run.id) else { throw CancellationError() }
         return staged
     }
 
-    private func load(on nodes: [NodeID], _ placement: RestorePlacement, into loads: inout Loads) async throws {
+    private func load(on nodes: [NodeID], _ placement: RestorePlacement, into loads: inout LoadResults) async throws {
         run.note("downloading")
         let results: [Result<JSONValue, BackupError>] = try await run.perform(on: nodes) {
             NodeRestore.input(source, placement.shares[$0] ?? [:])
@@ -98,12 +98,12 @@ struct RestoreDriver {
                 loads.warnings.formUnion(try record.texts("warnings"))
             case .failure(let failure):
                 guard failure.kind == .unavailable, !context.liveness.isAlive(node) else { throw failure }
-                loads.lossCounts[node, default: 0] += 1
+                loads.outageCounts[node, default: 0] += 1
             }
         }
     }
 
-    private func publish(_ staged: RestoredSchema, _ loads: Loads, _ placement: RestorePlacement) async throws {
+    private func publish(_ staged: RestoredSchema, _ loads: LoadResults, _ placement: RestorePlacement) async throws {
         let absent: [NodeID] = placement.unloaded(after: loads.shares)
         var warnings: [String] = try access(in: try context.current()).warnings
         warnings += staged.viewWarnings(in: try context.current().schema)

@@ -11,7 +11,7 @@ final class RestoreVisibility: Sendable {
     /// All live nodes have been seen to apply this epoch.
     private let confirmedEpoch: Atomic<UInt64> = Atomic(0)
 
-    private static let limit: Duration = .seconds(30)
+    private static let confirmationTimeout: Duration = .seconds(30)
 
     init(context: BackupContext) {
         self.context = context
@@ -22,7 +22,7 @@ final class RestoreVisibility: Sendable {
         let time: any TimeSource = context.host.time
         let start: UInt64 = time.monotonicNanoseconds
         while case let warnings = try await ask(about: job, timeout: .seconds(3)), !warnings.isEmpty {
-            if .nanoseconds(time.monotonicNanoseconds &- start) > RestoreVisibility.limit { return warnings }
+            if .nanoseconds(time.monotonicNanoseconds &- start) > RestoreVisibility.confirmationTimeout { return warnings }
             try await time.sleep(for: .milliseconds(100))
         }
         return []
@@ -36,7 +36,7 @@ final class RestoreVisibility: Sendable {
             guard !warnings.isEmpty, let ended = job.endedMicroseconds else { return job }
             var job: BackupJob = job
             job.outcome.warnings += warnings
-            if .microseconds((context.now &- ended).magnitude) < RestoreVisibility.limit {
+            if .microseconds((context.now &- ended).magnitude) < RestoreVisibility.confirmationTimeout {
                 (job.state, job.endedMicroseconds) = (.running, nil)
             }
             return job

@@ -12,7 +12,7 @@ extension RestoredSchema {
     static func mergeFunctions(
         of saved: KeyspaceDefinition, into live: inout KeyspaceDefinition, _ conflict: FunctionConflict
     ) throws {
-        let staying: [TableDefinition] = live.sortedTables.filter { saved.tables[$0.name] == nil }
+        let untouchedTables: [TableDefinition] = live.sortedTables.filter { saved.tables[$0.name] == nil }
         for function in saved.sortedFunctions {
             if let existing = live[function: function.signature], existing != function {
                 let problem: String =
@@ -23,7 +23,7 @@ extension RestoredSchema {
                 else { throw BackupError.invalid("\(problem). Drop it, or restore into another keyspace with AS.") }
                 if conflict == .keep { continue }
                 if conflict == .refuse { throw BackupError.invalid("\(problem). Use overwrite = true to replace it.") }
-                for table in staying
+                for table in untouchedTables
                 where table.columns.contains(where: { $0.mask?.userFunction == function.signature }) {
                     throw BackupError.invalid(
                         "\(problem), and masks a column of \(table.name), which is not restored. Drop that mask, or "

@@ -21,8 +21,8 @@ struct RestoredSchema: Sendable, Equatable {
     ///   - live: the keyspace of that name in the cluster.
     mutating func add(_ saved: KeyspaceDefinition, live: KeyspaceDefinition?, makeID: () -> UUID) throws {
         var keyspace: KeyspaceDefinition = saved
-        let staying: [TableDefinition] = live?.sortedTables.filter { saved.tables[$0.name] == nil } ?? []
-        var usedNames: Set<String> = Set(staying.flatMap { $0.indexes.map(\.index.name) })
+        let untouchedTables: [TableDefinition] = live?.sortedTables.filter { saved.tables[$0.name] == nil } ?? []
+        var usedNames: Set<String> = Set(untouchedTables.flatMap { $0.indexes.map(\.index.name) })
         // A renamed index must not take the name of one that comes later.
         let reserved: [String] = saved.tables.filter { $0.key == $0.value.name }.values.flatMap(\.indexes).map(
             \.index.name)

@@ -24,7 +24,7 @@ package struct BackupSchedule {
     /// The delay before a failed backup is retried.
     static let retryMicroseconds: Int64 = 300_000_000
     /// From a second to a century.
-    private static let durations: ClosedRange<Int64> = 1_000_000...36_525 * 86_400_000_000
+    private static let validMicroseconds: ClosedRange<Int64> = 1_000_000...36_525 * 86_400_000_000
 
     package init(name: String, scope: BackupScope, destination: BackupURL, intervalMicroseconds: Int64) {
         self.name = name
@@ -38,7 +38,7 @@ package struct BackupSchedule {
             name.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "_") })
         else { throw .invalid("The name of a schedule consists of 1 to 48 letters, digits and underscores.") }
         let given: [Int64?] = [intervalMicroseconds, retentionMicroseconds, archiveIntervalMicroseconds]
-        guard given.compactMap(\.self).allSatisfy(BackupSchedule.durations.contains) else {
+        guard given.compactMap(\.self).allSatisfy(BackupSchedule.validMicroseconds.contains) else {
             throw .invalid("The options every, retention and archive_interval must be between a second and 100 years.")
         }
     }
@@ -74,11 +74,11 @@ package struct BackupSchedule {
     /// time.
     func expired(among backups: [BackupManifest], now: Int64) -> [BackupManifest] {
         guard let retentionMicroseconds else { return [] }
-        let own: [BackupManifest] = backups.filter(owns).sorted { $0.epoch < $1.epoch }
+        let ownBackups: [BackupManifest] = backups.filter(owns).sorted { $0.epoch < $1.epoch }
         // The older backups may be the only complete ones.
-        if own.last?.unstreamedWarnings.isEmpty == false { return [] }
-        let old: [BackupManifest] = own.filter { $0.endedMicroseconds < now - retentionMicroseconds }
-        return old.dropLast(isContinuous ? 1 : 0).filter { $0.id != own.last?.id }
+        if ownBackups.last?.unstreamedWarnings.isEmpty == false { return [] }
+        let old: [BackupManifest] = ownBackups.filter { $0.endedMicroseconds < now - retentionMicroseconds }
+        return old.dropLast(isContinuous ? 1 : 0).filter { $0.id != ownBackups.last?.id }
     }
 }
 

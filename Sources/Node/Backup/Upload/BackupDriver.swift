@@ -13,13 +13,13 @@ struct BackupDriver {
     private static let strictAttemptCount: Int = 2
 
     func drive() async throws {
-        let began: Int64 = run.context.now
+        let startedMicroseconds: Int64 = run.context.now
         let (job, metadata): (BackupJob, ClusterMetadata) = try await run.change()
         let manifest: BackupManifest
         if job.isCommitting {
             manifest = try BackupManifest(json: job.checkpoint)
         } else {
-            manifest = try await collect(try BackupPlan(run.request.scope, in: metadata, startedMicroseconds: began))
+            manifest = try await collect(try BackupPlan(run.request.scope, in: metadata, startedMicroseconds: startedMicroseconds))
             // Commit the manifest first, so that a former driver that resumes can only write the same one.
             try await run.change { job, _ in (job.checkpoint, job.isCommitting) = (manifest.json, true) }
         }

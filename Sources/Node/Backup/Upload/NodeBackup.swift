@@ -22,7 +22,7 @@ struct NodeBackup {
     private let context: BackupContext
 
     /// Each upload holds one part in memory.
-    private static let uploadCount: Int = 2
+    private static let concurrentUploadCount: Int = 2
 
     init(_ task: NodeTask) {
         self.task = task
@@ -37,22 +37,22 @@ struct NodeBackup {
         task.hold?.release()
         // A cancellation releases the hold early.
         try Task.checkCancellation()
-        let ended: Int64 = context.now
+        let capturedMicroseconds: Int64 = context.now
         let uploader: SSTableUploader = try await SSTableUploader(task, earlier: order.earlier)
         for file in waiting.flatMap(\.files) { uploader.expect(file) }
         var tables: [BackupPart.Table] = []
         var warnings: [String] = []
-        var sent: Int = 0
+        var sentByteCount: Int = 0
         // Pop each table off the list, so that a compaction can delete its SSTables once they are uploaded.
         while let captured = waiting.popLast() {
             let uploads: [SSTableUploader.Upload?] = try await context.map(
-                captured.files, width: NodeBackup.uploadCount
+                captured.files, width: NodeBackup.concurrentUploadCount
             ) {
                 try await uploader.store($0)
             }
             let corrupt: TokenRanges = TokenRanges(zip(captured.files, uploads).filter { $1 == nil }.map(\.0.tokens))
             let complete: TokenRanges = captured.complete.subtracting(corrupt)
-            sent += uploads.reduce(0) { $0 + ($1?.sentByteCount ?? 0) }
+            sentByteCount += uploads.reduce(0) { $0 + ($1?.sentByteCount ?? 0) }
             tables.append(
                 BackupPart.Table(
                     id: captured.table.id, complete: complete, truncation: captured.truncation,
@@ -63,7 +63,7 @@ struct NodeBackup {
                     + "\(captured.table.name) for \(captured.owned.subtracting(complete).summary).")
         }
         let part: BackupPart = BackupPart(
-            node: context.local, startedMicroseconds: startedMicroseconds, capturedMicroseconds: ended, sentByteCount: sent,
+            node: context.local, startedMicroseconds: startedMicroseconds, capturedMicroseconds: capturedMicroseconds, sentByteCount: sentByteCount,
             warnings: warnings, tables: tables)
         let key: String = uploader.layout.part(of: task.job.id, unique: context.newID())
         return try await task.repository.put(key, document: part).json
@@ -79,7 +79,7 @@ struct NodeBackup {
     }
 
     private func capture(_ catalog: BackupCatalog, _ order: BackupOrder) async throws -> [Captured] {
-        let metadata: ClusterMetadata = try unchanged(catalog, order)
+        let metadata: ClusterMetadata = try requireUnchangedMetadata(catalog, order)
         let topology: Topology = Topology(metadata, local: context.local)
         var all: [Captured] = []
         for keyspace in catalog.schema.sortedKeyspaces {
@@ -90,7 +90,7 @@ struct NodeBackup {
                 all.append(try await capture(table, owned, missed: missed))
             }
         }
-        _ = try unchanged(catalog, order)
+        _ = try requireUnchangedMetadata(catalog, order)
         return all
     }
 
@@ -113,7 +113,7 @@ struct NodeBackup {
     }
 
     /// Returns the current metadata. Throws if its placement or table definitions differ from the driver's.
-    private func unchanged(_ catalog: BackupCatalog, _ order: BackupOrder) throws(BackupError) -> ClusterMetadata {
+    private func requireUnchangedMetadata(_ catalog: BackupCatalog, _ order: BackupOrder) throws(BackupError) -> ClusterMetadata {
         let metadata: ClusterMetadata = try context.current()
         guard metadata.placementEpoch == order.placementEpoch else { throw .unavailable("The ring is changing.") }
         for table in catalog.tables where metadata.schema.table(table.keyspace, table.name) != table {

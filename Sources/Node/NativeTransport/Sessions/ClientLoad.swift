@@ -30,25 +30,25 @@ package final class ClientLoad: Sendable {
                 return .refused(
                     setting: "native_transport_max_concurrent_connections", limit: limits.connectionCount)
             }
-            var own: Address = counts.byAddress[address] ?? Address()
-            if limits.connectionCountPerAddress >= 0, own.connectionCount >= limits.connectionCountPerAddress {
+            var entry: Address = counts.byAddress[address] ?? Address()
+            if limits.connectionCountPerAddress >= 0, entry.connectionCount >= limits.connectionCountPerAddress {
                 return .refused(
                     setting: "native_transport_max_concurrent_connections_per_ip",
                     limit: limits.connectionCountPerAddress)
             }
-            own.connectionCount += 1
+            entry.connectionCount += 1
             counts.total += 1
-            counts.byAddress[address] = own
-            return .admitted(SessionLoad(address: own.bytes, node: bytes, limits))
+            counts.byAddress[address] = entry
+            return .admitted(SessionLoad(address: entry.bytes, node: bytes, limits))
         }
     }
 
     func leave(_ address: [UInt8]) {
         counts.withLock { counts in
             counts.total -= 1
-            guard var own = counts.byAddress[address] else { return }
-            own.connectionCount -= 1
-            counts.byAddress[address] = own.connectionCount == 0 ? nil : own
+            guard var entry = counts.byAddress[address] else { return }
+            entry.connectionCount -= 1
+            counts.byAddress[address] = entry.connectionCount == 0 ? nil : entry
         }
     }
 
@@ -99,10 +99,10 @@ final class SessionLoad: @unchecked Sendable {
     var isStillFull: Bool { exceeds(addressLimit / 2, nodeLimit / 2) }
 
     @inline(__always)
-    private func exceeds(_ ofAddress: Int, _ ofNode: Int) -> Bool {
-        let hidden: Int = byteCount &- publishedByteCount
-        return address.count.load(ordering: .relaxed) &+ hidden > ofAddress
-            || node.count.load(ordering: .relaxed) &+ hidden > ofNode
+    private func exceeds(_ addressThreshold: Int, _ nodeThreshold: Int) -> Bool {
+        let unpublishedByteCount: Int = byteCount &- publishedByteCount
+        return address.count.load(ordering: .relaxed) &+ unpublishedByteCount > addressThreshold
+            || node.count.load(ordering: .relaxed) &+ unpublishedByteCount > nodeThreshold
     }
 
     /// Subtracts this connection's bytes from the shared totals when it closes.

@@ -26,19 +26,19 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
     fileprivate var body = ByteWriter(capacity: 512)
     fileprivate var reply = ByteWriter(capacity: 512)
     fileprivate var end: End = .replied
-    private var trip: ForwardedTrip?
+    private var batch: ForwardedBatch?
 
     /// The size of each shard's pool of reusable requests, and the capacity kept in each buffer.
-    fileprivate static let kept: (count: Int, byteCount: Int) = (1_024, 4_096)
+    fileprivate static let poolLimits: (count: Int, byteCount: Int) = (1_024, 4_096)
 
     private var tag: RequestTag { RequestTag(bits: request.tag) }
 
     /// Runs on the shard that owns the partition.
     ///
     /// - Parameter deadline: when a write stops waiting for space; nil until it first has to wait.
-    fileprivate func run(_ trip: ForwardedTrip, until deadline: UInt64? = nil) {
-        self.trip = trip
-        let executor: ShardExecutor = trip.executor
+    fileprivate func run(_ batch: ForwardedBatch, until deadline: UInt64? = nil) {
+        self.batch = batch
+        let executor: ShardExecutor = batch.executor
         guard let statement, let fast = executor.fastStatement(statement) else { return finish(.needsGeneralPath) }
         do {
             let outcome: FastOutcome =
@@ -49,7 +49,7 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
             case .replied: finish(.replied)
             case .pending: break
             case .written(let position): if !executor.replica.wait(for: position, self, tag: 0) { finish(.replied) }
-            case .backpressured: waitForSpace(trip, until: deadline)
+            case .backpressured: waitForSpace(batch, until: deadline)
             case .otherShard, .notFast: finish(.needsGeneralPath)
             }
         } catch {
@@ -57,12 +57,12 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
         }
     }
 
-    private func waitForSpace(_ trip: ForwardedTrip, until known: UInt64?) {
-        let now: UInt64 = trip.executor.host.time.monotonicNanoseconds
-        let deadline: UInt64 = known ?? now &+ trip.admissionTimeoutNanoseconds
+    private func waitForSpace(_ batch: ForwardedBatch, until existingDeadline: UInt64?) {
+        let now: UInt64 = batch.executor.host.time.monotonicNanoseconds
+        let deadline: UInt64 = existingDeadline ?? now &+ batch.admissionTimeoutNanoseconds
         guard now < deadline else { return finish(.failed(StorageFailure.cqlError(StorageError.overloaded))) }
-        trip.executor.store.backpressure.waitForAdmission(byteCount: body.count, until: deadline) { [self] hasTurn in
-            trip.executor.store.attempt(hasTurn: hasTurn) { run(trip, until: deadline) }
+        batch.executor.store.backpressure.waitForAdmission(byteCount: body.count, until: deadline) { [self] hasTurn in
+            batch.executor.store.attempt(hasTurn: hasTurn) { run(batch, until: deadline) }
         }
     }
 
@@ -76,7 +76,7 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
 
     func coordinatedWriteEnded(_: UInt64, _ failure: (any Error)?) {
         guard let failure else { return finish(.replied) }
-        finish(.failed(trip?.executor.clientError(failure) ?? StorageFailure.cqlError(failure)))
+        finish(.failed(batch?.executor.clientError(failure) ?? StorageFailure.cqlError(failure)))
     }
 
     func rowReadEnded(_ read: RowRead, _ end: RowReadOutcome) {
@@ -93,20 +93,20 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
 
     private func finish(_ end: End) {
         self.end = end
-        trip.take()?.add(self)
+        batch.take()?.add(self)
     }
 }
 
 /// The round trip of a batch of one session's requests to a shard.
 ///
 /// `Sendable` is unchecked because, after creation, only that shard accesses it.
-private final class ForwardedTrip: @unchecked Sendable {
+private final class ForwardedBatch: @unchecked Sendable {
     let executor: ShardExecutor
     /// How long a write waits for space. 0 if the client asked for overload errors instead.
     let admissionTimeoutNanoseconds: UInt64
     private let session: Session
     private var done: [ForwardedRequest] = []
-    private var isLeaving = true
+    private var isReturnPending = true
 
     init(_ session: Session, to executor: ShardExecutor) {
         self.session = session
@@ -124,18 +124,18 @@ private final class ForwardedTrip: @unchecked Sendable {
         for request in requests {
             if executor.isTurnOver, request.kind == .read { deferred.append(request) } else { request.run(self) }
         }
-        leave(with: deferred)
+        returnToSession(with: deferred)
     }
 
     func add(_ request: ForwardedRequest) {
         done.append(request)
-        guard !isLeaving else { return }
-        isLeaving = true
-        executor.loop.execute { self.leave() }
+        guard !isReturnPending else { return }
+        isReturnPending = true
+        executor.loop.execute { self.returnToSession() }
     }
 
-    private func leave(with deferred: [ForwardedRequest] = []) {
-        isLeaving = false
+    private func returnToSession(with deferred: [ForwardedRequest] = []) {
+        isReturnPending = false
         guard !done.isEmpty || !deferred.isEmpty else { return }
         session.executor.loop.execute { [session, done, shard = executor.index] in
             if !deferred.isEmpty { session.requeue(deferred, for: shard) }
@@ -163,8 +163,8 @@ extension Session {
     func sendOutgoing() {
         for shard in outgoing.beginSending() {
             guard let requests = outgoing.dequeue(for: shard) else { continue }
-            let trip = ForwardedTrip(self, to: executor.group.executors[shard])
-            if shard == executor.index { trip.run(requests) } else { trip.executor.loop.execute { trip.run(requests) } }
+            let batch = ForwardedBatch(self, to: executor.group.executors[shard])
+            if shard == executor.index { batch.run(requests) } else { batch.executor.loop.execute { batch.run(requests) } }
         }
     }
 
@@ -179,9 +179,9 @@ extension Session {
             inFlight.end(byteCount: forwarded.body.count)
             if !isClosed { answer(forwarded) }
             forwarded.statement = nil
-            forwarded.body.removeAll(keepingAtMost: ForwardedRequest.kept.byteCount)
-            forwarded.reply.removeAll(keepingAtMost: ForwardedRequest.kept.byteCount)
-            if sessions.spareRequests.count < ForwardedRequest.kept.count { sessions.spareRequests.append(forwarded) }
+            forwarded.body.removeAll(keepingAtMost: ForwardedRequest.poolLimits.byteCount)
+            forwarded.reply.removeAll(keepingAtMost: ForwardedRequest.poolLimits.byteCount)
+            if sessions.spareRequests.count < ForwardedRequest.poolLimits.count { sessions.spareRequests.append(forwarded) }
         }
         scheduleFlush()
     }
@@ -195,7 +195,7 @@ extension Session {
             frames.end(in: &output)
             recordResponse(forwarded.kind, tag)
         case .failed(let failure) where refuse(tag, failure, forwarded.kind): break
-        case .failed, .needsGeneralPath: runCold(tag, forwarded.body.unsafeBytes)
+        case .failed, .needsGeneralPath: runOnGeneralPath(tag, forwarded.body.unsafeBytes)
         }
     }
 }

@@ -43,10 +43,10 @@ struct RequestRun {
 
     private var executor: ShardExecutor { session.executor }
 
-    func answer(_ running: RunningRequest, beginningBy latest: Deadline) async -> Session.Answer {
+    func answer(_ running: RunningRequest, beginningBy deadline: Deadline) async -> Session.Answer {
         var reply: Reply = Reply(body: .void)
         let client: Client = Client(session: session, address: running.client)
-        let failure: CQLError? = await session.statements.run(running, for: client, beginningBy: latest) { run in
+        let failure: CQLError? = await session.statements.run(running, for: client, beginningBy: deadline) { run in
             let (body, payload) = try messageBody()
             let isTraceRequested: Bool = header.flags.contains(.tracing)
             let trace: RequestTrace? = run.beginTrace(isStored: isTraceRequested || isSampled, payload: payload)
@@ -109,11 +109,11 @@ struct RequestRun {
         let result: QueryResult = try await run.execute(
             statement, try options(request.parameters, body), values: try values(request.parameters, body, statement))
         // A conditional write's result columns vary, so they are always sent and the client must not cache them.
-        let keepsColumns: Bool = version.hasResultMetadataID && !statement.isModification
+        let clientCachesMetadata: Bool = version.hasResultMetadataID && !statement.isModification
         let isSkipped: Bool = request.parameters.skipsMetadata
-        let isOther: Bool = !statement.isResult(body.span.bytes.bytes(of: request.resultMetadataID))
+        let hasStaleMetadataID: Bool = !statement.isResult(body.span.bytes.bytes(of: request.resultMetadataID))
         return reply(
-            result, isSkipped: isSkipped, isChanged: keepsColumns && (isOther || isSkipped && result.hasOwnMetadata))
+            result, isSkipped: isSkipped, isChanged: clientCachesMetadata && (hasStaleMetadataID || isSkipped && result.hasOwnMetadata))
     }
 
     private func prepared(_ body: [UInt8], _ idField: WireValue) throws -> PreparedStatement {
@@ -137,8 +137,8 @@ struct RequestRun {
             case .unlogged: .unlogged
             case .counter: .counter
             }
-        if let simple = body.withUnsafeBytes({ executor.simpleBatch(request, $0, version, batch.context) }) {
-            return reply(try await run.execute(batch, kind, encoded: simple), isSkipped: false, isChanged: false)
+        if let simpleBatch = body.withUnsafeBytes({ executor.simpleBatch(request, $0, version, batch.context) }) {
+            return reply(try await run.execute(batch, kind, encoded: simpleBatch), isSkipped: false, isChanged: false)
         }
         // The schema may change at a yield. With two versions of a table, one partition would be written as two.
         let preparer: StatementPreparer = executor.preparer(keyspace: batch.context.keyspace)

@@ -21,7 +21,7 @@ extension Session {
     /// Flushes after the loop's pending work, so that responses are coalesced. A large buffer is flushed immediately.
     func scheduleFlush() {
         guard !isReading else { return }
-        if output.count > SessionLimits.gatheredByteCount { flush() }
+        if output.count > SessionLimits.coalescedByteCount { flush() }
         guard flushState == .idle, connection != nil else { return }
         flushState = .scheduled
         executor.loop.execute { [self] in
@@ -123,10 +123,10 @@ extension Session {
     private func waitForIdleness(_ duration: Duration) {
         timers.idle = connection?.loop.schedule(after: duration) { [self] in
             guard !isClosed else { return }
-            let silent: Duration = timers.idleDuration(at: executor.host.time.monotonicNanoseconds)
+            let idleTime: Duration = timers.idleDuration(at: executor.host.time.monotonicNanoseconds)
             // A client awaiting a response is not idle, however long it waits, unless it has stopped reading responses.
             if inFlight.count > 0, !outgoing.hasRequests { return waitForIdleness(limits.idleTimeout) }
-            if silent < limits.idleTimeout { return waitForIdleness(limits.idleTimeout - silent) }
+            if idleTime < limits.idleTimeout { return waitForIdleness(limits.idleTimeout - idleTime) }
             sessions.log.debug("Closing an idle connection")
             close()
         }

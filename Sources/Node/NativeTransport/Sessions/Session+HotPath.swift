@@ -24,7 +24,7 @@ extension Session: DurabilityWaiter, FastObserver {
     func run(_ header: FrameHeader, _ body: UnsafeRawBufferPointer) throws {
         let isSampled: Bool = executor.traceThreshold != 0 && executor.shouldSampleTrace()
         #if PLANTS
-        if TestSwitches.skipsHotPath { return runCold(header, [UInt8](body), isSampled: isSampled) }
+        if TestSwitches.skipsHotPath { return runOnGeneralPath(header, [UInt8](body), isSampled: isSampled) }
         #endif
         if header.flags.isEmpty, !isSampled, !sessions.auditsRequests,
             header.opcode == .execute ? try execute(header.stream, body) : query(header.stream, body)
@@ -32,13 +32,13 @@ extension Session: DurabilityWaiter, FastObserver {
             return
         }
         if !isSampled, !sessions.auditsRequests, try runWithPayload(header, body) { return }
-        runCold(header, [UInt8](body), isSampled: isSampled)
+        runOnGeneralPath(header, [UInt8](body), isSampled: isSampled)
     }
 
     /// Returns false if the request must take the general path.
     @inline(never)
-    private func runWithPayload(_ header: FrameHeader, _ whole: UnsafeRawBufferPointer) throws -> Bool {
-        guard let body = keepPayload(header, whole) else { return false }
+    private func runWithPayload(_ header: FrameHeader, _ fullBody: UnsafeRawBufferPointer) throws -> Bool {
+        guard let body = keepPayload(header, fullBody) else { return false }
         var isHandled = false
         defer { if !isHandled { payloads.remove(for: header.stream) } }
         isHandled = header.opcode == .execute ? try execute(header.stream, body) : query(header.stream, body)
@@ -104,7 +104,7 @@ extension Session: DurabilityWaiter, FastObserver {
         do throws(CQLError) {
             guard try executor.admit(statement, request, loginState.login) else { return false }
         } catch { return refuse(tag, error, statement.isRead ? .read : .write) }
-        if !perform(statement, request) { runCold(tag, request.body) }
+        if !perform(statement, request) { runOnGeneralPath(tag, request.body) }
         return true
     }
 
@@ -163,14 +163,14 @@ extension Session: DurabilityWaiter, FastObserver {
     }
 
     /// Moves a request from the hot path to the general path.
-    func runCold(_ tag: RequestTag, _ body: UnsafeRawBufferPointer) {
+    func runOnGeneralPath(_ tag: RequestTag, _ body: UnsafeRawBufferPointer) {
         let opcode: Opcode = tag.isText ? .query : .execute
         let payload: [UInt8]? = payloads.isEmpty ? nil : payloads.remove(for: tag.stream)
-        let whole: [UInt8] = (payload ?? []) + body
-        runCold(
+        let fullBody: [UInt8] = (payload ?? []) + body
+        runOnGeneralPath(
             FrameHeader(
                 version: version, flags: payload == nil ? [] : .customPayload, stream: tag.stream, opcode: opcode,
-                bodyByteCount: whole.count), whole, isCharged: true)
+                bodyByteCount: fullBody.count), fullBody, isCharged: true)
     }
 
     private func replyVoid(_ stream: Int16) {
@@ -231,7 +231,7 @@ extension Session: DurabilityWaiter, FastObserver {
             frames.end(in: &output)
             recordResponse(.read, tag)
         case .unsettled:
-            return runCold(tag, read.request.unsafeBytes)
+            return runOnGeneralPath(tag, read.request.unsafeBytes)
         case .timedOut(let received, let required, let hasData):
             answer(
                 .readTimeout(tag.consistency, received: received, required: required, isDataPresent: hasData),

@@ -16,14 +16,14 @@ extension Session {
     private static let passwordClass = "org.apache.cassandra.auth.PasswordAuthenticator"
 
     /// The server's response to STARTUP.
-    enum Opening {
+    enum StartupResponse {
         case ready
         case asksForPassword
         case refused(CQLError)
     }
 
     /// Chooses the authentication method. A client whose certificate identifies a role is logged in immediately.
-    func open(_ startup: StartupRequest) -> Opening {
+    func open(_ startup: StartupRequest) -> StartupResponse {
         guard let authenticator = sessions.authenticator, !authenticator.options.methods.isEmpty, let connection else {
             return .ready
         }
@@ -35,7 +35,7 @@ extension Session {
             let role: String = try authenticator.authenticate(certificate, from: connection.remoteAddress)
             statements.audit?.noteLogin(role: role, address: connection.remoteAddress, succeeded: true)
             return enter(as: role, with: certificate.map(LoginState.Credential.certificate) ?? .password)
-                .map(Opening.refused) ?? .ready
+                .map(StartupResponse.refused) ?? .ready
         } catch {
             statements.audit?.noteLogin(
                 role: certificate?.uris.first ?? certificate?.commonName ?? "unknown",

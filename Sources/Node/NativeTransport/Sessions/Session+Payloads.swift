@@ -14,11 +14,11 @@ extension Session {
 
     /// Stores a request's payload and returns the body after it. Stores nothing and returns nil for the general path.
     @inline(never)
-    func keepPayload(_ header: FrameHeader, _ whole: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
+    func keepPayload(_ header: FrameHeader, _ fullBody: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
         guard header.flags == .customPayload, payloads[header.stream] == nil,
-            let body = try? Envelope(header: header, body: whole).requestBody()
+            let body = try? Envelope(header: header, body: fullBody).requestBody()
         else { return nil }
-        let payload = UnsafeRawBufferPointer(rebasing: whole.dropLast(body.count))
+        let payload = UnsafeRawBufferPointer(rebasing: fullBody.dropLast(body.count))
         guard payload.count <= Session.hotPayloadByteCount, (try? isEchoOnly(payload.bytes)) == true else {
             return nil
         }

@@ -80,14 +80,14 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         isReading = true
         clockNanoseconds = time.monotonicNanoseconds
         executor.beginTurn()
-        var (used, expected): (Int, Int) = (0, 0)
+        var (used, prefetchedOffset): (Int, Int) = (0, 0)
         while !isClosed, !flow.isPaused, used < bytes.count || !splitter.isAtRest {
             if executor.isTurnOver {
                 yield()
                 break
             }
             if let envelope = splitter.nextUsual(bytes, &used) {
-                if used >= expected, used < bytes.count { expected = prefetchRequests(behind: used, in: bytes) }
+                if used >= prefetchedOffset, used < bytes.count { prefetchedOffset = prefetchRequests(behind: used, in: bytes) }
                 handle(envelope)
             } else if !handleNextInput(bytes, &used) {
                 break
@@ -248,7 +248,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
             try checkPassword(header, unsafe RawSpan(_unsafeBytes: try envelope.requestBody()))
         default:
             let isSampled: Bool = executor.traceThreshold != 0 && executor.shouldSampleTrace()
-            runCold(header, [UInt8](envelope.body), isSampled: isSampled)
+            runOnGeneralPath(header, [UInt8](envelope.body), isSampled: isSampled)
         }
     }
 
@@ -260,8 +260,8 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         let compression: Compression = try request.validated(version: header.version)
         loginState.start(request)
         inFlight.throwsOnOverload = request.throwsOnOverload
-        let opening: Opening = open(request)
-        switch opening {
+        let startupResponse: StartupResponse = open(request)
+        switch startupResponse {
         case .ready:
             becomeReady()
             reply(.ready, header.stream) { _ in }
@@ -270,7 +270,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         }
         sessions.note(self)
         flush()
-        if case .refused = opening { return close() }
+        if case .refused = startupResponse { return close() }
         splitter.startFraming(version: version, compression: compression)
         frames.startFraming(version: version, compression: compression)
     }
@@ -281,13 +281,13 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     /// Runs a request as a task on the general path. Its bytes count as in flight until the response.
     ///
     /// - Parameter isSampled: whether the request was sampled for tracing.
-    func runCold(_ header: FrameHeader, _ body: [UInt8], isSampled: Bool = false, isCharged: Bool = false) {
+    func runOnGeneralPath(_ header: FrameHeader, _ body: [UInt8], isSampled: Bool = false, isCharged: Bool = false) {
         if inFlight.mustShed {
             executor.requests.shedCount &+= 1
             return fail(header.stream, Session.overloaded)
         }
         inFlight.begin(byteCount: body.count)
-        let latest = Deadline(limits.queueTimeout, executor.host.time)
+        let deadline = Deadline(limits.queueTimeout, executor.host.time)
         let kind: RunningRequest.Kind =
             switch header.opcode {
             case .prepare: .prepare
@@ -301,7 +301,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         executor.host.background.run("request", on: executor.loop) { [self] in
             inFlight.taskStarted()
             let answer: Answer = await RequestRun(self, header, body, isSampled: isSampled).answer(
-                request, beginningBy: latest)
+                request, beginningBy: deadline)
             inFlight.end(byteCount: body.count)
             // A cancelled request already has its response. Flush anyway, to resume a session that was waiting for the
             // request to finish.

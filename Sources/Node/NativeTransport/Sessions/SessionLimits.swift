@@ -27,7 +27,7 @@ package struct SessionLimits: Sendable {
     static let outputByteCount = 1 << 20
     static let keptOutputByteCount = 256 << 10
     /// Asynchronous responses are coalesced up to this size. More would exceed the retained buffer and the CPU caches.
-    static let gatheredByteCount = 96 << 10
+    static let coalescedByteCount = 96 << 10
     /// The polling interval of a connection that waits for others to free capacity.
     static let retryInterval: Duration = .milliseconds(5)
     /// The number of stream IDs in the protocol.

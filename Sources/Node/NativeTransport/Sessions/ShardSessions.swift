@@ -9,7 +9,7 @@ import Synchronization
 
 /// The sessions of one shard. Confined to its loop; only `descriptions` may be read from elsewhere.
 package final class ShardSessions: ClientSessions, @unchecked Sendable {
-    private let described = Mutex<[UInt64: (client: ClientDescription, requests: RequestCount)]>([:])
+    private let clientDescriptions = Mutex<[UInt64: (client: ClientDescription, requests: RequestCount)]>([:])
     private let load: ClientLoad
     private let limits: SessionLimits
     private let time: any TimeSource
@@ -22,13 +22,13 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
     let authenticator: Authenticator?
     var spareRequests: [ForwardedRequest] = []
     private var addresses: [UInt64: SocketAddress] = [:]
-    private var next: UInt64 = 1
+    private var nextIdentifier: UInt64 = 1
     /// The number of requests of closed sessions.
-    private var formerRequestCount: Int64 = 0
+    private var closedSessionRequestCount: Int64 = 0
     /// When each protocol version was last seen from each address, in milliseconds since the Unix epoch.
     private var history: [ClientHistory.Origin: Int64] = [:]
     private static let historyLimit = 1_000
-    private var refusals = LogLimiter()
+    private var refusalLogLimiter = LogLimiter()
 
     private let shard: (index: Int, count: Int)
 
@@ -48,7 +48,7 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
     func admit(_ session: Session, _ address: SocketAddress) -> SessionLoad? {
         switch load.enter(address.host, limits) {
         case .refused(let setting, let limit):
-            if let suppressed = refusals.admits(time.monotonicNanoseconds) {
+            if let suppressed = refusalLogLimiter.admits(time.monotonicNanoseconds) {
                 log.warning(
                     "Refused a connection: the connection limit is reached",
                     metadata: [
@@ -57,13 +57,13 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
                     ])
             }
             return nil
-        case .admitted(let own):
-            session.identifier = next
-            next += 1
+        case .admitted(let sessionLoad):
+            session.identifier = nextIdentifier
+            nextIdentifier += 1
             sessions[session.identifier] = session
             addresses[session.identifier] = address
             note(session)
-            return own
+            return sessionLoad
         }
     }
 
@@ -72,12 +72,12 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
         guard let address = addresses[session.identifier] else { return }
         let description = session.description(address)
         noteHistory(session, address)
-        described.withLock { $0[session.identifier] = (description, session.requests) }
+        clientDescriptions.withLock { $0[session.identifier] = (description, session.requests) }
     }
 
     func remove(_ session: Session) {
-        described.withLock { $0[session.identifier] = nil }
-        if sessions[session.identifier] != nil { formerRequestCount += session.requestCount }
+        clientDescriptions.withLock { $0[session.identifier] = nil }
+        if sessions[session.identifier] != nil { closedSessionRequestCount += session.requestCount }
         guard sessions.removeValue(forKey: session.identifier) != nil,
             let address = addresses.removeValue(forKey: session.identifier)
         else { return }
@@ -133,7 +133,7 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
 
     package var counts: ClientHistory {
         var counts = ClientHistory()
-        counts.requestCount = formerRequestCount
+        counts.requestCount = closedSessionRequestCount
         counts.lastSeen = history
         for session in sessions.values {
             counts.requestCount += session.requestCount
@@ -152,7 +152,7 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
     }
 
     package var descriptions: [ClientDescription] {
-        described.withLock { found in found.keys.sorted().compactMap { found[$0] } }.map { known in
+        clientDescriptions.withLock { found in found.keys.sorted().compactMap { found[$0] } }.map { known in
             var client: ClientDescription = known.client
             client.requestCount = known.requests.value
             return client

@@ -23,7 +23,7 @@ struct InitialSuperuser {
     let log: Logger
 
     /// The role to reset to a superuser, whatever its current state; nil if none is configured.
-    private var reset: String? {
+    private var roleToReset: String? {
         let name: String = configuration[.resetSuperuser]
         return name.isEmpty ? nil : name
     }
@@ -50,7 +50,7 @@ struct InitialSuperuser {
     /// - Throws: if the configuration is invalid.
     private func attempt(isFirst: Bool) async throws -> Bool {
         guard let current = metadata.current else { return false }
-        if reset == nil, !current.access.roles.isEmpty { return true }
+        if roleToReset == nil, !current.access.roles.isEmpty { return true }
         try checkIdentity()
         guard current.formats >= .roles else {
             if isFirst {
@@ -80,7 +80,7 @@ struct InitialSuperuser {
 
     /// If clients authenticate only by certificate, a superuser without a bound identity could never log in.
     private func checkIdentity() throws(ConfigurationError) {
-        guard reset == nil, configuration[.initialIdentity].isEmpty,
+        guard roleToReset == nil, configuration[.initialIdentity].isEmpty,
             try configuration.access().methods == [.certificate]
         else { return }
         throw ConfigurationError(
@@ -96,10 +96,10 @@ struct InitialSuperuser {
             throw ConfigurationError(
                 "The configured password of the initial superuser is invalid: \(error.message).")
         }
-        let (reset, identity) = (self.reset, configuration[.initialIdentity])
-        let decided: ClusterMetadata = try await metadata.change(timeout: .seconds(10)) { before in
-            if reset == nil, !before.access.roles.isEmpty { return nil }
-            let name: String = reset ?? InitialSuperuser.name
+        let (roleToReset, identity) = (self.roleToReset, configuration[.initialIdentity])
+        let committed: ClusterMetadata = try await metadata.change(timeout: .seconds(10)) { before in
+            if roleToReset == nil, !before.access.roles.isEmpty { return nil }
+            let name: String = roleToReset ?? InitialSuperuser.name
             var role: Role = before.access.roles[name] ?? Role(name: name)
             if role.creationEpoch == 0 { role.creationEpoch = before.epoch &+ 1 }
             role.isSuperuser = true
@@ -112,18 +112,18 @@ struct InitialSuperuser {
             if !identity.isEmpty { after.access.bind(identity, to: name) }
             return after
         }
-        guard let known = decided.access.roles[reset ?? InitialSuperuser.name]?.passwordHash,
+        guard let storedHash = committed.access.roles[roleToReset ?? InitialSuperuser.name]?.passwordHash,
             let hashing = host.passwords
         else {
             return false
         }
         // An earlier attempt with an unknown outcome may have stored a different hash of the same password.
-        return await PasswordHash.matches(bytes, known, by: hashing)
+        return await PasswordHash.matches(bytes, storedHash, by: hashing)
     }
 
     private func logCreation(_ path: String?) {
-        let name: String = reset ?? InitialSuperuser.name
-        if reset != nil {
+        let name: String = roleToReset ?? InitialSuperuser.name
+        if roleToReset != nil {
             log.warning(
                 "The superuser was reset; remove the setting reset_superuser",
                 metadata: ["role": "\(name)", "password.file": "\(path ?? "as configured")"])
@@ -153,8 +153,8 @@ struct InitialSuperuser {
     private func generatedPassword(in path: String) async throws -> String {
         if try await host.disk.kind(of: path) != nil {
             let bytes: [UInt8] = try await SettingFile(InitialSuperuser.fileName, path).read(host)
-            let kept = String(decoding: bytes.prefix { $0 != UInt8(ascii: "\n") }, as: UTF8.self)
-            if reset == nil, GeneratedPassword.isWellFormed(kept) { return kept }
+            let existing = String(decoding: bytes.prefix { $0 != UInt8(ascii: "\n") }, as: UTF8.self)
+            if roleToReset == nil, GeneratedPassword.isWellFormed(existing) { return existing }
         }
         let password: String = GeneratedPassword.make(host.entropy)
         try await write(password, to: path)

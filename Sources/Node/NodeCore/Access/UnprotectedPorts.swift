@@ -18,10 +18,10 @@ package struct UnprotectedPorts {
 
     init(_ configuration: NodeConfiguration, clients: SocketAddress, nodes: SocketAddress?) {
         let isEncrypted: Bool = configuration[.clientEncryptionEnabled] && !configuration[.clientEncryptionOptional]
-        let wantsCertificates: Bool = isEncrypted && configuration[.clientEncryptionRequireClientAuth] == "true"
+        let requiresCertificates: Bool = isEncrypted && configuration[.clientEncryptionRequireClientAuth] == "true"
         let methods: [AccessOptions.Method] = (try? configuration.access().methods) ?? []
         if !clients.isLoopback {
-            if methods.isEmpty, !wantsCertificates {
+            if methods.isEmpty, !requiresCertificates {
                 reasons[.clients] =
                     "Anyone who can reach \(clients) can read and change all data: authenticator is AllowAllAuthenticator."
             } else if methods.contains(.password), !isEncrypted {
@@ -29,11 +29,11 @@ package struct UnprotectedPorts {
                     "Passwords sent to \(clients) can be intercepted: client_encryption_options does not require TLS."
             }
         }
-        let isClosed: Bool =
+        let isInternodeProtected: Bool =
             configuration[.internodeEncryption] == "all"
             && !configuration[.serverEncryptionOptional]
             && configuration[.serverEncryptionRequireClientAuth] == "true"
-        if let nodes, !nodes.isLoopback, !isClosed {
+        if let nodes, !nodes.isLoopback, !isInternodeProtected {
             reasons[.nodes] =
                 "Anyone who can reach \(nodes) can impersonate a node: server_encryption_options does not require certificates."
         }

@@ -35,11 +35,11 @@ package final class AuditSwitch: Sendable {
         let options = try AuditOptions(configuration)
         guard options.isEnabled else {
             if audit != nil { log.notice("Audit logging is disabled") }
-            return await put(nil)
+            return await install(nil)
         }
         if options == audit?.options { return }
         do throws(DiskError) {
-            await put(try await AuditLog(options, node: node, on: host, logs))
+            await install(try await AuditLog(options, node: node, on: host, logs))
         } catch {
             throw ConfigurationError(
                 "Cannot use the audit log directory: \(error). Choose another with audit_logging_options.audit_logs_dir."
@@ -55,11 +55,11 @@ package final class AuditSwitch: Sendable {
 
     /// Writes the queued entries and disables auditing.
     package func close() async {
-        await put(nil)
+        await install(nil)
     }
 
-    private func put(_ next: AuditLog?) async {
-        let last: AuditLog? = current.withLock { exchange(&$0, with: next) }
+    private func install(_ next: AuditLog?) async {
+        let previous: AuditLog? = current.withLock { exchange(&$0, with: next) }
         // Each shard reads the current value when it runs, so the later of two concurrent changes wins on all shards.
         for (loop, (service, shard)) in zip(host.loops, zip(statements, sessions)) {
             await loop.value { [self] in
@@ -67,6 +67,6 @@ package final class AuditSwitch: Sendable {
                 shard.follow(service)
             }
         }
-        await last?.close()
+        await previous?.close()
     }
 }

@@ -22,22 +22,22 @@ struct CertificateWatch: Sendable {
         return host.background.run("look at certificates", on: host.loops[0]) {
             var logPolicy = CertificateLogPolicy()
             while true {
-                for end in certificates.expiries {
-                    report(logPolicy.checkExpiry(end, at: host.time.wallMicroseconds / 1_000_000), of: end)
+                for expiry in certificates.expiries {
+                    report(logPolicy.checkExpiry(expiry, at: host.time.wallMicroseconds / 1_000_000), of: expiry)
                 }
                 do throws(CancellationError) {
                     try await host.time.sleep(for: CertificateWatch.interval)
                 } catch { return }
-                for (end, change) in await certificates.reloadChanged() {
-                    report(logPolicy.changed(change, of: end.port), of: end)
+                for (expiry, change) in await certificates.reloadChanged() {
+                    report(logPolicy.changed(change, of: expiry.port), of: expiry)
                 }
             }
         }
     }
 
-    private func report(_ message: CertificateLogPolicy.Message?, of end: NodeCertificates.CertificateExpiry) {
+    private func report(_ message: CertificateLogPolicy.Message?, of expiry: NodeCertificates.CertificateExpiry) {
         var metadata: Logger.Metadata = [
-            "port": "\(end.port)", "setting": "\(end.setting)", "end.date": "\(CivilDate.text(ofSeconds: end.seconds))",
+            "port": "\(expiry.port)", "setting": "\(expiry.setting)", "end.date": "\(CivilDate.text(ofSeconds: expiry.seconds))",
         ]
         switch message {
         case nil: break
@@ -71,7 +71,7 @@ struct CertificateLogPolicy {
     /// The number of consecutive failed reloads for each port.
     private var failures: [SecuredPort: Int] = [:]
     /// The expiry time in each port's last warning, and when it was logged.
-    private var warnings: [SecuredPort: (end: Int64, at: Int64)] = [:]
+    private var warnings: [SecuredPort: (expiry: Int64, at: Int64)] = [:]
 
     /// Files are replaced one by one and may briefly mismatch, so only a persistent failure is reported, and only once.
     mutating func changed(_ change: NodeCertificates.Change, of port: SecuredPort) -> Message? {
@@ -85,13 +85,13 @@ struct CertificateLogPolicy {
     }
 
     /// - Parameter now: seconds since the Unix epoch.
-    mutating func checkExpiry(_ end: NodeCertificates.CertificateExpiry, at now: Int64) -> Message? {
-        guard end.seconds - now < CertificateLogPolicy.warningSeconds else { return nil }
-        if let last = warnings[end.port], last.end == end.seconds, now - last.at < CertificateLogPolicy.warningInterval
+    mutating func checkExpiry(_ expiry: NodeCertificates.CertificateExpiry, at now: Int64) -> Message? {
+        guard expiry.seconds - now < CertificateLogPolicy.warningSeconds else { return nil }
+        if let last = warnings[expiry.port], last.expiry == expiry.seconds, now - last.at < CertificateLogPolicy.warningInterval
         {
             return nil
         }
-        warnings[end.port] = (end.seconds, now)
-        return end.seconds < now ? .expired : .expiresSoon
+        warnings[expiry.port] = (expiry.seconds, now)
+        return expiry.seconds < now ? .expired : .expiresSoon
     }
 }

@@ -7,7 +7,7 @@ import Synchronization
 /// client certificates that have passed verification.
 final class ClientCertificateRules: Sendable {
     /// The maximum validity period, and how long before expiry to warn, in seconds. 0 disables either check.
-    private let longestSeconds: Int64
+    private let maximumValiditySeconds: Int64
     private let warningSeconds: Int64
     private let time: any TimeSource
     private let log: Logger
@@ -23,7 +23,7 @@ final class ClientCertificateRules: Sendable {
     private static let nameLimit = 100
 
     init(_ configuration: NodeConfiguration, _ time: any TimeSource, _ log: Logger) {
-        self.longestSeconds = configuration[.clientEncryptionMaxCertificateValidityPeriod].components.seconds
+        self.maximumValiditySeconds = configuration[.clientEncryptionMaxCertificateValidityPeriod].components.seconds
         self.warningSeconds = configuration[.clientEncryptionCertificateValidityWarnThreshold].components.seconds
         self.time = time
         self.log = log
@@ -31,14 +31,14 @@ final class ClientCertificateRules: Sendable {
 
     /// Returns why a client with this certificate is rejected, or nil if it is accepted.
     func objection(to certificate: PeerCertificate, from address: SocketAddress) -> SecurityFault? {
-        let wholeSeconds: Int64 = certificate.endSeconds - certificate.beginSeconds
-        if longestSeconds > 0, wholeSeconds > longestSeconds {
+        let validitySeconds: Int64 = certificate.endSeconds - certificate.beginSeconds
+        if maximumValiditySeconds > 0, validitySeconds > maximumValiditySeconds {
             warn("Rejected a client: the validity period of its certificate is too long", certificate, address)
             return .refusedPeer("its validity period exceeds max_certificate_validity_period")
         }
         // Do not warn about certificates whose whole lifetime is below the threshold: they are renewed automatically.
-        let leftSeconds: Int64 = certificate.endSeconds - time.wallMicroseconds / 1_000_000
-        if leftSeconds < warningSeconds, wholeSeconds > warningSeconds {
+        let remainingSeconds: Int64 = certificate.endSeconds - time.wallMicroseconds / 1_000_000
+        if remainingSeconds < warningSeconds, validitySeconds > warningSeconds {
             warn("A client certificate expires soon", certificate, address)
         }
         return nil

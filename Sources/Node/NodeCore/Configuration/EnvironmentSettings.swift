@@ -23,14 +23,14 @@ package struct EnvironmentSettings: Sendable {
     /// - Returns: notices about variables that seem intended for the node but have no effect.
     /// - Throws: an error with one message per invalid value.
     package func load(into configuration: inout NodeConfiguration) throws(ConfigurationError) -> [String] {
-        var faults: [String] = []
+        var errors: [String] = []
         var notices: [String] = []
         if let (_, value) = variables.first(where: { $0.name == EnvironmentSettings.switchName }) {
             switch SettingText.boolean(value) {
-            case true?: loadCassandraNames(into: &configuration, &faults, &notices)
+            case true?: loadCassandraNames(into: &configuration, &errors, &notices)
             case false?: break
             case nil:
-                faults.append(
+                errors.append(
                     "The environment variable \(EnvironmentSettings.switchName) must be true or false, not \(value).")
             }
         }
@@ -38,7 +38,7 @@ package struct EnvironmentSettings: Sendable {
             uniqueKeysWithValues: Settings.all.map { (EnvironmentSettings.variable(of: $0.name), $0.name) })
         for (name, value) in variables where name.hasPrefix(EnvironmentSettings.prefix) {
             if let setting = settings[name] {
-                EnvironmentSettings.set(setting, value, from: name, into: &configuration, &faults)
+                EnvironmentSettings.set(setting, value, from: name, into: &configuration, &errors)
             } else if let nearest = EditDistance.nearest(to: name, among: settings.keys.sorted()),
                 EditDistance.between(name, nearest) <= 2
             {
@@ -47,7 +47,7 @@ package struct EnvironmentSettings: Sendable {
                 notices.append("The environment variable \(name) matches no setting and has no effect.")
             }
         }
-        if !faults.isEmpty { throw ConfigurationError(faults.joined(separator: "\n")) }
+        if !errors.isEmpty { throw ConfigurationError(errors.joined(separator: "\n")) }
         return notices
     }
 
@@ -66,11 +66,11 @@ package struct EnvironmentSettings: Sendable {
 
     private static func set(
         _ setting: String, _ value: String, from variable: String, into configuration: inout NodeConfiguration,
-        _ faults: inout [String]
+        _ errors: inout [String]
     ) {
         do throws(ConfigurationError) {
             try configuration.set(setting, value)
-        } catch { faults.append("The environment variable \(variable): \(error)") }
+        } catch { errors.append("The environment variable \(variable): \(error)") }
     }
 
     // MARK: The official Cassandra image
@@ -85,7 +85,7 @@ package struct EnvironmentSettings: Sendable {
         ("CASSANDRA_BROADCAST_RPC_ADDRESS", ["broadcast_rpc_address"]),
     ]
 
-    private static let withoutEffect: [(name: String, reason: String)] = [
+    private static let ignoredVariables: [(name: String, reason: String)] = [
         ("CASSANDRA_ENDPOINT_SNITCH", "there is no snitch; set CASSANDRA_DC and CASSANDRA_RACK"),
         ("CASSANDRA_START_RPC", "clients always connect with the native protocol"),
         (
@@ -97,19 +97,19 @@ package struct EnvironmentSettings: Sendable {
     ]
 
     private func loadCassandraNames(
-        into configuration: inout NodeConfiguration, _ faults: inout [String], _ notices: inout [String]
+        into configuration: inout NodeConfiguration, _ errors: inout [String], _ notices: inout [String]
     ) {
         for (name, settings) in EnvironmentSettings.cassandraNames {
             guard let value = value(of: name) else { continue }
             for setting in settings {
-                EnvironmentSettings.set(setting, value, from: name, into: &configuration, &faults)
+                EnvironmentSettings.set(setting, value, from: name, into: &configuration, &errors)
             }
         }
-        for (name, reason) in EnvironmentSettings.withoutEffect where variables.contains(where: { $0.name == name }) {
+        for (name, reason) in EnvironmentSettings.ignoredVariables where variables.contains(where: { $0.name == name }) {
             notices.append("The environment variable \(name) has no effect: \(reason).")
         }
         let known: [String] =
-            EnvironmentSettings.cassandraNames.map(\.name) + EnvironmentSettings.withoutEffect.map(\.name)
+            EnvironmentSettings.cassandraNames.map(\.name) + EnvironmentSettings.ignoredVariables.map(\.name)
         for (name, _) in variables
         where name.hasPrefix("CASSANDRA_") && !known.contains(name) && !EnvironmentSettings.isForeignVariable(name) {
             notices.append("The environment variable \(name) has no effect.")
@@ -124,7 +124,7 @@ package struct EnvironmentSettings: Sendable {
             value(of: "CASSANDRA_ENDPOINT_SNITCH")?.hasSuffix("SimpleSnitch") ?? true
         {
             EnvironmentSettings.set(
-                "data_center_alias", "datacenter1", from: "CASSANDRA_DC", into: &configuration, &faults)
+                "data_center_alias", "datacenter1", from: "CASSANDRA_DC", into: &configuration, &errors)
             notices.append(
                 "CASSANDRA_DC takes effect without a snitch, unlike in Cassandra's image. Keyspaces may use datacenter1 as "
                     + "an alias of \(name); drivers must use \(name) as their local datacenter.")

@@ -103,8 +103,8 @@ package struct NodeConfiguration: Sendable {
         options.hashByteCountPerSecond = self[.repairThroughput]
         options.verifyWindowSeconds = Int64(milliseconds(.sstableVerifyWindow) / 1_000)
         options.isAutoSnapshotEnabled = self[.autoSnapshot]
-        let kept: Int = milliseconds(.autoSnapshotTTL)
-        options.autoSnapshotMilliseconds = kept > 0 ? Int64(kept) : nil
+        let snapshotTTLMilliseconds: Int = milliseconds(.autoSnapshotTTL)
+        options.autoSnapshotMilliseconds = snapshotTTLMilliseconds > 0 ? Int64(snapshotTTLMilliseconds) : nil
         options.commitFailurePolicy = CommitLogOptions.FailurePolicy(rawValue: self[.commitFailurePolicy]) ?? .stop
         return options
     }

@@ -60,9 +60,9 @@ package struct PortSecurity {
         // Peers in the same rack or datacenter may use plaintext, and their location is known only after the handshake.
         let acceptsPlaintext: Bool = isOptional || encryption != .all
         let securities: [any TransportSecurity] = try await certificates.register(.nodes, keys.certificate.name) {
-            let listening: ServerSecurity = try await server(keys, acceptsPlaintext)
-            return files(of: listening) {
-                [try await prepare(listening, keys), try await outboundSecurity(listening, keys)]
+            let inbound: ServerSecurity = try await server(keys, acceptsPlaintext)
+            return files(of: inbound) {
+                [try await prepare(inbound, keys), try await outboundSecurity(inbound, keys)]
             }
         }
         var settings: MessageSettings = plain
@@ -73,12 +73,12 @@ package struct PortSecurity {
         return settings
     }
 
-    private func outboundSecurity(_ listening: ServerSecurity, _ keys: Keys) async throws -> any TransportSecurity {
+    private func outboundSecurity(_ inbound: ServerSecurity, _ keys: Keys) async throws -> any TransportSecurity {
         var security = ClientSecurity()
-        security.identity = listening.identity
-        security.trusted = listening.trusted
-        let isExact: Bool = configuration[.serverEncryptionRequireEndpointVerification]
-        security.verification = isExact ? .full : .certificate
+        security.identity = inbound.identity
+        security.trusted = inbound.trusted
+        let verifiesEndpoint: Bool = configuration[.serverEncryptionRequireEndpointVerification]
+        security.verification = verifiesEndpoint ? .full : .certificate
         do throws(NetworkError) {
             return try await host.network.prepare(security)
         } catch {

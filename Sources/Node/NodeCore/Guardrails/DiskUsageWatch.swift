@@ -15,11 +15,11 @@ struct DiskUsageWatch: Sendable {
 
     func begin() -> any BackgroundWork {
         services.host.background.run("watch disk usage", on: services.host.loops[0]) {
-            var own: State = .spacious
+            var localState: State = .spacious
             var published: [NodeID: State] = [:]
             repeat {
-                own = await measure(after: own)
-                let states: [NodeID: State] = await states(own: own)
+                localState = await measure(after: localState)
+                let states: [NodeID: State] = await states(localState: localState)
                 // Publishing fails only when the node stops.
                 if states != published, (try? await services.group.publish(diskUsage: states)) != nil {
                     published = states
@@ -58,12 +58,12 @@ struct DiskUsageWatch: Sendable {
         return Int(min(1_000, (100 * Double(used) / max(1, total)).rounded(.up)))
     }
 
-    private func states(own: State) async -> [NodeID: State] {
+    private func states(localState: State) async -> [NodeID: State] {
         var states: [NodeID: State] = [:]
         for endpoint in await services.gossip.endpoints() {
             states[endpoint.id] = endpoint[.diskUsage].flatMap { State(rawValue: $0) }
         }
-        states[NodeID(services.local.hostID)] = own
+        states[NodeID(services.local.hostID)] = localState
         return states.filter { $0.value != .spacious }
     }
 }

@@ -12,7 +12,7 @@ extension NodeStart {
         let tasks: [any BackgroundWork] = [
             DiskUsageWatch(services: services, log: log).begin(), SSTableWatch(services: services, log: log).begin(),
         ]
-        open.add(.guardrails) {
+        shutdownSequence.add(.guardrails) {
             for work in tasks { work.cancel() }
             for work in tasks { await work.wait() }
         }

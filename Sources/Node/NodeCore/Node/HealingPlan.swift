@@ -153,7 +153,7 @@ struct HealingPlan: Sendable {
                     strategy: piece.strategy,
                     in: topology, isAlive: { lacking[$0] != nil }
                 ).missing)
-            var whole = TokenRanges(others.flatMap { HealingPlan.complete(piece.tokens, lacking[$0]) })
+            var covered = TokenRanges(others.flatMap { HealingPlan.complete(piece.tokens, lacking[$0]) })
             let isGained: Bool = piece.tokens.runs.allSatisfy { gained.smallest(in: $0) > 0 }
             if isGained, !others.isEmpty, !others.contains(where: isLocal) {
                 // The only replica in a datacenter was its whole local quorum.
@@ -163,12 +163,12 @@ struct HealingPlan: Sendable {
                 for (node, tokens, partial) in piece.formerOwners {
                     if lacking[node] == nil { missing.insert(node) }
                     let unproven: TokenRanges? = lacking[node]?.union(partial).union(destroyed)
-                    whole = whole.union(TokenRanges(HealingPlan.complete(tokens, unproven)))
+                    covered = covered.union(TokenRanges(HealingPlan.complete(tokens, unproven)))
                 }
             }
             if others.isEmpty {
                 permanent = permanent ?? .onlyReplica
-            } else if !piece.tokens.runs.allSatisfy({ whole.contains($0) }) {
+            } else if !piece.tokens.runs.allSatisfy({ covered.contains($0) }) {
                 permanent = .noCompleteReplica
                 missing.formUnion(
                     piece.departing.filter { $0 != local && lacking[$0] == nil && !declaredDead.contains($0) })
@@ -196,18 +196,18 @@ struct HealingPlan: Sendable {
     {
         let purge: TombstonePurge = table.purge
         let graceStart: Int64 = purge.purgedBefore(nowSeconds: nowSeconds)
-        var best = TokenTimeMap()
+        var highestWatermarks = TokenTimeMap()
         for (node, tokens) in sources {
             guard let answer = fetched[node] else { continue }
             for run in HealingPlan.complete(tokens, answer.lacking) {
                 // A watermark in the future comes from a wrong clock.
                 for (part, seconds) in answer.watermarks.seconds(in: run) where seconds <= nowSeconds {
-                    best.raise(part, to: seconds)
+                    highestWatermarks.raise(part, to: seconds)
                 }
             }
         }
-        for tokens in own.unrepairedImports(of: table.id).runs { best.set(tokens, to: TokenTimeMap.never) }
-        return best.seconds(in: .minimum ... .maximum).filter { $0.seconds > 0 }.map { tokens, seconds in
+        for tokens in own.unrepairedImports(of: table.id).runs { highestWatermarks.set(tokens, to: TokenTimeMap.never) }
+        return highestWatermarks.seconds(in: .minimum ... .maximum).filter { $0.seconds > 0 }.map { tokens, seconds in
             let purged: Int64 = min(seconds, graceStart)
             let cut: Int64 = own.cut(of: table.id, tokens, watermark: seconds) ?? purge.cut(ofWatermark: seconds)
             return HealingProof.Run(

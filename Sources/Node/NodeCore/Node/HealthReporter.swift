@@ -4,7 +4,7 @@ import Synchronization
 
 /// Holds this node's degraded conditions, gossips them so that peers can react, and logs each change.
 package final class HealthReporter: Sendable {
-    private let held = Mutex(NodeHealth())
+    private let health = Mutex(NodeHealth())
     private let gossip: GossipLoop
     private let log: Logger
 
@@ -14,11 +14,11 @@ package final class HealthReporter: Sendable {
         gossip.publish(.condition, NodeHealth().text)
     }
 
-    package var current: NodeHealth { held.withLock { $0 } }
+    package var current: NodeHealth { health.withLock { $0 } }
 
     /// Sets the reason for a degraded condition, or clears the condition if `reason` is nil.
     package func note(_ impairment: NodeHealth.Impairment, _ reason: String?) {
-        let (before, after): (String?, NodeHealth) = held.withLock { condition in
+        let (before, after): (String?, NodeHealth) = health.withLock { condition in
             let before: String? = condition[impairment]
             condition[impairment] = reason
             return (before, condition)

@@ -21,7 +21,7 @@ struct LegacyKeyMigration {
             var hasFailed = false
             var pollCount = 0
             while true {
-                var pause: Duration = LegacyKeyMigration.checkInterval
+                var delay: Duration = LegacyKeyMigration.checkInterval
                 do {
                     let count: Int = try await group.migrateLegacyKeys()
                     pollCount += 1
@@ -38,10 +38,10 @@ struct LegacyKeyMigration {
                             metadata: ["error": "\(StorageFailure.cqlError(error).message)"])
                     }
                     hasFailed = true
-                    pause = LegacyKeyMigration.retryDelay
+                    delay = LegacyKeyMigration.retryDelay
                 }
                 do throws(CancellationError) {
-                    try await host.time.sleep(for: pause)
+                    try await host.time.sleep(for: delay)
                 } catch { return }
             }
         }

@@ -136,7 +136,7 @@ actor MetadataFollower {
                 "Cannot apply a cluster metadata change on this node; retrying",
                 metadata: ["epoch": "\(metadata.epoch)", "reason": "\(reason)"])
             applied.failed(reason)
-            return tryAgainLater(services)
+            return scheduleRetry(services)
         }
         await services.views.follow(metadata)
         services.changes.follow(metadata.schema)
@@ -144,7 +144,7 @@ actor MetadataFollower {
         services.gossip.publish(.schema, metadata.schema.version.description)
         services.gossip.publish(.metadataEpoch, String(metadata.epoch))
         await services.ring.follow(metadata)
-        if await services.schema.hasDroppedTables { tryAgainLater(services) }
+        if await services.schema.hasDroppedTables { scheduleRetry(services) }
     }
 
     /// Another release may have accepted compaction options that this one cannot use.
@@ -162,20 +162,20 @@ actor MetadataFollower {
         }
     }
 
-    private func tryAgainLater(_ services: Services) {
+    private func scheduleRetry(_ services: Services) {
         if isRetrying { return }
         isRetrying = true
-        host.background.run("apply metadata again", on: host.loops[0]) { await self.tryAgain(services) }
+        host.background.run("apply metadata again", on: host.loops[0]) { await self.retryWithBackoff(services) }
     }
 
-    private func tryAgain(_ services: Services) async {
+    private func retryWithBackoff(_ services: Services) async {
         defer { isRetrying = false }
-        var pause: Duration = MetadataFollower.initialBackoff
+        var backoff: Duration = MetadataFollower.initialBackoff
         while true {
             do throws(CancellationError) {
-                try await host.time.sleep(for: pause)
+                try await host.time.sleep(for: backoff)
             } catch { return }
-            pause = min(pause * 2, MetadataFollower.maximumBackoff)
+            backoff = min(backoff * 2, MetadataFollower.maximumBackoff)
             await enter()
             if let latest, applied.epoch < latest.epoch { await apply(latest) }
             let failure: (any Error)? = await services.schema.removeDroppedTables()

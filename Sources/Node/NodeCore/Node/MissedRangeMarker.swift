@@ -33,7 +33,7 @@ actor MissedRangeMarker {
 
     private static let pastGainsMagic: UInt32 = 0x4D4C_5047
     private static let timeout: Duration = .seconds(10)
-    private static let pause: Duration = .milliseconds(200)
+    private static let retryInterval: Duration = .milliseconds(200)
     private static let reason = "its token range was assigned to this node without streaming"
 
     init(_ streams: NodeStreams, _ ring: RingOperations, directory: String, host: Host) {
@@ -154,7 +154,7 @@ actor MissedRangeMarker {
             } catch {
                 // Retry. Self-healing reports that it is waiting for this change.
             }
-            do { try await host.time.sleep(for: MissedRangeMarker.pause) } catch { return }
+            do { try await host.time.sleep(for: MissedRangeMarker.retryInterval) } catch { return }
         }
     }
 }

@@ -46,12 +46,12 @@ package final class Node: Sendable {
 
     package let services: Services
     private let admin: any NodeManagement
-    private let open: ShutdownSequence
+    private let shutdownSequence: ShutdownSequence
 
-    init(_ services: Services, _ admin: any NodeManagement, _ open: ShutdownSequence) {
+    init(_ services: Services, _ admin: any NodeManagement, _ shutdownSequence: ShutdownSequence) {
         self.services = services
         self.admin = admin
-        self.open = open
+        self.shutdownSequence = shutdownSequence
     }
 
     package var engine: StorageEngine { services.engine }
@@ -96,7 +96,7 @@ package final class Node: Sendable {
     package func stop() async {
         services.log.info("Stopping")
         admin.nodeWillStop()
-        await open.close()
+        await shutdownSequence.close()
         await admin.close()
         services.log.info("Stopped")
     }

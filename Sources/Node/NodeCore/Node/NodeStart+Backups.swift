@@ -22,14 +22,14 @@ extension NodeStart {
                 staging: staging, features: configuration.restorableFeatures, log: logs.logger("backup")),
             directory: repair.directory)
         try await service.archiver.start()
-        open.add(.archive) { await service.archiver.stop() }
+        shutdownSequence.add(.archive) { await service.archiver.stop() }
         return service
     }
 
     /// Starts taking part in backup jobs, until the node stops.
     func startJobs(of service: BackupService) -> BackupService {
         service.start()
-        open.add(.backups) { await service.stop() }
+        shutdownSequence.add(.backups) { await service.stop() }
         return service
     }
 }

@@ -12,9 +12,9 @@ extension NodeStart {
         let gossip: GossipLoop = data.gossip
         let service: MessageService = membership.messages.service
         let clusterLog: Logger = logs.logger("cluster")
-        open.add(.gossip) { await gossip.stop() }
-        open.add(.hintDelivery) { await data.delivery.stop() }
-        open.add(.batchLog) { await data.coordination.stopReplays() }
+        shutdownSequence.add(.gossip) { await gossip.stop() }
+        shutdownSequence.add(.hintDelivery) { await data.delivery.stop() }
+        shutdownSequence.add(.batchLog) { await data.coordination.stopReplays() }
         membership.messages.listen(gossip)
         gossip.listen { node, key, value in
             watch.gossipReceived(node, key, value)

@@ -20,42 +20,42 @@ extension NodeStart {
             throw ConfigurationError("The setting node_name is limited to \(Member.maximumNameByteCount) bytes.")
         }
         guard configuration[.replaceAddressFirstBoot].isEmpty else { return { _ in false } }
-        return { present in
-            !present.hasUserKeyspaces && present.changes.isEmpty && present.nameConflict(of: node, called: name) == nil
+        return { metadata in
+            !metadata.hasUserKeyspaces && metadata.changes.isEmpty && metadata.nameConflict(of: node, called: name) == nil
         }
     }
 
     /// Returns the member that this node is to replace, if any.
     func deadNode(
-        _ known: ClusterMetadata, _ membership: ClusterMembership, _ ring: RingOperations, for node: NodeID
+        _ metadata: ClusterMetadata, _ membership: ClusterMembership, _ ring: RingOperations, for node: NodeID
     ) async throws -> Member? {
         let text: String = configuration[.replaceAddressFirstBoot]
-        guard text.isEmpty else { return try await addressedNode(text, known, membership) }
+        guard text.isEmpty else { return try await addressedNode(text, metadata, membership) }
         let name: String = configuration[.nodeName]
-        guard let member = known.nameConflict(of: node, called: name) else { return nil }
+        guard let member = metadata.nameConflict(of: node, called: name) else { return nil }
         try check(member, called: name)
         log.notice(
             "A node with this name is already a member; it will be replaced if it is dead",
             metadata: ["node.name": "\(name)", "host.id": "\(member.id)", "internode.address": "\(member.internode)"])
         try await waitUntilSilent(member, called: name, membership, ring)
-        try NodeStart.checkReplicas(of: member, called: name, in: known)
+        try NodeStart.checkReplicas(of: member, called: name, in: metadata)
         return member
     }
 
     /// Rejects replacing the only replica of some data: its disk may be intact, and a replaced node cannot return.
     static func checkReplicas(
-        of member: Member, called name: String, in known: ClusterMetadata
+        of member: Member, called name: String, in metadata: ClusterMetadata
     ) throws(ConfigurationError) {
-        let alone: [String] = known.keyspaces(heldOnlyBy: member.id)
-        if alone.isEmpty { return }
+        let unreplicatedKeyspaces: [String] = metadata.keyspaces(heldOnlyBy: member.id)
+        if unreplicatedKeyspaces.isEmpty { return }
         throw ConfigurationError(
-            "The dead node \(name) holds the only replica of data in \(alone.joined(separator: ", ")). Restart it if its disk is "
+            "The dead node \(name) holds the only replica of data in \(unreplicatedKeyspaces.joined(separator: ", ")). Restart it if its disk is "
                 + "intact; otherwise set replace_address_first_boot to \(member.internode.hostText) for the first start of this node."
         )
     }
 
     /// Warns if `node_name` has no effect yet, or is not unique.
-    func noteName(_ found: ClusterMetadata, _ node: NodeID) {
+    func warnAboutNodeName(_ found: ClusterMetadata, _ node: NodeID) {
         let name: String = configuration[.nodeName]
         if name.isEmpty { return }
         if found.formats < .nodeNames {
@@ -69,11 +69,11 @@ extension NodeStart {
         }
     }
 
-    private func addressedNode(_ text: String, _ known: ClusterMetadata, _ membership: ClusterMembership) async throws
+    private func addressedNode(_ text: String, _ metadata: ClusterMetadata, _ membership: ClusterMembership) async throws
         -> Member
     {
         let address: SocketAddress = try await NodeAddresses.resolve(text, configuration[.storagePort], host)
-        let found: [Member] = known.members.filter { member in
+        let found: [Member] = metadata.members.filter { member in
             member.state != .left && (member.internode.host == address.host || member.native.host == address.host)
         }
         guard let member = found.first(where: { $0.internode == address }) ?? found.first else {
@@ -105,12 +105,12 @@ extension NodeStart {
     private func waitUntilSilent(
         _ member: Member, called name: String, _ membership: ClusterMembership, _ ring: RingOperations
     ) async throws {
-        var silence = 0
+        var silentCheckCount = 0
         for _ in 0..<NodeStart.maximumCheckCount {
             try await host.time.sleep(for: .seconds(1))
             let isSeenAlive: Bool = await ring.witness.isSeenAlive(member.id)
-            if isSeenAlive { silence = 0 } else { silence = await respondsToPing(member, membership) ? 0 : silence + 1 }
-            if silence == NodeStart.requiredSilentCheckCount { return }
+            if isSeenAlive { silentCheckCount = 0 } else { silentCheckCount = await respondsToPing(member, membership) ? 0 : silentCheckCount + 1 }
+            if silentCheckCount == NodeStart.requiredSilentCheckCount { return }
         }
         throw ConfigurationError(
             "The name \(name) belongs to the node at \(member.internode), which is up: node_name must be unique or "

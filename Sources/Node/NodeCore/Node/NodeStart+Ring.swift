@@ -93,12 +93,12 @@ extension NodeStart {
         switch known.member(id)?.state {
         case nil:
             let replaced: Member? = try await deadNode(known, membership, ring, for: id)
-            let streams: Bool = configuration[.autoBootstrap]
+            let bootstraps: Bool = configuration[.autoBootstrap]
             // A replacement has no source for a keyspace whose other replicas are lost too, or that has none.
-            if !streams || replaced != nil { try await changes.inheritTruncations(of: known.schema) }
+            if !bootstraps || replaced != nil { try await changes.inheritTruncations(of: known.schema) }
             let change: UUID = try await join(local, membership, ring, known, replacing: replaced)
             // A truncation may have finished while the node waited for its turn.
-            if !streams { try await changes.inheritTruncations(of: known.schema) }
+            if !bootstraps { try await changes.inheritTruncations(of: known.schema) }
             end = try await ring.end(of: change)
         case .joining:
             guard let change = known.change(of: id) else { return }
@@ -167,7 +167,7 @@ actor DecommissionDrain {
     private var isLeaving = false
     private var isRefusing: Bool = false
     /// The smallest hint backlog seen so far in bytes, and the deadline for further progress.
-    private var wait: (least: Int, endNanoseconds: UInt64) = (.max, 0)
+    private var wait: (lowestByteCount: Int, endNanoseconds: UInt64) = (.max, 0)
     private var deliveredCount = 0
     private var lowestBatchCount: Int = .max
     /// When the smallest backlog was reached, in Unix microseconds. Deliveries from files that existed then count as
@@ -222,20 +222,20 @@ actor DecommissionDrain {
         // The size drops only when a whole file is done, which can take much longer. Clients keep adding new hints.
         let hasOldFiles: Bool = backlog.contains { $0.oldestMicroseconds ?? .max <= sinceMicroseconds }
         let delivered: Int = await delivery.currentCounters().delivered
-        if byteCount < wait.least { sinceMicroseconds = host.time.wallMicroseconds }
-        if byteCount < wait.least || hasOldFiles && delivered > deliveredCount {
+        if byteCount < wait.lowestByteCount { sinceMicroseconds = host.time.wallMicroseconds }
+        if byteCount < wait.lowestByteCount || hasOldFiles && delivered > deliveredCount {
             (wait, deliveredCount) = (
-                (min(byteCount, wait.least), now &+ DecommissionDrain.stallTimeoutNanoseconds), delivered
+                (min(byteCount, wait.lowestByteCount), now &+ DecommissionDrain.stallTimeoutNanoseconds), delivered
             )
         }
         let amount: String =
             byteCount == 0 && !backlog.isEmpty ? "hint files that cannot be opened" : "\(byteCount) bytes of hints"
-        let rest: String = "\(amount) and \(batchCount?.description ?? "unreadable") batches remain to be delivered"
-        if now < wait.endNanoseconds { return rest }
+        let backlogSummary: String = "\(amount) and \(batchCount?.description ?? "unreadable") batches remain to be delivered"
+        if now < wait.endNanoseconds { return backlogSummary }
         if isRefusing {
             log.warning(
                 "Leaving with undelivered writes: run nodetool repair on the other nodes",
-                metadata: ["reason": "\(rest)"])
+                metadata: ["reason": "\(backlogSummary)"])
         }
         return nil
     }

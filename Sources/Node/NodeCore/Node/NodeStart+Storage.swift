@@ -61,7 +61,7 @@ extension NodeStart {
                 return needed.contains(id) && !expendable.contains(id) ? repair.logLoss(of: id) : .tolerable
             },
             isLocked: true, events: storage.handle)
-        open.add(.storage) { await engine.close() }
+        shutdownSequence.add(.storage) { await engine.close() }
         for id in unlogged { try await engine.setLogged(false, table: id) }
         let counters: [UUID] = tables.filter(\.isCounter).map(\.id)
         if !options.writesRecords {

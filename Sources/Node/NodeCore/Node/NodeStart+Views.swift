@@ -11,7 +11,7 @@ extension NodeStart {
         let views: NodeViews = NodeViews(
             data.coordination, outbox: SystemTables.viewUpdates, directory: configuration.dataDirectory + "/metadata",
             log: logs.logger("views"))
-        open.add(.views) { await views.stop() }
+        shutdownSequence.add(.views) { await views.stop() }
         await views.configure(configuration.views)
         try await views.start(schema)
         return views

@@ -23,7 +23,7 @@ struct NodeStart {
     let startAgain: (@Sendable () -> Void)?
     let storage: StorageWatch
     /// The components opened so far.
-    let open = ShutdownSequence()
+    let shutdownSequence = ShutdownSequence()
 
     /// How long a node looks for its cluster before startup fails.
     private static let joinTimeout: Duration = .seconds(60)
@@ -50,14 +50,14 @@ struct NodeStart {
         do {
             return try await start(admin, makeTransport)
         } catch {
-            await open.close()
+            await shutdownSequence.close()
             throw error
         }
     }
 
     private func start(_ admin: any NodeManagement, _ makeTransport: ClientTransport.Factory) async throws -> Node {
         let folder: String = configuration.dataDirectory
-        announce(folder)
+        logStartup(folder)
         let access: AccessOptions = try configuration.access()
         let ports = PortSecurity(configuration, host, log, admin.certificates)
         let security: (any TransportSecurity)? = try await ports.clients()
@@ -113,7 +113,7 @@ struct NodeStart {
     }
 
     private func startFeeds(_ changes: NodeChanges, _ schema: Schema) async throws {
-        open.add(.changes) { changes.stop() }
+        shutdownSequence.add(.changes) { changes.stop() }
         try await changes.start(schema)
     }
 
@@ -135,7 +135,7 @@ struct NodeStart {
         return begin(services, membership, admin)
     }
 
-    private func announce(_ folder: String) {
+    private func logStartup(_ folder: String) {
         log.info(
             "Starting",
             metadata: [
@@ -152,7 +152,7 @@ struct NodeStart {
         }
         try await host.disk.createDirectory(folder)
         try await host.disk.lockDirectory(folder)
-        open.add(.dataDirectory) { [host] in await host.disk.unlockDirectory(folder) }
+        shutdownSequence.add(.dataDirectory) { [host] in await host.disk.unlockDirectory(folder) }
         await SpaceReserve(in: folder, disk: host.disk).release()
         if configuration[.timestampsWithoutZone] == "local" {
             LocalZone.use { [time = host.time] in time.secondsAheadOfUTC(whenShowing: $0) }
@@ -160,15 +160,15 @@ struct NodeStart {
     }
 
     private func addShutdownSteps(of services: Node.Services) {
-        open.add(.clients) {
+        shutdownSequence.add(.clients) {
             await services.clientListener.close()
             await services.drainClients()
         }
-        open.add(.audit) { await services.audit.close() }
-        open.add(.repair) { await services.repair.stop() }
-        open.add(.ring) { await services.ring.stop() }
-        open.add(.healer) { await services.healer.stop() }
-        open.add(.streams) { await services.streams.stop() }
+        shutdownSequence.add(.audit) { await services.audit.close() }
+        shutdownSequence.add(.repair) { await services.repair.stop() }
+        shutdownSequence.add(.ring) { await services.ring.stop() }
+        shutdownSequence.add(.healer) { await services.healer.stop() }
+        shutdownSequence.add(.streams) { await services.streams.stop() }
     }
 
     private func acquireRanges(_ membership: ClusterMembership, _ services: Node.Services, _ changes: NodeChanges) async throws {
@@ -183,7 +183,7 @@ struct NodeStart {
     private func begin(_ services: Node.Services, _ membership: ClusterMembership, _ admin: any NodeManagement) -> Node {
         services.repair.begin(membership.messages.service, services.gossip.liveness, host, configuration.continuousRepair)
         let load = NodeLoad(of: services.engine, membership.metadata, through: services.gossip, on: host)
-        open.add(.load) { await load.stop() }
+        shutdownSequence.add(.load) { await load.stop() }
         let seedWatch = SeedWatch(
             metadata: membership.metadata, liveness: services.gossip.liveness, seeds: membership.seeds, host: host,
             condition: services.condition, log: logs.logger("cluster"), startAgain: startAgain)
@@ -199,11 +199,11 @@ struct NodeStart {
                 lag: services.coordination.lag, metadata: membership.metadata, condition: services.condition, host: host
             ).begin(),
         ].compactMap(\.self)
-        open.add(.backgroundTasks) {
+        shutdownSequence.add(.backgroundTasks) {
             for work in backgroundTasks { work.cancel() }
             for work in backgroundTasks { await work.wait() }
         }
-        return Node(services, admin, open)
+        return Node(services, admin, shutdownSequence)
     }
 
     /// Connects the admin service, so that operators can observe the node before it accepts clients.
@@ -213,7 +213,7 @@ struct NodeStart {
         }
         try await admin.started(services, logs)
         let history: any BackgroundWork = admin.beginHistory(of: services)
-        open.add(.history) {
+        shutdownSequence.add(.history) {
             history.cancel()
             await history.wait()
         }
@@ -276,7 +276,7 @@ struct NodeStart {
                 "The internode address \(address) is in use, possibly by another node; choose another with "
                     + "listen_address and storage_port.")
         }
-        open.add(.messages) { await messages.service.stop() }
+        shutdownSequence.add(.messages) { await messages.service.stop() }
         let internode = try await NodeAddresses.reachable(
             listen, configuration[.broadcastAddress], setting: "broadcast_address", host)
         messages.identify(local, at: internode, clusterID: UUID(high: 0, low: 0))
@@ -290,7 +290,7 @@ struct NodeStart {
                 local, internode: internode, native: native, releaseVersion: ServerVersions.release,
                 formats: configuration.formats, name: configuration[.nodeName]),
             settings: metadataSettings)
-        open.add(.metadata) { await metadata.stop() }
+        shutdownSequence.add(.metadata) { await metadata.stop() }
         let follower = MetadataFollower(local, at: internode, messages, host, logs.logger("cluster"))
         await metadata.listen { await follower.follow($0) }
         messages.listen(metadata)
@@ -306,7 +306,7 @@ struct NodeStart {
             // A peer that is behind the placement this node knew when it stopped has missed data movements.
             await messages.service.requirePlacement(of: found.placementEpoch)
         }
-        noteName(found, NodeID(local.hostID))
+        warnAboutNodeName(found, NodeID(local.hostID))
         let hasFounded: Bool = await metadata.hasFounded
         log.info(
             hasFounded ? "The node has founded a new cluster" : "The node has found its cluster",
@@ -346,7 +346,7 @@ struct NodeStart {
             default: break
             }
         }
-        open.add(.hints) { await hints.close() }
+        shutdownSequence.add(.hints) { await hints.close() }
         if hints.mayHaveLostHints { repair.hintsWereLost() }
         guard let paxos = PaxosTable(SystemTables.paxos) else {
             throw ConfigurationError("The schema of system.paxos is not the one that this release expects.")
@@ -391,7 +391,7 @@ struct NodeStart {
                 condition.note(.time, skew.fault)
                 NodeStart.logClockSkew(skew, log)
             })
-        open.add(.clocks) { await watch.stop() }
+        shutdownSequence.add(.clocks) { await watch.stop() }
         try await watch.start()
         return watch
     }

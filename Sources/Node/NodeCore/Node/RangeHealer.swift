@@ -37,7 +37,7 @@ package final class RangeHealer: Sendable {
     }
 
     /// A table on one shard. Its corrupt files are healed together.
-    private struct Site: Hashable {
+    private struct TableShard: Hashable {
         let table: UUID
         let shard: Int
 
@@ -82,11 +82,11 @@ package final class RangeHealer: Sendable {
         /// The healing tasks, by file path.
         var tasks: [String: any BackgroundWork] = [:]
         /// The sites with an attempt in progress.
-        var busy: Set<Site> = []
+        var busy: Set<TableShard> = []
         /// Why the last attempt failed.
-        var waits: [Site: String] = [:]
+        var waitReasons: [TableShard: String] = [:]
         /// The sites that received rows from an incomplete replica, in this attempt or an earlier one.
-        var tainted: Set<Site> = []
+        var tainted: Set<TableShard> = []
         var isStopped: Bool = false
     }
 
@@ -127,7 +127,7 @@ package final class RangeHealer: Sendable {
 
     /// Returns why the healing of a file is blocked; nil while it is streaming or has not started.
     package func waitReason(of file: QuarantinedSSTable) -> String? {
-        state.withLock { $0.busy.contains(Site(file)) ? nil : $0.waits[Site(file)] }
+        state.withLock { $0.busy.contains(TableShard(file)) ? nil : $0.waitReasons[TableShard(file)] }
     }
 
     /// Makes one immediate attempt to heal a file, at an operator's request.
@@ -145,7 +145,7 @@ package final class RangeHealer: Sendable {
     }
 
     private func healWithRetries(_ file: QuarantinedSSTable) async {
-        var pauseCount = 1
+        var backoffFactor = 1
         var loggedReason: String?
         while !Task.isCancelled {
             let before: [NodeID: String] = await clusterSnapshot()
@@ -162,11 +162,11 @@ package final class RangeHealer: Sendable {
                 }
                 loggedReason = reason
             }
-            for _ in 0..<pauseCount {
+            for _ in 0..<backoffFactor {
                 do { try await services.host.time.sleep(for: RangeHealer.retryInterval) } catch { return }
-                guard isSetAside(file), await clusterSnapshot() == before else { break }
+                guard isQuarantined(file), await clusterSnapshot() == before else { break }
             }
-            pauseCount = min(pauseCount * 2, RangeHealer.maximumBackoffFactor)
+            backoffFactor = min(backoffFactor * 2, RangeHealer.maximumBackoffFactor)
         }
     }
 
@@ -182,26 +182,26 @@ package final class RangeHealer: Sendable {
         return found
     }
 
-    private func isSetAside(_ file: QuarantinedSSTable) -> Bool {
+    private func isQuarantined(_ file: QuarantinedSSTable) -> Bool {
         services.engine.health.quarantinedSSTables.contains { $0.path == file.path }
     }
 
     // MARK: One attempt
 
     private func attempt(_ file: QuarantinedSSTable, _ mode: Mode) async throws -> LossOutcome {
-        let site = Site(file)
-        while !state.withLock({ $0.busy.insert(site).inserted }) { try await services.host.time.sleep(for: .seconds(1)) }
-        defer { state.withLock { _ = $0.busy.remove(site) } }
+        let tableShard = TableShard(file)
+        while !state.withLock({ $0.busy.insert(tableShard).inserted }) { try await services.host.time.sleep(for: .seconds(1)) }
+        defer { state.withLock { _ = $0.busy.remove(tableShard) } }
         do {
-            let lossOutcome: LossOutcome = isSetAside(file) ? try await heal(file, mode) : .healed
+            let lossOutcome: LossOutcome = isQuarantined(file) ? try await heal(file, mode) : .healed
             state.withLock { state in
-                state.waits[site] = nil
-                state.tainted.remove(site)
+                state.waitReasons[tableShard] = nil
+                state.tainted.remove(tableShard)
             }
             return lossOutcome
         } catch {
             let reason: String = message(error)
-            state.withLock { $0.waits[site] = reason }
+            state.withLock { $0.waitReasons[tableShard] = reason }
             throw error
         }
     }
@@ -349,7 +349,7 @@ package final class RangeHealer: Sendable {
                 fetched, of: $0, services.repair.watermarks,
                 nowSeconds: services.host.time.wallSeconds)
         }
-        return HealingProof(runs: runs ?? [], hadIncompleteSource: state.withLock { $0.tainted.contains(Site(file)) })
+        return HealingProof(runs: runs ?? [], hadIncompleteSource: state.withLock { $0.tainted.contains(TableShard(file)) })
     }
 
     /// Streams from the live sources. Returns false if cancelled.
@@ -360,7 +360,7 @@ package final class RangeHealer: Sendable {
         into streams: inout Streams
     ) async -> Bool {
         let taint: IncompleteSourceHook = { [self] in
-            state.withLock { _ = $0.tainted.insert(Site(file)) }
+            state.withLock { _ = $0.tainted.insert(TableShard(file)) }
             try await services.engine.noteIncompleteSource(for: file)
         }
         for (node, tokens) in requests where !tokens.isEmpty {

@@ -40,7 +40,7 @@ package final class RepairHistory: Sendable {
     private let metadata: MetadataLog
     private let host: Host
     private let local: NodeID
-    private let isKept: Bool
+    private let isRecorded: Bool
     /// The placement epoch when the repair started.
     private let placementEpoch: UInt64?
     private let state = Mutex(State())
@@ -52,11 +52,11 @@ package final class RepairHistory: Sendable {
         self.host = services.host
         self.local = NodeID(services.local.hostID)
         self.placementEpoch = services.metadata.current?.placementEpoch
-        self.isKept = !options.repairStrategy.isPreview
+        self.isRecorded = !options.repairStrategy.isPreview
     }
 
     package func begin(_ report: RepairReport, _ plan: RepairPlan) {
-        guard isKept else { return }
+        guard isRecorded else { return }
         state.withLock { state in
             for target in plan.targets {
                 state.requested[target.range.description, default: []].insert(target.table.id)
@@ -77,7 +77,7 @@ package final class RepairHistory: Sendable {
     }
 
     package func finish(_ report: RepairReport) async {
-        guard isKept else { return }
+        guard isRecorded else { return }
         // A range is successful only once all its tables are repaired on its current replicas.
         let hasSameReplicas: Bool = metadata.current?.placementEpoch == placementEpoch
         let ended: State = state.withLock { $0 }
@@ -101,10 +101,10 @@ package final class RepairHistory: Sendable {
     }
 
     package func note(_ range: RepairedRange) async {
-        guard isKept else { return }
+        guard isRecorded else { return }
         let target: RepairTarget = range.target
         let name: String = target.range.description
-        let isTried: Bool = state.withLock { state in
+        let shouldWrite: Bool = state.withLock { state in
             if range.failure == nil {
                 state.repaired[name, default: []].insert(target.table.id)
             } else {
@@ -114,16 +114,16 @@ package final class RepairHistory: Sendable {
             }
             return state.failureCount < RepairHistory.failureLimit
         }
-        guard isTried, let members = metadata.current else { return }
+        guard shouldWrite, let members = metadata.current else { return }
         let addresses: [SocketAddress] = target.replicas.compactMap { members.member($0)?.internode }
-        let own: SocketAddress = members.member(local)?.internode ?? .loopback(port: 0)
-        let isDone: Bool = await write(
+        let localAddress: SocketAddress = members.member(local)?.internode ?? .loopback(port: 0)
+        let isWritten: Bool = await write(
             RepairHistory.range,
             [
                 RepairHistory.text(target.table.keyspace), RepairHistory.text(target.table.name),
                 .bytes(makeID(range.endedAtMicroseconds).bytes), .bytes(range.job.bytes),
                 RepairHistory.text(target.range.start.description), RepairHistory.text(target.range.end.description),
-                .bytes(own.host), RepairHistory.int(Int32(own.port)),
+                .bytes(localAddress.host), RepairHistory.int(Int32(localAddress.port)),
                 .bytes(CollectionValue.set(addresses.map(\.host), of: .inet)),
                 RepairHistory.texts(Set(addresses.map(\.description))),
                 RepairHistory.text(range.failure == nil ? "SUCCESS" : "FAILED"),
@@ -133,7 +133,7 @@ package final class RepairHistory: Sendable {
                         failure.message { NodeRepair.name(of: $0, in: members) })
                 } ?? .unset,
             ])
-        state.withLock { $0.failureCount = isDone ? 0 : $0.failureCount + 1 }
+        state.withLock { $0.failureCount = isWritten ? 0 : $0.failureCount + 1 }
     }
 
     private func makeID(_ microseconds: Int64) -> UUID {

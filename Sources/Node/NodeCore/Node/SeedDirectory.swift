@@ -30,8 +30,8 @@ final class SeedDirectory: Sendable {
             do throws(NetworkError) {
                 let all: [SocketAddress] = try await host.network.resolve(name, port: UInt16(clamping: port))
                 // Prefer IPv4, since a dual-stack name lists the same nodes twice.
-                let short: [SocketAddress] = all.filter { $0.host.count == 4 }
-                for address in short.isEmpty ? all : short where !found.addresses.contains(address) {
+                let ipv4Addresses: [SocketAddress] = all.filter { $0.host.count == 4 }
+                for address in ipv4Addresses.isEmpty ? all : ipv4Addresses where !found.addresses.contains(address) {
                     found.addresses.append(address)
                 }
                 if all.isEmpty { found.unresolvedNames.append(name) }

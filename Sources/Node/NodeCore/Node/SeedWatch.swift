@@ -24,7 +24,7 @@ struct SeedWatch: Sendable {
     }
 
     private func run() async {
-        var pause: Duration = SeedWatch.pollInterval
+        var delay: Duration = SeedWatch.pollInterval
         var reported: Set<UUID> = []
         var refused: Set<SocketAddress> = []
         // Normally a seed is asked only until it responds, because the response carries the full cluster metadata.
@@ -32,19 +32,19 @@ struct SeedWatch: Sendable {
         var haveAllAnswered = false
         while true {
             do throws(CancellationError) {
-                try await host.time.sleep(for: pause)
+                try await host.time.sleep(for: delay)
             } catch { return }
-            guard let present = metadata.current else { continue }
-            let canDecide: Bool = present.voters.count { liveness.isAlive($0) } >= present.majority
-            noteMajority(canDecide, present)
-            let isLost: Bool = !canDecide || !seesMajority(of: present)
-            guard present.isUnused || isLost || !haveAllAnswered else {
-                pause = SeedWatch.pollInterval
+            guard let current = metadata.current else { continue }
+            let hasQuorum: Bool = current.voters.count { liveness.isAlive($0) } >= current.majority
+            noteMajority(hasQuorum, current)
+            let isIsolated: Bool = !hasQuorum || !seesMajority(of: current)
+            guard current.isUnused || isIsolated || !haveAllAnswered else {
+                delay = SeedWatch.pollInterval
                 continue
             }
             let known: SeedAddresses = await seeds.resolve()
             var asked: SeedAddresses = known
-            if !isLost, !present.isUnused { asked.addresses.removeAll { answered.contains($0) } }
+            if !isIsolated, !current.isUnused { asked.addresses.removeAll { answered.contains($0) } }
             let found: MetadataLog.SeedSurvey = await metadata.survey(asked)
             answered.formUnion(asked.addresses.filter { !found.silent.contains($0) })
             haveAllAnswered = known.unresolvedNames.isEmpty && answered.isSuperset(of: known.addresses)
@@ -53,31 +53,31 @@ struct SeedWatch: Sendable {
                     "A seed does not belong to this node's cluster",
                     metadata: ["seed": "\(seed)", "reason": "\(reason)"])
             }
-            if let (seed, other) = found.others.first(where: { present.yields(to: $0.cluster) }) {
+            if let (seed, other) = found.others.first(where: { current.yields(to: $0.cluster) }) {
                 log.warning(
                     "This node founded a single-node cluster, but a seed belongs to another cluster; joining that one",
                     metadata: ["seed": "\(seed)", "cluster.id": "\(other.clusterID)"])
                 if let startAgain { return startAgain() }
             }
-            for (seed, other) in found.others where !other.yields(to: present) {
+            for (seed, other) in found.others where !other.yields(to: current) {
                 guard reported.insert(other.clusterID).inserted else { continue }
                 log.error(
                     "A seed belongs to a different cluster with the same name; the two do not share data",
                     metadata: [
-                        "seed": "\(seed)", "cluster.id": "\(present.clusterID)",
+                        "seed": "\(seed)", "cluster.id": "\(current.clusterID)",
                         "other.cluster.id": "\(other.clusterID)",
                     ])
             }
             // No backoff while peers are missing: a node with a new address must be found within seconds.
-            pause = isLost && !present.isUnused ? SeedWatch.pollInterval : min(pause * 2, SeedWatch.maximumBackoff)
+            delay = isIsolated && !current.isUnused ? SeedWatch.pollInterval : min(delay * 2, SeedWatch.maximumBackoff)
         }
     }
 
-    private func noteMajority(_ canDecide: Bool, _ present: ClusterMetadata) {
-        if canDecide { return condition.note(.majority, nil) }
+    private func noteMajority(_ hasQuorum: Bool, _ current: ClusterMetadata) {
+        if hasQuorum { return condition.note(.majority, nil) }
         guard condition.current[.majority] == nil else { return }
-        let silent: [String] = present.voters.filter { !liveness.isAlive($0) }.map { voter in
-            present.member(voter)?.internode.description ?? voter.description
+        let silent: [String] = current.voters.filter { !liveness.isAlive($0) }.map { voter in
+            current.member(voter)?.internode.description ?? voter.description
         }
         let since: String = TimestampText.text(host.time.wallMicroseconds / 1_000)
         condition.note(
@@ -86,8 +86,8 @@ struct SeedWatch: Sendable {
                 + silent.joined(separator: ", "))
     }
 
-    private func seesMajority(of present: ClusterMetadata) -> Bool {
-        let members: [NodeID] = present.members.filter { $0.state != .left }.map(\.id)
+    private func seesMajority(of current: ClusterMetadata) -> Bool {
+        let members: [NodeID] = current.members.filter { $0.state != .left }.map(\.id)
         return members.count { liveness.isAlive($0) } * 2 > members.count
     }
 }

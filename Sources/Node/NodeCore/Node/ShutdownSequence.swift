@@ -4,7 +4,7 @@ import Synchronization
 final class ShutdownSequence: Sendable {
     /// In shutdown order. In-flight client requests still need the peers, which disconnect once gossip announces the
     /// shutdown. Everything that writes stops before storage.
-    enum Part: Int, CaseIterable {
+    enum Component: Int, CaseIterable {
         case guardrails
         case history, backgroundTasks, load, backups, clients, audit, clocks, repair, batchLog, gossip, hintDelivery,
             ring,
@@ -12,16 +12,16 @@ final class ShutdownSequence: Sendable {
         case messages, archive, hints, storage, dataDirectory
     }
 
-    private let closings = Mutex<[Part: @Sendable () async -> Void]>([:])
+    private let closeActions = Mutex<[Component: @Sendable () async -> Void]>([:])
 
-    func add(_ part: Part, _ close: @escaping @Sendable () async -> Void) {
-        closings.withLock { $0[part] = close }
+    func add(_ component: Component, _ close: @escaping @Sendable () async -> Void) {
+        closeActions.withLock { $0[component] = close }
     }
 
     /// Closes each open component once.
     func close() async {
-        for part in Part.allCases {
-            let close: (@Sendable () async -> Void)? = closings.withLock { $0.removeValue(forKey: part) }
+        for component in Component.allCases {
+            let close: (@Sendable () async -> Void)? = closeActions.withLock { $0.removeValue(forKey: component) }
             await close?()
         }
     }

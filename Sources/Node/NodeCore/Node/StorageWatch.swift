@@ -34,34 +34,34 @@ final class StorageWatch: Sendable {
         self.time = time
     }
 
-    /// Calls `act` once when the commit log fails permanently, or immediately if it already has.
-    func whenLogFails(_ act: @escaping @Sendable () -> Void) {
+    /// Calls `handler` once when the commit log fails permanently, or immediately if it already has.
+    func whenLogFails(_ handler: @escaping @Sendable () -> Void) {
         let hasFailed: Bool = state.withLock { state in
-            state.whenLogFails = act
+            state.whenLogFails = handler
             return state.hasLogFailed
         }
-        if hasFailed { act() }
+        if hasFailed { handler() }
     }
 
-    /// Calls `act` with the reason when writes are rejected, immediately if they already are, and with nil on recovery.
-    func whenRefusing(_ health: StorageHealth, _ act: @escaping @Sendable (StorageError?) -> Void) {
-        state.withLock { $0.whenRefusing = act }
-        if let reason = health.writeRejection { act(reason) }
+    /// Calls `handler` with the reason when writes are rejected, immediately if they already are, and with nil on recovery.
+    func whenRefusing(_ health: StorageHealth, _ handler: @escaping @Sendable (StorageError?) -> Void) {
+        state.withLock { $0.whenRefusing = handler }
+        if let reason = health.writeRejection { handler(reason) }
     }
 
-    /// Calls `act` for each corrupt file once its lost ranges are known, including files reported earlier.
-    func whenLost(_ act: @escaping @Sendable (QuarantinedSSTable) -> Void) {
-        let former: [QuarantinedSSTable] = state.withLock { state in
-            state.whenLost = act
+    /// Calls `handler` for each corrupt file once its lost ranges are known, including files reported earlier.
+    func whenLost(_ handler: @escaping @Sendable (QuarantinedSSTable) -> Void) {
+        let earlierLosses: [QuarantinedSSTable] = state.withLock { state in
+            state.whenLost = handler
             return exchange(&state.lost, with: [])
         }
-        for file in former { act(file) }
+        for file in earlierLosses { handler(file) }
     }
 
-    /// Calls `act` now, and whenever the set of incomplete ranges may have changed.
-    func whenCorruptionChanges(_ act: @escaping @Sendable () -> Void) {
-        state.withLock { $0.whenCorruptionChanges = act }
-        act()
+    /// Calls `handler` now, and whenever the set of incomplete ranges may have changed.
+    func whenCorruptionChanges(_ handler: @escaping @Sendable () -> Void) {
+        state.withLock { $0.whenCorruptionChanges = handler }
+        handler()
     }
 
     func handle(_ event: StorageEvent) {
@@ -75,8 +75,8 @@ final class StorageWatch: Sendable {
     private func logEvent(_ event: StorageEvent) {
         switch event {
         case .flushFailed(let table, let error):
-            warn("Memtable flush failed; retrying every second", "flush", table, error)
-        case .compactionFailed(let table, let error): warn("Compaction failed", "merge", table, error)
+            logTableError("Memtable flush failed; retrying every second", "flush", table, error)
+        case .compactionFailed(let table, let error): logTableError("Compaction failed", "merge", table, error)
         case .indexFailed(let table, let index, let error):
             logLimited(
                 .warning, "An index file is missing or incomplete; queries are slower until it is rebuilt",
@@ -89,7 +89,7 @@ final class StorageWatch: Sendable {
                 key: "analyzer \(table).\(index)",
                 ["table.name": "\(table)", "index.name": "\(index)", "reason": "\(reason)"])
         case .backupFailed(let table, let error):
-            warn("A backup or snapshot is incomplete", "backup", table, error)
+            logTableError("A backup or snapshot is incomplete", "backup", table, error)
         case .spaceIsLow(let path, let free):
             logLimited(
                 .warning, "The disk is nearly full", key: "space \(path)",
@@ -110,7 +110,7 @@ final class StorageWatch: Sendable {
                 .error, "A commit log write failed; the affected writes are being persisted elsewhere", key: "log",
                 ["reason": "\(StorageFailure.message(error))"])
         case .logFailed(let error, isFinal: true): logFailed(error)
-        case .sstableQuarantined(let file): setAside(file)
+        case .sstableQuarantined(let file): logQuarantine(file)
         case .tokensLost(let file): lost(file)
         case .corruptionResolved: break
         case .snapshotsEvicted(let names): snapshotsEvicted(names)
@@ -130,7 +130,7 @@ final class StorageWatch: Sendable {
         }
     }
 
-    private func setAside(_ file: QuarantinedSSTable) {
+    private func logQuarantine(_ file: QuarantinedSSTable) {
         guard file.gainedSeconds == nil else {
             return logLimited(
                 .warning,
@@ -158,26 +158,26 @@ final class StorageWatch: Sendable {
     }
 
     private func logFailed(_ error: StorageError) {
-        let act: (isFirst: Bool, body: (@Sendable () -> Void)?) = state.withLock { state in
+        let handler: (isFirst: Bool, body: (@Sendable () -> Void)?) = state.withLock { state in
             defer { state.hasLogFailed = true }
             return (!state.hasLogFailed, state.whenLogFails)
         }
-        guard act.isFirst else { return }
+        guard handler.isFirst else { return }
         log.critical(
             "The commit log failed; writes are rejected until the node is restarted",
             metadata: ["reason": "\(StorageFailure.message(error))"])
-        act.body?()
+        handler.body?()
     }
 
     private func lost(_ file: QuarantinedSSTable) {
-        let act: (@Sendable (QuarantinedSSTable) -> Void)? = state.withLock { state in
+        let handler: (@Sendable (QuarantinedSSTable) -> Void)? = state.withLock { state in
             if state.whenLost == nil { state.lost.append(file) }
             return state.whenLost
         }
-        act?(file)
+        handler?(file)
     }
 
-    private func warn(_ message: Logger.Message, _ kind: String, _ table: String, _ error: StorageError) {
+    private func logTableError(_ message: Logger.Message, _ kind: String, _ table: String, _ error: StorageError) {
         logLimited(
             .error, message, key: "\(kind) \(table)",
             ["table.name": "\(table)", "reason": "\(StorageFailure.message(error))"])

@@ -29,8 +29,8 @@ struct UpgradeWatch {
             do throws(CancellationError) {
                 try await services.host.time.sleep(for: UpgradeWatch.period)
             } catch { return }
-            guard let present = services.metadata.current, present.formats < services.configuration.formats else { continue }
-            let status: UpgradeStatus = await services.upgradeStatus(present)
+            guard let current = services.metadata.current, current.formats < services.configuration.formats else { continue }
+            let status: UpgradeStatus = await services.upgradeStatus(current)
             guard let next = status.next, let due = status.dueSeconds(after: services.upgradeDelay) else {
                 seen = nil
                 continue

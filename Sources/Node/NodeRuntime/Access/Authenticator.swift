@@ -17,7 +17,7 @@ package final class Authenticator: Sendable {
     private let log: Logger
     private let datacenter: String
     private let currentRules = Mutex(AccessRules())
-    private let memory: Mutex<CredentialCache>
+    private let cache: Mutex<CredentialCache>
     private let attempts = Mutex(LoginAttempts())
     /// The password checks in progress, each with the logins that wait for its result.
     private let checks = Mutex<[CredentialCache.Key: [UnsafeContinuation<Check?, Never>]]>([:])
@@ -40,7 +40,7 @@ package final class Authenticator: Sendable {
         self.datacenter = datacenter
         self.host = host
         self.log = log
-        self.memory = Mutex(CredentialCache(host.entropy))
+        self.cache = Mutex(CredentialCache(host.entropy))
     }
 
     package func apply(_ rules: AccessRules) { currentRules.withLock { $0 = rules } }
@@ -70,27 +70,27 @@ package final class Authenticator: Sendable {
         } else {
             refusal = .badCredentials(message: "Provided username \(name) and/or password are incorrect")
         }
-        let pause: Duration = attempts.withLock {
+        let delay: Duration = attempts.withLock {
             $0.end(address.host, succeeded: refusal == nil, now: host.time.monotonicNanoseconds)
         }
         // Return the stored name: `name` may be only canonically equivalent to it in Unicode.
         guard let refusal else { return role?.name ?? name }
         logRefusal(refusal, role?.name, address)
-        try? await host.time.sleep(for: pause)
+        try? await host.time.sleep(for: delay)
         throw refusal
     }
 
     /// Checks a password. Concurrent identical logins share one check: drivers open many connections after a restart.
     ///
-    /// - Parameter known: the role's password hash; nil if the role does not exist or has no password.
-    private func check(_ password: [UInt8], _ name: String, _ known: String?, _ address: SocketAddress) async -> Check {
+    /// - Parameter storedHash: the role's password hash; nil if the role does not exist or has no password.
+    private func check(_ password: [UInt8], _ name: String, _ storedHash: String?, _ address: SocketAddress) async -> Check {
         guard password.count <= Authenticator.maximumByteCount, name.utf8.count <= Authenticator.maximumByteCount else {
             return .incorrect
         }
-        let hash: String = known ?? Authenticator.dummyHash
-        let key: CredentialCache.Key = memory.withLock { $0.key(name, password, hash) }
-        if memory.withLock({ $0.contains(key, host.time.monotonicNanoseconds) }) { return .correct }
-        let others: Check? = await withUnsafeContinuation { continuation in
+        let hash: String = storedHash ?? Authenticator.dummyHash
+        let key: CredentialCache.Key = cache.withLock { $0.key(name, password, hash) }
+        if cache.withLock({ $0.contains(key, host.time.monotonicNanoseconds) }) { return .correct }
+        let sharedResult: Check? = await withUnsafeContinuation { continuation in
             let isFirst: Bool = checks.withLock { checks in
                 guard checks[key] != nil else {
                     checks[key] = []
@@ -101,15 +101,15 @@ package final class Authenticator: Sendable {
             }
             if isFirst { continuation.resume(returning: nil) }
         }
-        if let others { return others }
+        if let sharedResult { return sharedResult }
         var found = Check.refused
         if attempts.withLock({ $0.begin(address.host) }) {
-            found = await matches(password, hash) && known != nil ? .correct : .incorrect
+            found = await matches(password, hash) && storedHash != nil ? .correct : .incorrect
             attempts.withLock { $0.leave(address.host) }
         }
         if found == .correct {
             let end: UInt64 = host.time.monotonicNanoseconds &+ options.validity.clampedNanoseconds
-            memory.withLock { $0.keep(key, until: end) }
+            cache.withLock { $0.keep(key, until: end) }
         }
         for waiting in checks.withLock({ $0.removeValue(forKey: key) }) ?? [] { waiting.resume(returning: found) }
         return found
@@ -265,11 +265,11 @@ struct LoginAttempts {
     /// Reserves a slot for a password check. Returns false if a limit is reached.
     mutating func begin(_ address: [UInt8]) -> Bool {
         guard runningCount < LoginAttempts.limit else { return false }
-        var own: Address = addresses[address] ?? Address()
-        guard own.runningCount < LoginAttempts.addressLimit else { return false }
-        own.runningCount += 1
+        var entry: Address = addresses[address] ?? Address()
+        guard entry.runningCount < LoginAttempts.addressLimit else { return false }
+        entry.runningCount += 1
         runningCount += 1
-        addresses[address] = own
+        addresses[address] = entry
         return true
     }
 
@@ -280,29 +280,29 @@ struct LoginAttempts {
     /// Releases the slot of a finished check.
     mutating func leave(_ address: [UInt8]) {
         runningCount -= 1
-        guard var own = addresses[address] else { return }
-        own.runningCount -= 1
-        keep(own, address)
+        guard var entry = addresses[address] else { return }
+        entry.runningCount -= 1
+        keep(entry, address)
     }
 
     /// Records the outcome of a login, and returns how long to delay the response to a failure.
     mutating func end(_ address: [UInt8], succeeded: Bool, now: UInt64) -> Duration {
         count(succeeded: succeeded)
-        var own: Address = addresses[address] ?? Address()
-        if now &- own.lastFailureNanoseconds > LoginAttempts.failureWindowNanoseconds { own.failureCount = 0 }
-        var pause: Duration = .zero
+        var entry: Address = addresses[address] ?? Address()
+        if now &- entry.lastFailureNanoseconds > LoginAttempts.failureWindowNanoseconds { entry.failureCount = 0 }
+        var delay: Duration = .zero
         if !succeeded {
-            pause = min(LoginAttempts.maximumDelay, LoginAttempts.initialDelay * (1 << min(own.failureCount, 5)))
-            own.failureCount += 1
-            own.lastFailureNanoseconds = now
+            delay = min(LoginAttempts.maximumDelay, LoginAttempts.initialDelay * (1 << min(entry.failureCount, 5)))
+            entry.failureCount += 1
+            entry.lastFailureNanoseconds = now
         }
-        keep(own, address)
+        keep(entry, address)
         forgetOld(now)
-        return pause
+        return delay
     }
 
-    private mutating func keep(_ own: Address, _ address: [UInt8]) {
-        addresses[address] = own.runningCount == 0 && own.failureCount == 0 ? nil : own
+    private mutating func keep(_ entry: Address, _ address: [UInt8]) {
+        addresses[address] = entry.runningCount == 0 && entry.failureCount == 0 ? nil : entry
     }
 
     private mutating func forgetOld(_ now: UInt64) {

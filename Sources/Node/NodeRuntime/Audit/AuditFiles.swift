@@ -23,10 +23,10 @@ final class AuditFiles: @unchecked Sendable {
     private let rollByteLimit: Int
     private var current: Current?
     /// The closed files, oldest first; nil until the directory has been listed.
-    private var past: [(name: String, byteCount: Int)]?
+    private var closedFiles: [(name: String, byteCount: Int)]?
 
     private static let start = "audit-"
-    private static let end = ".log"
+    private static let nameSuffix = ".log"
     private static let largestFileByteCount = 256 << 20
 
     init(_ options: AuditOptions, on disk: any Disk) {
@@ -42,10 +42,10 @@ final class AuditFiles: @unchecked Sendable {
         try await disk.createDirectory(directory)
         var found: [(name: String, byteCount: Int)] = []
         for name in try await disk.list(directory)
-        where name.hasPrefix(AuditFiles.start) && name.hasSuffix(AuditFiles.end) {
+        where name.hasPrefix(AuditFiles.start) && name.hasSuffix(AuditFiles.nameSuffix) {
             if case .file(let byteCount) = try await disk.kind(of: path(name)) { found.append((name, byteCount)) }
         }
-        past = found
+        closedFiles = found
     }
 
     /// Appends complete lines. A failed call may be retried with the same lines: they overwrite the partial write.
@@ -72,30 +72,30 @@ final class AuditFiles: @unchecked Sendable {
     func close() async {
         guard let current else { return }
         self.current = nil
-        past?.append((current.name, current.byteCount))
+        closedFiles?.append((current.name, current.byteCount))
         // If the sync fails, the OS still writes the data back later, unless the machine crashes.
         try? await current.file.sync()
         await current.file.close()
     }
 
     private func begin(_ start: Int64) async throws(DiskError) {
-        if past == nil { try await open() }
+        if closedFiles == nil { try await open() }
         let time: String = TimestampText.text(start / 1_000).prefix(16).filter { $0 != ":" }
         let prefix: String = AuditFiles.start + time + "-"
         let last: Int =
-            past?.compactMap { file in
+            closedFiles?.compactMap { file in
                 file.name.hasPrefix(prefix)
-                    ? Int(file.name.dropFirst(prefix.count).dropLast(AuditFiles.end.count)) : nil
+                    ? Int(file.name.dropFirst(prefix.count).dropLast(AuditFiles.nameSuffix.count)) : nil
             }.max() ?? 0
         let number = String(last + 1)
         let name: String =
-            prefix + String(repeating: "0", count: max(0, 6 - number.utf8.count)) + number + AuditFiles.end
+            prefix + String(repeating: "0", count: max(0, 6 - number.utf8.count)) + number + AuditFiles.nameSuffix
         let file: any DiskFile
         do throws(DiskError) {
             file = try await disk.open(path(name), .createSecret)
         } catch {
             // List the directory again: it may have been removed, or another process may have added files.
-            past = nil
+            closedFiles = nil
             throw error
         }
         current = Current(file: file, name: name, start: start)
@@ -103,7 +103,7 @@ final class AuditFiles: @unchecked Sendable {
     }
 
     private func removeOldest() async {
-        guard var kept = past else { return }
+        guard var kept = closedFiles else { return }
         var byteCount: Int = kept.reduce(current?.byteCount ?? 0) { $0 + $1.byteCount }
         while byteCount > byteLimit, let oldest = kept.first {
             do throws(DiskError) {
@@ -115,7 +115,7 @@ final class AuditFiles: @unchecked Sendable {
             byteCount -= oldest.byteCount
             kept.removeFirst()
         }
-        past = kept
+        closedFiles = kept
     }
 
     private func path(_ name: String) -> String { directory + "/" + name }

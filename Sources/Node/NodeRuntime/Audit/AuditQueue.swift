@@ -10,13 +10,13 @@ final class AuditQueue: Sendable {
         var byteCount = 0
         var isWriting = false
         /// Set on close. From then on, a failed write is not retried.
-        var isEnding = false
+        var isClosing = false
         var droppedCount = 0
-        var drops = LogLimiter()
+        var dropLogLimiter = LogLimiter()
         /// Requests that wait for space.
-        var waiting: [UnsafeContinuation<Void, Never>] = []
+        var spaceWaiters: [UnsafeContinuation<Void, Never>] = []
         /// Callers that wait for the queue to drain.
-        var ending: [UnsafeContinuation<Void, Never>] = []
+        var drainWaiters: [UnsafeContinuation<Void, Never>] = []
     }
 
     private let state = Mutex(State())
@@ -43,12 +43,12 @@ final class AuditQueue: Sendable {
 
     /// Enqueues a line. If the queue is full, waits for space or drops the line, depending on the options.
     func add(_ line: [UInt8]) async {
-        while !admits(line, upTo: byteLimit) {
+        while !enqueue(line, upTo: byteLimit) {
             guard blocksWhenFull else { return drop(1) }
             await withUnsafeContinuation { continuation in
                 let mayProceed: Bool = state.withLock { state in
-                    if state.byteCount < byteLimit || state.isEnding { return true }
-                    state.waiting.append(continuation)
+                    if state.byteCount < byteLimit || state.isClosing { return true }
+                    state.spaceWaiters.append(continuation)
                     return false
                 }
                 if mayProceed { continuation.resume() }
@@ -58,32 +58,32 @@ final class AuditQueue: Sendable {
 
     /// Enqueues a line for a caller that cannot wait. In blocking mode such lines may fill twice the limit.
     func addWithoutWaiting(_ line: [UInt8]) {
-        if !admits(line, upTo: blocksWhenFull ? 2 * byteLimit : byteLimit) { drop(1) }
+        if !enqueue(line, upTo: blocksWhenFull ? 2 * byteLimit : byteLimit) { drop(1) }
     }
 
-    private func admits(_ line: [UInt8], upTo limit: Int) -> Bool {
-        let (isAccepted, begins): (Bool, Bool) = state.withLock { state in
-            guard state.byteCount < limit || state.isEnding else { return (false, false) }
+    private func enqueue(_ line: [UInt8], upTo limit: Int) -> Bool {
+        let (isAccepted, startsWriter): (Bool, Bool) = state.withLock { state in
+            guard state.byteCount < limit || state.isClosing else { return (false, false) }
             state.lines.append(line)
             state.byteCount += line.count
             defer { state.isWriting = true }
             return (true, !state.isWriting)
         }
-        if begins { host.background.run("audit log", on: host.loops[0]) { [self] in await write() } }
+        if startsWriter { host.background.run("audit log", on: host.loops[0]) { [self] in await write() } }
         return isAccepted
     }
 
     private func drop(_ count: Int) {
         let now: UInt64 = host.time.monotonicNanoseconds
-        let (mustTell, total): (Bool, Int) = state.withLock { state in
+        let (shouldLog, total): (Bool, Int) = state.withLock { state in
             state.droppedCount += count
-            return (state.drops.admits(now) != nil, state.droppedCount)
+            return (state.dropLogLimiter.admits(now) != nil, state.droppedCount)
         }
-        if mustTell { log.error("Dropped audit log entries", metadata: ["dropped": "\(total)"]) }
+        if shouldLog { log.error("Dropped audit log entries", metadata: ["dropped": "\(total)"]) }
     }
 
     private func write() async {
-        while let lines = next() {
+        while let lines = dequeueAll() {
             var block: [UInt8] = []
             var count = 0
             for (index, line) in lines.enumerated() {
@@ -99,14 +99,14 @@ final class AuditQueue: Sendable {
     }
 
     /// Dequeues all lines. Returns nil if there are none; the next line added then starts a new writer.
-    private func next() -> [[UInt8]]? {
-        let (lines, ending): ([[UInt8]], [UnsafeContinuation<Void, Never>]) = state.withLock { state in
+    private func dequeueAll() -> [[UInt8]]? {
+        let (lines, drainWaiters): ([[UInt8]], [UnsafeContinuation<Void, Never>]) = state.withLock { state in
             let lines: [[UInt8]] = exchange(&state.lines, with: [])
             guard lines.isEmpty else { return (lines, []) }
             state.isWriting = false
-            return ([], exchange(&state.ending, with: []))
+            return ([], exchange(&state.drainWaiters, with: []))
         }
-        for continuation in ending { continuation.resume() }
+        for continuation in drainWaiters { continuation.resume() }
         return lines.isEmpty ? nil : lines
     }
 
@@ -124,7 +124,7 @@ final class AuditQueue: Sendable {
                 }
                 hasFailed = true
             }
-            if state.withLock({ $0.isEnding }) { return false }
+            if state.withLock({ $0.isClosing }) { return false }
             do throws(CancellationError) {
                 try await host.time.sleep(for: AuditQueue.retryInterval)
             } catch { return false }
@@ -132,24 +132,24 @@ final class AuditQueue: Sendable {
     }
 
     private func release(_ byteCount: Int) {
-        let waiting: [UnsafeContinuation<Void, Never>] = state.withLock { state in
+        let spaceWaiters: [UnsafeContinuation<Void, Never>] = state.withLock { state in
             state.byteCount -= byteCount
-            guard state.byteCount < byteLimit || state.isEnding else { return [] }
-            return exchange(&state.waiting, with: [])
+            guard state.byteCount < byteLimit || state.isClosing else { return [] }
+            return exchange(&state.spaceWaiters, with: [])
         }
-        for continuation in waiting { continuation.resume() }
+        for continuation in spaceWaiters { continuation.resume() }
     }
 
     /// Wakes all blocked requests, writes the queued lines and closes the files.
     func close() async {
-        let waiting: [UnsafeContinuation<Void, Never>] = state.withLock { state in
-            state.isEnding = true
-            return exchange(&state.waiting, with: [])
+        let spaceWaiters: [UnsafeContinuation<Void, Never>] = state.withLock { state in
+            state.isClosing = true
+            return exchange(&state.spaceWaiters, with: [])
         }
-        for continuation in waiting { continuation.resume() }
+        for continuation in spaceWaiters { continuation.resume() }
         await withUnsafeContinuation { continuation in
             let isDone: Bool = state.withLock { state in
-                if state.isWriting { state.ending.append(continuation) }
+                if state.isWriting { state.drainWaiters.append(continuation) }
                 return !state.isWriting
             }
             if isDone { continuation.resume() }

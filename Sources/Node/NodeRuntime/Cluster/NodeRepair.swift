@@ -66,14 +66,14 @@ package final class NodeRepair: Sendable {
     /// verified ahead of other repairs that are due.
     package func hintsWereLost() {
         missed.noteEverything()
-        missed.spread(over: present?.tables.map(\.id) ?? [])
+        missed.spread(over: currentState?.tables.map(\.id) ?? [])
     }
 
     // MARK: The schema
 
     /// The shared tables and current members; nil before the node has found its cluster. The first call in an epoch
     /// also invalidates the watermarks that do not hold for the new replicas.
-    private var present: EpochState? {
+    private var currentState: EpochState? {
         guard let current = metadata.current else { return nil }
         return known.withLock { known in
             if let known, known.epoch >= current.epoch { return known }
@@ -139,18 +139,18 @@ package final class NodeRepair: Sendable {
 
     /// Records the current placement. Called for each placement before the node applies it: a replica that was never
     /// seen as pending would count as having joined without data.
-    package func followPlacement() { _ = present }
+    package func followPlacement() { _ = currentState }
 
     /// Returns all tables that the cluster shares.
-    package func tables() -> [RepairTable] { present?.tables ?? [] }
+    package func tables() -> [RepairTable] { currentState?.tables ?? [] }
 
-    package func topology() -> Topology? { present?.topology }
+    package func topology() -> Topology? { currentState?.topology }
 
     /// Classifies the consequence of losing a table's writes from the commit log.
     package func logLoss(of id: UUID) -> LogLoss {
         if id == SystemTables.paxos.id { return .healable }
         if SystemTables.isNodeLocal(id) { return .tolerable }
-        guard let known = present, let table = known.tables.first(where: { $0.id == id }) else { return .final }
+        guard let known = currentState, let table = known.tables.first(where: { $0.id == id }) else { return .final }
         do throws(ReplicationError) {
             let placement: Placement = try known.topology.placement(
                 forKeyspace: table.keyspace, replication: table.replication)
@@ -184,13 +184,13 @@ package final class NodeRepair: Sendable {
     }
 
     private func placement(of table: UUID) -> Placement? {
-        guard let known = present, let table = known.tables.first(where: { $0.id == table }) else { return nil }
+        guard let known = currentState, let table = known.tables.first(where: { $0.id == table }) else { return nil }
         return try? known.topology.placement(forKeyspace: table.keyspace, replication: table.replication)
     }
 
     /// When the tombstones of a table may be purged, and in which ranges that depends on other replicas.
     package func purge(of definition: TableDefinition) -> (rule: TombstonePurge, ranges: ReplicaRanges) {
-        if let known = present, let table = known.tables.first(where: { $0.id == definition.id }) {
+        if let known = currentState, let table = known.tables.first(where: { $0.id == definition.id }) {
             return (table.purge, known.ranges[table.keyspace] ?? .everywhere)
         }
         // A node-local table.

@@ -22,8 +22,8 @@ package struct NodeLog: Sendable {
     }
 
     /// Returns the logger of a component, such as `node` or `sessions`.
-    package func logger(_ part: String) -> Logger {
-        Logger(label: part) { label in
+    package func logger(_ component: String) -> Logger {
+        Logger(label: component) { label in
             LineLogHandler(label: label, levels: current, time: time, recent: recent, write: write)
         }
     }
@@ -31,32 +31,32 @@ package struct NodeLog: Sendable {
     /// The current levels, shared by all loggers.
     final class Current: Sendable {
         private let levels: Mutex<LogLevels>
-        private let atStart: LogLevels
+        private let initialLevels: LogLevels
 
         init(_ levels: LogLevels) {
             self.levels = Mutex(levels)
-            self.atStart = levels
+            self.initialLevels = levels
         }
 
         var now: LogLevels { levels.withLock { $0 } }
 
-        func level(of part: String) -> Logger.Level { levels.withLock { $0.level(of: part) } }
+        func level(of component: String) -> Logger.Level { levels.withLock { $0.level(of: component) } }
 
         func change(_ body: (inout LogLevels) -> Void) {
             levels.withLock { body(&$0) }
         }
 
         func reset() {
-            levels.withLock { $0 = atStart }
+            levels.withLock { $0 = initialLevels }
         }
     }
 
     package var levels: LogLevels { current.now }
 
-    /// Sets a component's log level, or the default level if `part` is nil.
-    package func setLevel(_ level: Logger.Level, of part: String?) {
+    /// Sets a component's log level, or the default level if `component` is nil.
+    package func setLevel(_ level: Logger.Level, of component: String?) {
         current.change { levels in
-            if let part { levels.set(level, of: part) } else { levels.defaultLevel = level }
+            if let component { levels.set(level, of: component) } else { levels.defaultLevel = level }
         }
     }
 
@@ -69,7 +69,7 @@ package struct NodeLog: Sendable {
 /// The default log level, and the overrides for individual components.
 package struct LogLevels: Sendable, Equatable {
     package var defaultLevel: Logger.Level
-    private var byPart: [String: Logger.Level] = [:]
+    private var byComponent: [String: Logger.Level] = [:]
 
     package init(defaultLevel: Logger.Level) {
         self.defaultLevel = defaultLevel
@@ -87,14 +87,14 @@ package struct LogLevels: Sendable, Equatable {
                 throw ConfigurationError(
                     "Invalid entry \"\(entry)\" for setting log_level_overrides: expected component=level.")
             }
-            byPart[sides[0]] = try LogLevels.level(named: sides[1])
+            byComponent[sides[0]] = try LogLevels.level(named: sides[1])
         }
     }
 
-    package func level(of part: String) -> Logger.Level { byPart[part] ?? defaultLevel }
+    package func level(of component: String) -> Logger.Level { byComponent[component] ?? defaultLevel }
 
-    package mutating func set(_ level: Logger.Level, of part: String) {
-        byPart[part] = level
+    package mutating func set(_ level: Logger.Level, of component: String) {
+        byComponent[component] = level
     }
 
     /// The names of the components that log.

@@ -15,7 +15,7 @@ package final class RunningRequest: RunningStatement, @unchecked Sendable {
     let number: UInt64
     package let arrivedNanoseconds: UInt64
     /// Nil while the request is queued.
-    var beganNanoseconds: UInt64?
+    var startedNanoseconds: UInt64?
     /// The statement text; empty until the request is decoded.
     var text = ""
     package internal(set) var client: SocketAddress?
@@ -76,7 +76,7 @@ package struct RequestInProgress: Sendable, Hashable {
     package let text: String
 
     init(_ request: RunningRequest, now: UInt64) {
-        let startNanoseconds: UInt64 = request.beganNanoseconds ?? now
+        let startNanoseconds: UInt64 = request.startedNanoseconds ?? now
         number = request.number
         queuedMicroseconds = Int(clamping: (startNanoseconds &- request.arrivedNanoseconds) / 1_000)
         runningMicroseconds = Int(clamping: (now &- startNanoseconds) / 1_000)

@@ -17,7 +17,7 @@ package struct SlowRequest: Sendable {
     package let client: String
     let queuedNanoseconds: UInt64
     /// The work that stalled its shard in the meantime.
-    let busyWith: [LoopStalls.Share]
+    let stallShares: [LoopStalls.Share]
     /// Nil unless the result is a set of rows.
     package let rowCount: Int?
 
@@ -26,10 +26,10 @@ package struct SlowRequest: Sendable {
         func milliseconds(_ nanoseconds: UInt64) -> String { "\(nanoseconds / 1_000_000) ms" }
         var parts: [String] = []
         if queuedNanoseconds >= 1_000_000 { parts.append("\(milliseconds(queuedNanoseconds)) queued") }
-        for work in busyWith {
+        for work in stallShares {
             parts.append("\(milliseconds(work.nanoseconds)) while its shard was busy with \(work.name)")
         }
-        let known: UInt64 = busyWith.reduce(queuedNanoseconds) { $0 &+ $1.nanoseconds }
+        let known: UInt64 = stallShares.reduce(queuedNanoseconds) { $0 &+ $1.nanoseconds }
         let rest: UInt64 = durationNanoseconds > known ? durationNanoseconds - known : 0
         if rest >= 1_000_000 || parts.isEmpty {
             let rows: String = rowCount.map { ", for \($0) row\($0 == 1 ? "" : "s")" } ?? ""
@@ -113,7 +113,7 @@ package final class SlowRequests: Sendable {
             let request = SlowRequest(
                 endedMilliseconds: ended, durationNanoseconds: duration, statement: statement, table: table,
                 client: client.map { "\($0)" } ?? "", queuedNanoseconds: queued,
-                busyWith: stalls.shares(shard: shard, from: now &- duration &+ queued, to: now), rowCount: rowCount)
+                stallShares: stalls.shares(shard: shard, from: now &- duration &+ queued, to: now), rowCount: rowCount)
             if isLongest { state.keep(request, key) }
             guard let log = state.log, let suppressed else { return nil }
             return (request, log, suppressed)

@@ -27,7 +27,7 @@ package protocol StatementClient {
 ///
 /// `Sendable` is unchecked because it is confined to the loop of its shard.
 package final class StatementService: @unchecked Sendable {
-    private static let tooOld: CQLError = .overloaded(
+    private static let queueTimeoutError: CQLError = .overloaded(
         message: "The request timed out in the queue and was not executed")
 
     package let executor: ShardExecutor
@@ -46,7 +46,7 @@ package final class StatementService: @unchecked Sendable {
     private var logins: [String: Login] = [:]
     private let running: RunningRequests
     private var nextRequest: UInt64 = 0
-    private var failures: LogLimiter = LogLimiter()
+    private var failureLogLimiter: LogLimiter = LogLimiter()
 
     package init(_ executor: ShardExecutor, _ authenticator: Authenticator, _ log: Logger) {
         self.executor = executor
@@ -107,20 +107,20 @@ package final class StatementService: @unchecked Sendable {
 
     /// Runs a request's statements in `body`, and records the outcome before the response is sent.
     ///
-    /// - Parameter latest: the deadline for starting the request. After it, the request is shed.
+    /// - Parameter deadline: the deadline for starting the request. After it, the request is shed.
     /// - Returns: the error for the client, or nil on success.
     package func run(
-        _ request: RunningRequest, for client: any StatementClient, beginningBy latest: Deadline? = nil,
+        _ request: RunningRequest, for client: any StatementClient, beginningBy deadline: Deadline? = nil,
         _ body: (inout StatementRun) async throws -> Void
     ) async -> CQLError? {
         var run: StatementRun = StatementRun(request, for: client, on: executor)
         var failure: CQLError?
         do {
-            if latest?.hasPassed(time) == true {
+            if deadline?.hasPassed(time) == true {
                 executor.requests.shedCount &+= 1
-                throw StatementService.tooOld
+                throw StatementService.queueTimeoutError
             }
-            request.beganNanoseconds = time.monotonicNanoseconds
+            request.startedNanoseconds = time.monotonicNanoseconds
             // Before a statement is looked up or parsed, so that it is planned against the newer schema.
             run.staleness = await executor.catchUp()
             try client.confirmLogin()
@@ -143,7 +143,7 @@ package final class StatementService: @unchecked Sendable {
     /// Logs a failure if it is a server error.
     package func note(_ failure: CQLError) {
         guard case .serverError(let message) = failure,
-            let suppressed = failures.admits(time.monotonicNanoseconds)
+            let suppressed = failureLogLimiter.admits(time.monotonicNanoseconds)
         else { return }
         log.error("A request failed", metadata: ["reason": "\(message)", "suppressed": "\(suppressed)"])
     }
@@ -164,7 +164,7 @@ package final class StatementService: @unchecked Sendable {
         running.byNumber[request.number] = nil
         let duration: UInt64 = time.monotonicNanoseconds &- request.arrivedNanoseconds
         guard duration >= slowNanoseconds, !request.awaitsJob, !request.readsChanges else { return }
-        let queued: UInt64 = (request.beganNanoseconds ?? request.arrivedNanoseconds) &- request.arrivedNanoseconds
+        let queued: UInt64 = (request.startedNanoseconds ?? request.arrivedNanoseconds) &- request.arrivedNanoseconds
         slowRequests?.note(
             StatementShape.of(request.text), client: request.client, shard: executor.loop.index, duration: duration,
             queued: queued, rowCount: rowCount)

@@ -74,8 +74,8 @@ package final class TraceExporter: Sendable {
             let body: [UInt8] = Array(spans.message(of: traces).compactText.utf8)
             var reason: String?
             do throws(AdminClientError) {
-                let answer: HTTPResponse = try await deliver(body)
-                reason = TraceExporter.loss(in: answer)
+                let response: HTTPResponse = try await deliver(body)
+                reason = TraceExporter.loss(in: response)
             } catch {
                 reason = TraceExporter.message(error)
             }
@@ -88,25 +88,25 @@ package final class TraceExporter: Sendable {
     private func deliver(_ body: [UInt8]) async throws(AdminClientError) -> HTTPResponse {
         var retryCount: Int = 0
         while true {
-            let answer: HTTPResponse = try await collector.send(body, to: endpoint.path, query: endpoint.query)
-            guard TraceExporter.retryableStatuses.contains(answer.status), retryCount < TraceExporter.retryLimit else {
-                return answer
+            let response: HTTPResponse = try await collector.send(body, to: endpoint.path, query: endpoint.query)
+            guard TraceExporter.retryableStatuses.contains(response.status), retryCount < TraceExporter.retryLimit else {
+                return response
             }
             retryCount += 1
-            let pause: Duration = TraceExporter.backoff(after: answer, retryCount: retryCount)
-            do { try await host.time.sleep(for: pause) } catch { return answer }
+            let pause: Duration = TraceExporter.backoff(after: response, retryCount: retryCount)
+            do { try await host.time.sleep(for: pause) } catch { return response }
         }
     }
 
     /// The exponential backoff, or the collector's Retry-After if that is longer.
-    static func backoff(after answer: HTTPResponse, retryCount: Int) -> Duration {
-        max(interval * (1 << retryCount), .seconds(min(answer.retryAfterSeconds ?? 0, retryAfterLimitSeconds)))
+    static func backoff(after response: HTTPResponse, retryCount: Int) -> Duration {
+        max(interval * (1 << retryCount), .seconds(min(response.retryAfterSeconds ?? 0, retryAfterLimitSeconds)))
     }
 
     /// Returns why the collector did not accept all spans, or nil if it did.
-    static func loss(in answer: HTTPResponse) -> String? {
-        guard (200...299).contains(answer.status) else { return "it responded with status \(answer.status)" }
-        guard let json = try? JSONValue(parsing: String(decoding: answer.body, as: UTF8.self)),
+    static func loss(in response: HTTPResponse) -> String? {
+        guard (200...299).contains(response.status) else { return "it responded with status \(response.status)" }
+        guard let json = try? JSONValue(parsing: String(decoding: response.body, as: UTF8.self)),
             let count = Int(json["partialSuccess"]["rejectedSpans"].plainText), count > 0
         else { return nil }
         return "it rejected \(count) spans"
@@ -145,31 +145,31 @@ package struct TraceEndpoint: Sendable, Equatable {
 
     /// - Throws: an error that shows the expected format.
     package init(_ text: String) throws(ConfigurationError) {
-        let wrong = ConfigurationError(
+        let invalidURL = ConfigurationError(
             "tracing_endpoint must be a URL such as http://127.0.0.1:4318 or https://collector.example:4318, not \(text)."
         )
         guard let end = text.firstRange(of: "://"), ["http", "https"].contains(text[..<end.lowerBound]) else {
-            throw wrong
+            throw invalidURL
         }
         isEncrypted = text[..<end.lowerBound] == "https"
         let rest: Substring = text[end.upperBound...]
         let authority: Substring = rest.prefix { $0 != "/" && $0 != "?" }
-        let own: String = String(rest.dropFirst(authority.count).prefix { $0 != "?" })
+        let givenPath: String = String(rest.dropFirst(authority.count).prefix { $0 != "?" })
         var parameters: [HTTPRequest.Parameter] = []
         for pair in rest.drop(while: { $0 != "?" }).dropFirst().split(separator: "&") {
             let key: Substring = pair.prefix { $0 != "=" }
             guard let name = PercentEncoding.decoded(key.utf8, plusIsBlank: true),
                 let value = PercentEncoding.decoded(pair.dropFirst(key.count + 1).utf8, plusIsBlank: true)
-            else { throw wrong }
+            else { throw invalidURL }
             parameters.append(HTTPRequest.Parameter(name, value))
         }
         query = parameters
-        path = own.isEmpty || own == "/" ? "/v1/traces" : own
+        path = givenPath.isEmpty || givenPath == "/" ? "/v1/traces" : givenPath
         let colon: Substring.Index? = authority.last == "]" ? nil : authority.lastIndex(of: ":")
         let name: Substring = authority[..<(colon ?? authority.endIndex)]
         host = String(name.hasPrefix("[") && name.hasSuffix("]") ? name.dropFirst().dropLast() : name)
         let number: UInt16? = colon.map { UInt16(authority[authority.index(after: $0)...]) ?? 0 }
         port = number ?? TraceEndpoint.defaultPort
-        guard !host.isEmpty, port > 0, !host.contains(where: { $0 == "@" || $0.isWhitespace }) else { throw wrong }
+        guard !host.isEmpty, port > 0, !host.contains(where: { $0 == "@" || $0.isWhitespace }) else { throw invalidURL }
     }
 }
