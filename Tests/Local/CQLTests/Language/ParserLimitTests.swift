@@ -125,4 +125,14 @@ import Testing
             for count in bytes.indices { _ = try? CQLParser.parse(String(decoding: bytes[..<count], as: UTF8.self)) }
         }
     }
+
+    @Test func aLexicalErrorAfterAnyWordIsReported() {
+        let transactions = TransactionSyntaxTests.bodies.map { "BEGIN TRANSACTION \($0) COMMIT TRANSACTION" }
+        for text in ValidStatements.all + transactions {
+            for end in text.indices where text[end] == " " {
+                // The line break ends a comment.
+                #expect(throws: CQLSyntaxError.self) { try CQLParser.parse(String(text[..<end]) + "\n#") }
+            }
+        }
+    }
 }

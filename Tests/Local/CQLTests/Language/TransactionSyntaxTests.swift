@@ -5,14 +5,16 @@ import Testing
     private static let read = "LET a = (SELECT v FROM t WHERE k = ?);"
     private static let write = "UPDATE t SET v = a.v + 1, w = w - (a.v + 1), l = [a.v] + l WHERE k = ?;"
 
-    @Test(arguments: [
+    static let bodies = [
         "\(read) SELECT a.v, a.v AS b;",
         "USING TIMEOUT ? AND ID ? SELECT * FROM t WHERE k = 1;",
         "USING ID ? AND TIMEOUT 1s \(read) \(write) DELETE FROM t WHERE k = 2;",
         "\(read) IF a IS NULL OR (a.v > 1 OR a.v IS NOT NULL) AND (a.v + 1) < (int) ? THEN \(write) END IF",
         "\(read) IF (a.list < (list<int>) ?) THEN \(write) END IF",
         "\(read) IF a.v = 1 THEN \(write) ELSE IF a.v = 2 THEN \(write) ELSE \(write) END IF",
-    ])
+    ]
+
+    @Test(arguments: bodies)
     func aTransactionIsPrintedAsItIsRead(body: String) throws {
         let statement = try CQLParser.parse("BEGIN TRANSACTION \(body) COMMIT TRANSACTION").statement
         #expect(try CQLParser.parse(statement.cqlText).statement == statement)

@@ -65,7 +65,7 @@ extension StatementParser {
     private mutating func transactionResult() throws(CQLSyntaxError) -> TransactionStatement.ResultClause {
         guard isAt(.select) else { return .none }
         var distance: Int = 1
-        while ![.semicolon, .end].contains(peek(distance).kind), ![.from, .delete].contains(peek(distance).keyword) {
+        while let lexeme = lookahead(distance), lexeme.kind != .semicolon, ![.from, .delete].contains(lexeme.keyword) {
             distance += 1
         }
         let resultClause: TransactionStatement.ResultClause
@@ -148,8 +148,7 @@ extension StatementParser {
     private var enclosesCondition: Bool {
         var (distance, depth): (Int, Int) = (0, 0)
         repeat {
-            let lexeme: Lexeme = peek(distance)
-            if lexeme.kind == .end { return false }
+            guard let lexeme = lookahead(distance) else { return false }
             if lexeme.kind == .leftParenthesis { depth += 1 }
             if lexeme.kind == .rightParenthesis { depth -= 1 }
             if lexeme.keyword == .is { return true }

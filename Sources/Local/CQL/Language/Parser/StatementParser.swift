@@ -34,6 +34,11 @@ struct StatementParser {
         lexemes[min(position + distance, lexemes.count - 1)]
     }
 
+    /// As `peek`, for loops: nil at the end of the input, which may be a lexical error.
+    func lookahead(_ distance: Int) -> Lexeme? {
+        position + distance < lexemes.count - 1 ? lexemes[position + distance] : nil
+    }
+
     @inline(__always)
     mutating func advance() {
         if position + 1 < lexemes.count { position += 1 }
