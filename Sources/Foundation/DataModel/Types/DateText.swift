@@ -150,13 +150,14 @@ package enum TimestampText {
         }
         let isWest: Bool = scanner.accept("-")
         guard isWest || scanner.accept("+") else { return nil }
+        let start: Int = scanner.offset
         guard let first = scanner.digits(1...4) else { return nil }
         var hours: Int = first
         var minutes = 0
         if scanner.accept(":") {
             guard let parsed = scanner.digits(2...2) else { return nil }
             minutes = parsed
-        } else if first > 99 {
+        } else if first > 99 || scanner.offset - start == 4 {
             hours = first / 100
             minutes = first % 100
         }
