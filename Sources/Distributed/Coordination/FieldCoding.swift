@@ -2,7 +2,10 @@ package import Primitives
 
 /// Field encodings shared by internode messages and stored records.
 extension ByteWriter {
-    package mutating func writeIdentifier(_ id: UUID) { write(id.bytes) }
+    package mutating func writeIdentifier(_ id: UUID) {
+        write(id.high)
+        write(id.low)
+    }
 
     package mutating func writeFlag(_ flag: Bool) { write(UInt8(flag ? 1 : 0)) }
 

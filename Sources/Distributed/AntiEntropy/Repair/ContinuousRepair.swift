@@ -224,9 +224,7 @@ package final class ContinuousRepair: Sendable {
         services.missed.keep(only: ids)
         let window: ClosedRange<Int64> = (seconds - schedule.windowSeconds)...seconds
         shared.withLock { shared in shared.failedAtSeconds = shared.failedAtSeconds.filter { window.contains($0.value) } }
-        var round = Round()
-        round.topology = topology
-        round.createdAtNanoseconds = now
+        var round: Round = Round(topology: topology, createdAtNanoseconds: now)
         for table in tables {
             for target in ContinuousRepair.ranges(of: table, topology)
             where target.replicas.first(where: { services.liveness.isAlive($0) }) == services.local {

@@ -17,8 +17,7 @@ package struct RepairScope: Hashable, Sendable {
     }
 
     func write(to writer: inout ByteWriter) {
-        writer.write(table.high)
-        writer.write(table.low)
+        writer.writeIdentifier(table)
         writer.write(tokens.lowerBound.value)
         writer.write(tokens.upperBound.value)
     }
@@ -277,8 +276,7 @@ package struct RepairMark: Hashable, Sendable {
         writer.write(UInt8(isFinal ? 1 : 0))
         writer.write(UInt8(truncatingIfNeeded: owners.count))
         for node in owners {
-            writer.write(node.uuid.high)
-            writer.write(node.uuid.low)
+            writer.writeIdentifier(node.uuid)
         }
         if let session { writer.write(session) }
         return writer.array()
@@ -360,8 +358,7 @@ package struct FetchRequest: Equatable, Sendable {
 
     package func encoded() -> [UInt8] {
         var writer = ByteWriter(capacity: 1_024)
-        writer.write(table.high)
-        writer.write(table.low)
+        writer.writeIdentifier(table)
         for entry in entries {
             writer.write(entry.token.value)
             writer.write(UInt16(truncatingIfNeeded: entry.key.count))
@@ -427,8 +424,7 @@ package enum Fragments {
 
     static func apply(_ mutations: ArraySlice<[UInt8]>, of span: TruncationSpan, to table: UUID) -> [UInt8] {
         var writer = ByteWriter(capacity: 32 + mutations.reduce(0) { $0 + $1.count + 4 })
-        writer.write(table.high)
-        writer.write(table.low)
+        writer.writeIdentifier(table)
         span.write(to: &writer)
         for mutation in mutations { write(mutation, to: &writer) }
         return writer.array()

@@ -18,18 +18,7 @@ extension NodeCoordination: PlacementControl {
     }
 
     private func isSettled(at epoch: UInt64) async -> Bool {
-        for (index, shard) in shards.enumerated() {
-            do {
-                let isDone: Bool = try await replica.run(on: index) { _ in
-                    shard.view.placementEpoch >= epoch && shard.writes.hasEnded(before: epoch)
-                }
-                if !isDone { return false }
-            } catch {
-                // The node is stopping.
-                return false
-            }
-        }
-        return true
+        await allShardsSatisfy { $0.view.placementEpoch >= epoch && $0.writes.hasEnded(before: epoch) }
     }
 
     package func arrive(at nodes: Set<NodeID>, within limit: Duration) async -> Bool {
@@ -46,16 +35,18 @@ extension NodeCoordination: PlacementControl {
     }
 
     private func hasArrived(at nodes: Set<NodeID>, begunBefore start: UInt64) async -> Bool {
+        guard await allShardsSatisfy({ $0.writes.hasEnded(begunBefore: start) }) else { return false }
+        return await !services.hints.hasHints(for: nodes)
+    }
+
+    /// Evaluates `predicate` on each shard's loop. Returns false if the node is stopping.
+    private func allShardsSatisfy(_ predicate: @escaping @Sendable (ShardCoordination) -> Bool) async -> Bool {
         for (index, shard) in shards.enumerated() {
             do {
-                let isDone: Bool = try await replica.run(on: index) { _ in shard.writes.hasEnded(begunBefore: start) }
-                if !isDone { return false }
-            } catch {
-                // The node is stopping.
-                return false
-            }
+                guard try await replica.run(on: index, { _ in predicate(shard) }) else { return false }
+            } catch { return false }
         }
-        return await !services.hints.hasHints(for: nodes)
+        return true
     }
 
     package func seal(_ epoch: UInt64) async {

@@ -81,13 +81,11 @@ package enum StreamMessages {
 extension StreamMessages.Open {
     package func encoded() -> [UInt8] {
         var writer = ByteWriter(capacity: 128 + 16 * ranges.runs.count)
-        writer.write(session)
+        writer.writeIdentifier(session)
         writer.write(epoch)
-        writer.write(table)
-        writer.write(pull)
-        var text = title
-        let byteCount: Int = min(text.utf8.count, 1_024)
-        let bytes: [UInt8] = text.withUTF8 { [UInt8]($0.prefix(byteCount)) }
+        writer.writeIdentifier(table)
+        writer.writeIdentifier(pull)
+        let bytes: [UInt8] = Array(title.utf8.prefix(1_024))
         writer.write(UInt32(truncatingIfNeeded: bytes.count))
         writer.write(bytes)
         writer.write(ranges)
@@ -126,7 +124,7 @@ extension StreamMessages.Opened {
             writer.write(UInt64(file.rowCount))
             writer.write(file.tokens.lowerBound.value)
             writer.write(file.tokens.upperBound.value)
-            writer.write(file.fingerprint)
+            writer.writeIdentifier(file.fingerprint)
         }
         writer.write(truncation)
         watermarks.write(to: &writer)
@@ -187,7 +185,7 @@ extension StreamMessages {
 extension StreamMessages.FilePiece {
     package func encoded() -> [UInt8] {
         var writer = ByteWriter(capacity: 32)
-        writer.write(session)
+        writer.writeIdentifier(session)
         writer.write(number)
         writer.write(offset)
         writer.write(byteCount)
@@ -207,7 +205,7 @@ extension StreamMessages.FilePiece {
 extension StreamMessages.Rows {
     package func encoded() -> [UInt8] {
         var writer = ByteWriter(capacity: 128)
-        writer.write(session)
+        writer.writeIdentifier(session)
         writer.write(lane)
         writer.write(sequence)
         writer.write(confirmed)
@@ -259,11 +257,6 @@ extension StreamMessages.Rows {
 }
 
 extension ByteWriter {
-    fileprivate mutating func write(_ id: UUID) {
-        write(id.high)
-        write(id.low)
-    }
-
     ///     ranges := count u32 · (first token i64 · last token i64)*
     fileprivate mutating func write(_ ranges: TokenRanges) {
         write(UInt32(truncatingIfNeeded: ranges.runs.count))

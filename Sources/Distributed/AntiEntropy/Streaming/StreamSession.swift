@@ -34,12 +34,10 @@ final class StreamSession: @unchecked Sendable {
         self.capture = capture
         self.usedAtNanoseconds = now
         let rest: (byteCount: Int, partitionCount: Int) = capture.estimatedRowStreamSize(in: request.ranges)
-        var files: [OfferedFile] = []
-        for (number, file) in capture.files.enumerated() {
-            files.append(
-                OfferedFile(
-                    number: UInt32(truncatingIfNeeded: number), byteCount: file.byteCount, rowCount: file.rowCount,
-                    tokens: file.tokens, fingerprint: file.fingerprint))
+        let files: [OfferedFile] = capture.files.enumerated().map { number, file in
+            OfferedFile(
+                number: UInt32(truncatingIfNeeded: number), byteCount: file.byteCount, rowCount: file.rowCount,
+                tokens: file.tokens, fingerprint: file.fingerprint)
         }
         self.openResponse =
             StreamMessages.Opened(
@@ -58,13 +56,8 @@ final class StreamSession: @unchecked Sendable {
         }
         let table: SSTable = capture.files[Int(request.number)].table
         unacceptedPath = nil
-        let checksum: FileChecksum
-        if let known = checksums[request.number] {
-            checksum = known
-        } else {
-            checksum = FileChecksum(table)
-            checksums[request.number] = checksum
-        }
+        let checksum: FileChecksum = checksums[request.number] ?? FileChecksum(table)
+        checksums[request.number] = checksum
         guard request.offset < UInt64(table.byteCount) else {
             guard request.offset == UInt64(table.byteCount) else {
                 throw Refusal(code: StreamRefusal.malformed, reason: "an offset past the end of a file")

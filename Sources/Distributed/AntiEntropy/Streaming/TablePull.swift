@@ -83,7 +83,6 @@ struct TablePull: Sendable {
 
     private func failure(_ error: any Error) -> any Error {
         switch error {
-        case StreamRequestError.failure(.cancelled): return StreamFailure.cancelled
         case StreamRequestError.failure(let failure): return failure
         case StreamRequestError.gone, StreamRequestError.unknownTable:
             return StreamFailure.unreachable(peer: peer.name, table: peer.table, reason: "its session ended")

@@ -219,12 +219,12 @@ package final class BatchLog: Sendable {
         guard isFirst else { return }
         defer { shared.withLock { $0.isReplaying = false } }
         let staleCutoff: Int64 = clock.date &- 2 &* options.writeTimeout.microseconds
-        let stale: [(UUID, Int64)] = shared.withLock { shared in
+        let stale: [UUID] = shared.withLock { shared in
             shared.storedAtMicroseconds.filter { $0.value <= staleCutoff }.sorted {
                 ($0.value, $0.key.high, $0.key.low) < ($1.value, $1.key.high, $1.key.low)
-            }.map { ($0.key, $0.value) }
+            }.map(\.key)
         }
-        for (batch, _) in stale where !Task.isCancelled {
+        for batch in stale where !Task.isCancelled {
             do throws(CancellationError) {
                 guard try await replay(batch) else {
                     shared.withLock { if $0.storedAtMicroseconds[batch] != nil { $0.counters.failedReplays += 1 } }

@@ -29,8 +29,7 @@ enum BatchMessage {
 
     private static func writeHeader(_ batch: UUID, to writer: inout ByteWriter) {
         writer.write(format)
-        writer.write(batch.high)
-        writer.write(batch.low)
+        writer.writeIdentifier(batch)
     }
 
     static func readBatch(_ body: RawSpan) throws(DecodingError) -> StoredBatch {
@@ -59,7 +58,6 @@ enum BatchMessage {
 
     private static func readID(_ reader: inout ByteReader) throws(DecodingError) -> UUID {
         guard try reader.readUInt8() == format else { throw .invalid(offset: 0, what: "unknown format version") }
-        let high: UInt64 = try reader.readUInt64()
-        return UUID(high: high, low: try reader.readUInt64())
+        return try reader.readIdentifier()
     }
 }

@@ -32,12 +32,7 @@ package struct BatchTable: Sendable {
 
     var tableID: UUID { id }
 
-    static func key(_ batch: UUID) -> [UInt8] {
-        var writer = ByteWriter(capacity: 16)
-        writer.write(batch.high)
-        writer.write(batch.low)
-        return writer.array()
-    }
+    static func key(_ batch: UUID) -> [UInt8] { batch.bytes }
 
     static func batch(_ key: UnsafeRawBufferPointer) -> UUID? {
         key.count == 16 ? unsafe UUID(RawSpan(_unsafeBytes: key)) : nil

@@ -73,8 +73,7 @@ enum CounterResponse {
             let ordered = failures.sorted { $0.key < $1.key }.prefix(ConsistencyRequirement.maximumReplicaCount)
             writer.write(UInt16(truncatingIfNeeded: ordered.count))
             for (node, reason) in ordered {
-                writer.write(node.uuid.high)
-                writer.write(node.uuid.low)
+                writer.writeIdentifier(node.uuid)
                 writer.write(reason.rawValue)
             }
         case .overloaded: writer.write(UInt8(4))
@@ -109,8 +108,7 @@ enum CounterResponse {
             throw .invalid(offset: reader.offset, what: "too many replicas")
         }
         for _ in 0..<count {
-            let high: UInt64 = try reader.readUInt64()
-            let node = NodeID(UUID(high: high, low: try reader.readUInt64()))
+            let node = NodeID(try reader.readIdentifier())
             failures[node] = ReplicaFailure(rawValue: try reader.readUInt16()) ?? .unknown
         }
         return .writeFailed(.counter, level, received: number, required: required, failures: failures)

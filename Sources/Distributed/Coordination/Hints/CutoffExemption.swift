@@ -21,8 +21,7 @@ enum CutoffExemption {
         if let times, let known, known > 0, let table = UUID(mutation), let cutoff = times.time(of: table),
             createdAtMicroseconds <= cutoff, known >= times.started(table)
         {
-            writer.write(marker.high)
-            writer.write(marker.low)
+            writer.writeIdentifier(marker)
             writer.write(cutoff)
         }
         writer.write(mutation)

@@ -70,8 +70,7 @@ package struct HintBatch: Hashable, Sendable {
         var writer = ByteWriter(capacity: hints.reduce(32) { $0 + 16 + $1.mutation.count })
         let hasTickets: Bool = !hints.isEmpty && hints.allSatisfy { $0.sent != nil }
         writer.write(hasTickets ? HintBatch.formatWithTickets : HintBatch.format)
-        writer.write(target.uuid.high)
-        writer.write(target.uuid.low)
+        writer.writeIdentifier(target.uuid)
         writer.write(UInt16(truncatingIfNeeded: hints.count))
         for hint in hints {
             writer.write(hint.createdMicroseconds)

@@ -23,8 +23,7 @@ struct HintInventory: Equatable, Sendable {
         var writer = ByteWriter(capacity: 16 + 32 * byteCounts.count)
         writer.write(UInt8(isClosed ? 1 : 0))
         for (name, byteCount) in byteCounts.sorted(by: { $0.key < $1.key }) {
-            writer.write(name.target.uuid.high)
-            writer.write(name.target.uuid.low)
+            writer.writeIdentifier(name.target.uuid)
             writer.write(name.number)
             writer.write(UInt64(byteCount))
         }

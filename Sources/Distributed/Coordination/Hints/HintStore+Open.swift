@@ -93,16 +93,7 @@ extension HintStore {
     private func find(_ name: HintFileName) async {
         let path = "\(options.directory)/\(name.name)"
         do throws(DiskError) {
-            let file = try await disk.open(path, .read)
-            let byteCount: Int = file.byteCount
-            let bytes: [UInt8]
-            do throws(DiskError) {
-                bytes = try await file.read(HintFileHeader.byteCount, at: 0)
-            } catch {
-                await file.close()
-                throw error
-            }
-            await file.close()
+            let (bytes, byteCount): ([UInt8], Int) = try await readPrefix(HintFileHeader.byteCount, of: path)
             // The node crashed before the first hint was completely written.
             guard byteCount > HintFileHeader.byteCount else { return await removeFile(path) }
             try await adopt(name, bytes, byteCount)
@@ -139,19 +130,23 @@ extension HintStore {
         let path = "\(options.directory)/\(name.progressName)"
         do {
             guard try await disk.kind(of: path) != nil else { return nil }
-            let file = try await disk.open(path, .read)
-            let bytes: [UInt8]
-            do throws(DiskError) {
-                bytes = try await file.read(HintProgress.byteCount, at: 0)
-            } catch {
-                await file.close()
-                throw error
-            }
-            await file.close()
-            return try HintProgress(bytes)
+            return try HintProgress(await readPrefix(HintProgress.byteCount, of: path).bytes)
         } catch {
             // The file is delivered again from its start.
             return nil
+        }
+    }
+
+    private func readPrefix(_ count: Int, of path: String) async throws(DiskError) -> (bytes: [UInt8], fileSize: Int) {
+        let file: any DiskFile = try await disk.open(path, .read)
+        let fileSize: Int = file.byteCount
+        do throws(DiskError) {
+            let bytes: [UInt8] = try await file.read(count, at: 0)
+            await file.close()
+            return (bytes, fileSize)
+        } catch {
+            await file.close()
+            throw error
         }
     }
 

@@ -264,18 +264,7 @@ package final class HintStore: @unchecked Sendable {
     }
 
     private static func grouped(_ runs: [HintRun]) -> [[HintRun]] {
-        var groups: [[HintRun]] = []
-        let ordered = runs.enumerated().sorted { left, right in
-            (left.element.target.id, left.offset) < (right.element.target.id, right.offset)
-        }
-        for (_, run) in ordered {
-            if groups.last?.first?.target.id == run.target.id {
-                groups[groups.count - 1].append(run)
-            } else {
-                groups.append([run])
-            }
-        }
-        return groups
+        Dictionary(grouping: runs, by: \.target.id).sorted { $0.key < $1.key }.map(\.value)
     }
 
     // MARK: Members and settings

@@ -278,9 +278,4 @@ private struct HintChunk: Sendable {
     var hintCount = 0
     var newestMicroseconds: Int64 = .min
     var bytes: [UInt8] = []
-
-    init(offset: Int, end: Int) {
-        self.offset = offset
-        self.end = end
-    }
 }

@@ -90,8 +90,7 @@ package final class TokenTimeRecord: Sendable {
     private static func payload(_ tables: [UUID: TokenTimeMap]) -> [UInt8] {
         var writer = ByteWriter()
         for (table, seconds) in tables.sorted(by: { ($0.key.high, $0.key.low) < ($1.key.high, $1.key.low) }) {
-            writer.write(table.high)
-            writer.write(table.low)
+            writer.writeIdentifier(table)
             seconds.write(to: &writer)
         }
         return writer.array()

@@ -21,8 +21,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
     }
 
     package func write(to writer: inout ByteWriter) {
-        writer.write(table.high)
-        writer.write(table.low)
+        writer.writeIdentifier(table)
         writer.write(command.index)
         writer.write(UInt32(clamping: command.rowKeyLimit))
         writer.write(UInt32(clamping: command.entryLimit))
@@ -41,8 +40,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
 
     package init(decoding bytes: RawSpan) throws(DecodingError) {
         var reader = ByteReader(bytes)
-        let high = try reader.readUInt64()
-        self.table = UUID(high: high, low: try reader.readUInt64())
+        self.table = try reader.readIdentifier()
         let index = try reader.readUInt64()
         let rowKeyLimit = Int(try reader.readUInt32())
         let entryLimit = Int(try reader.readUInt32())

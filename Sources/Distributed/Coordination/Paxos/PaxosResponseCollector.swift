@@ -10,7 +10,6 @@ final class PaxosResponseCollector<Round: ParticipantResponses>: ReplyReceiver, 
     private var timer: (any LoopTimer)?
     private var rejectionTimer: (any LoopTimer)?
     private var isEnded = false
-    private var isRejectionTimerStarted = false
     private var waiting: UnsafeContinuation<Void, Never>?
 
     /// How long to wait for further responses after a rejection, which makes the round likely to fail.
@@ -45,12 +44,7 @@ final class PaxosResponseCollector<Round: ParticipantResponses>: ReplyReceiver, 
 
     private func checkProgress() {
         if round.isOver { return end() }
-        guard round.hasRefusal, !isRejectionTimerStarted, waiting != nil else { return }
-        startRejectionTimer()
-    }
-
-    private func startRejectionTimer() {
-        isRejectionTimerStarted = true
+        guard round.hasRefusal, rejectionTimer == nil, waiting != nil else { return }
         rejectionTimer = loop.schedule(after: PaxosResponseCollector.rejectionTimeout) { [self] in end() }
     }
 

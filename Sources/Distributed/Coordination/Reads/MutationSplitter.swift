@@ -50,13 +50,6 @@ package struct MutationSplitter {
         return splitter.pieces
     }
 
-    private init(table: UUID, token: Token, key: [UInt8], capacity: Int) {
-        self.table = table
-        self.token = token
-        self.key = key
-        self.capacity = capacity
-    }
-
     /// - Parameter clustering: nil for the static row.
     private mutating func add(_ row: [UInt8], at clustering: [UInt8]?) throws(DecodingError) {
         let head: Int = MutationSplitter.overhead.row + (clustering?.count ?? 0)

@@ -57,7 +57,7 @@ package struct PageRepair {
     }
 
     private mutating func run() throws(StorageError) {
-        for index in cursors.indices { hasPartition[index] = try isReady(cursors[index].nextPartition()) }
+        for index in cursors.indices { hasPartition[index] = try cursors[index].nextPartition() == .ready }
         while let first = firstPartition() {
             let token: Token = cursors[first].token
             let key = [UInt8](cursors[first].key)
@@ -67,14 +67,9 @@ package struct PageRepair {
             }
             try repairPartition(token, key, active)
             for index in cursors.indices where active[index] {
-                hasPartition[index] = try isReady(cursors[index].nextPartition())
+                hasPartition[index] = try cursors[index].nextPartition() == .ready
             }
         }
-    }
-
-    private func isReady(_ step: SourceStep) -> Bool {
-        if case .ready = step { return true }
-        return false
     }
 
     private func firstPartition() -> Int? {
@@ -125,7 +120,7 @@ package struct PageRepair {
         _ active: [Bool], _ deletion: Deletion, _ ranges: RangeDeletions, _ missing: inout [MutationContent]
     ) throws(StorageError) {
         var onRow: [Bool] = cursors.map { _ in false }
-        for index in cursors.indices where active[index] { onRow[index] = isReady(cursors[index].nextRow()) }
+        for index in cursors.indices where active[index] { onRow[index] = cursors[index].nextRow() == .ready }
         while let first = firstRow(onRow) {
             let clustering = [UInt8](cursors[first].clustering)
             let hasRow: [Bool] = cursors.indices.map { index in
@@ -135,7 +130,7 @@ package struct PageRepair {
             let shadow: Deletion = deletion.merged(with: clustering.withUnsafeBytes { ranges.covering($0) })
             let (merged, differing) = try merge(bodies, shadow: shadow)
             if !merged.isEmpty { for index in differing { missing[index].rows.append((clustering, merged)) } }
-            for index in cursors.indices where hasRow[index] { onRow[index] = isReady(cursors[index].nextRow()) }
+            for index in cursors.indices where hasRow[index] { onRow[index] = cursors[index].nextRow() == .ready }
         }
     }
 

@@ -13,8 +13,7 @@ extension ReadCoordinator {
     /// Builds a page from parts. Returns nil if the whole page must be merged instead.
     func mergeParts(
         _ responses: [(position: Int, page: ReadPage)], _ rule: ConsistencyRequirement, _ round: Round,
-        _ policy: ReadPolicy,
-        _ alive: UInt64
+        _ policy: ReadPolicy, _ alive: UInt64
     ) async throws -> MergedPage? {
         guard case .one = round.request.command.partitions,
             let first = responses.first(where: { !$0.page.omitted.edges.isEmpty })?.page

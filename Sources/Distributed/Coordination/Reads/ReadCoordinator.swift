@@ -348,8 +348,7 @@ package final class ReadCoordinator: @unchecked Sendable {
     /// Merges the replicas' full data and repairs those that are out of date.
     func merge(
         _ responses: [(position: Int, page: ReadPage)], _ rule: ConsistencyRequirement, _ round: Round,
-        _ policy: ReadPolicy,
-        _ alive: UInt64
+        _ policy: ReadPolicy, _ alive: UInt64
     ) async throws -> MergedPage? {
         var full: [(position: Int, page: ReadPage)] = try await readFully(responses, rule, round)
         let span = TruncationSpan(full.map(\.page.truncation))
@@ -408,8 +407,7 @@ package final class ReadCoordinator: @unchecked Sendable {
     /// Blocking read repair: updates every replica that was read, so that the next quorum read sees what this one saw.
     private func repair(
         _ responses: [(position: Int, page: ReadPage)], upTo covered: ReadMark?, _ round: Round,
-        _ rule: ConsistencyRequirement,
-        _ alive: UInt64
+        _ rule: ConsistencyRequirement, _ alive: UInt64
     ) async throws {
         let repairs: [[[UInt8]]]
         do throws(StorageError) {
@@ -429,8 +427,7 @@ package final class ReadCoordinator: @unchecked Sendable {
 
     private func deliver(
         _ repairs: [[[UInt8]]], to responses: [(position: Int, page: ReadPage)], _ round: Round,
-        _ rule: ConsistencyRequirement,
-        _ alive: UInt64
+        _ rule: ConsistencyRequirement, _ alive: UInt64
     ) async throws {
         let collector = ReadRepairCollector()
         let span = TruncationSpan(responses.map(\.page.truncation))

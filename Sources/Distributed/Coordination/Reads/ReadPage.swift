@@ -207,20 +207,10 @@ extension ReadMark {
         let hasClustering = try reader.readUInt8()
         self.clustering = hasClustering == 0 ? nil : try reader.readArray(Int(try reader.readUInt32()))
     }
-}
 
-extension ReadMark {
     /// Returns the point that all of several reads have reached, or nil if all are complete.
     package static func earliest(_ marks: [ReadMark?], isReversed: Bool) -> ReadMark? {
-        var earliest: ReadMark?
-        for case let mark? in marks {
-            guard let best = earliest else {
-                earliest = mark
-                continue
-            }
-            if mark.precedes(best, isReversed: isReversed) { earliest = mark }
-        }
-        return earliest
+        marks.lazy.compactMap { $0 }.min { $0.precedes($1, isReversed: isReversed) }
     }
 }
 

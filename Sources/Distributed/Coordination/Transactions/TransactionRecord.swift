@@ -38,8 +38,7 @@ package struct TransactionRecord: Hashable, Sendable {
         if let datacenter { writer.write([UInt8](datacenter.utf8)) }
         writer.write(UInt16(truncatingIfNeeded: participants.count))
         for participant in participants {
-            writer.write(participant.table.high)
-            writer.write(participant.table.low)
+            writer.writeIdentifier(participant.table)
             writer.write(participant.incarnation)
             writer.write(UInt16(truncatingIfNeeded: participant.key.count))
             writer.write(participant.key)
@@ -55,7 +54,7 @@ package struct TransactionRecord: Hashable, Sendable {
         let count: Int = Int(try reader.readUInt16())
         participants.reserveCapacity(min(count, 16))
         for _ in 0..<count {
-            let table: UUID = UUID(high: try reader.readUInt64(), low: try reader.readUInt64())
+            let table: UUID = try reader.readIdentifier()
             let incarnation: UInt64 = try reader.readUInt64()
             let key: [UInt8] = try reader.readArray(Int(try reader.readUInt16()))
             participants.append(

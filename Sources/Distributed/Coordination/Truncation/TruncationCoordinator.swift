@@ -232,8 +232,7 @@ package final class TruncationCoordinator: Sendable {
             }
         }
         var writer = ByteWriter(capacity: 24)
-        writer.write(table.high)
-        writer.write(table.low)
+        writer.writeIdentifier(table)
         writer.write(stamp)
         let response: [UInt8]
         do throws(MessageFailure) {

@@ -339,15 +339,13 @@ package final class TruncationTimes: Sendable {
         var writer = ByteWriter(capacity: 1 + 32 * changed.count)
         writer.write(TruncationTimes.format)
         for (table, entry) in changed.sorted(by: { ($0.key.high, $0.key.low) < ($1.key.high, $1.key.low) }) {
-            writer.write(table.high)
-            writer.write(table.low)
+            writer.writeIdentifier(table)
             writer.write(entry.microseconds)
             writer.write(entry.started)
         }
         try await record.store(writer.array())
-        let kept: [UUID: Entry] = changed
-        state.withLock { state in
-            var next: [UUID: Entry] = kept
+        state.withLock { [changed] state in
+            var next: [UUID: Entry] = changed
             // Preserve the truncations that finished during the write.
             for (table, entry) in state.entries {
                 if let known = next[table]?.finished { next[table]?.finished = max(known, entry.finished) }
