@@ -55,7 +55,7 @@ package final class CounterCoordinator: @unchecked Sendable {
                 deltas, plan, level, timeoutMilliseconds: timeoutMilliseconds, incarnation: incarnation, trace: trace)
         }
         let deadline: UInt64 = host.time.monotonicNanoseconds &+ UInt64(timeoutMilliseconds) &* 1_000_000
-        var remainingMilliseconds: UInt32 = timeoutMilliseconds
+        var remaining: UInt32 = timeoutMilliseconds
         var lastFailure = CoordinationFailure.unavailable(level, required: rule.needed, alive: 0)
         let allowed: UInt64 = view.writable(of: plan) & plan.readers & (level.isDatacenterLocal ? rule.members : .max)
         for position in hasFeed ? commonLeaders.order(plan, allowed, level) : leaders(plan, allowed) {
@@ -64,19 +64,19 @@ package final class CounterCoordinator: @unchecked Sendable {
                 if node == view.local {
                     guard canLead else { continue }
                     return try await lead(
-                        deltas, plan, level, timeoutMilliseconds: remainingMilliseconds, incarnation: incarnation, trace: trace)
+                        deltas, plan, level, timeoutMilliseconds: remaining, incarnation: incarnation, trace: trace)
                 }
                 let leader = AwaitedLeader()
                 let link: PeerLink = view.messages.link(to: node, lane: .data)
                 let outcome: SendOutcome = link.begin(
-                    .counterMutation, for: leader, tag: 0, timeoutMilliseconds: remainingMilliseconds, placement: plan.placement,
+                    .counterMutation, for: leader, tag: 0, timeoutMilliseconds: remaining, placement: plan.placement,
                     trace: trace)
                 guard outcome == .ready else {
                     if outcome == .overloaded { lastFailure = .overloaded }
                     continue
                 }
                 let request: CounterRequest = CounterRequest(
-                    level: level, limitMilliseconds: remainingMilliseconds - min(remainingMilliseconds / 10, 250), deltas: deltas,
+                    level: level, limitMilliseconds: remaining - min(remaining / 10, 250), deltas: deltas,
                     incarnation: view.messages.formats >= .backups ? incarnation : nil)
                 request.write(to: &link.output)
                 link.end()
@@ -90,11 +90,11 @@ package final class CounterCoordinator: @unchecked Sendable {
                 lastFailure = error
             }
             guard host.time.monotonicNanoseconds < deadline else { break }
-            remainingMilliseconds = UInt32(clamping: milliseconds(until: deadline))
+            remaining = UInt32(clamping: milliseconds(until: deadline))
             // The remaining replicas of an outdated plan, this node included, may no longer own the partition.
             if plan.placement != view.placementEpoch, let token = Token(ofMutation: deltas.span.bytes) {
                 return try await write(
-                    deltas, view.renewed(plan, token), level, timeoutMilliseconds: remainingMilliseconds, incarnation: incarnation,
+                    deltas, view.renewed(plan, token), level, timeoutMilliseconds: remaining, incarnation: incarnation,
                     trace: trace)
             }
         }
