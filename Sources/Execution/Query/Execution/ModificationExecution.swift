@@ -247,7 +247,7 @@ package struct ModificationExecution {
         case .append(let expression): try insert(expression, column, atEnd: true, to: &cells)
         case .prepend(let expression): try insert(expression, column, atEnd: false, to: &cells)
         case .add(let expression):
-            if let bytes = try present(expression) { try addElements(bytes, column, to: &cells) }
+            if let bytes = try expression.evaluate(bindings).bytes { try addElements(bytes, column, to: &cells) }
         case .remove(let expression): try remove(expression, column, current, to: &cells)
         case .assignElement(let key, let value): try assignElement(key, value, column, current, to: &cells)
         case .assignField(let index, let value):
@@ -264,14 +264,6 @@ package struct ModificationExecution {
             cells.append(column.isMultiCell ? columnDeletion(column, before: false) : tombstone(column))
         case .count(let expression, let isNegative):
             try addCounterDelta(expression, isNegative: isNegative, column, to: &cells)
-        }
-    }
-
-    /// Evaluates an expression. Returns nil if it is unset or null.
-    private func present(_ expression: Expression) throws(CQLError) -> [UInt8]? {
-        switch try expression.evaluate(bindings) {
-        case .unset, .null: nil
-        case .bytes(let bytes): bytes
         }
     }
 
@@ -306,7 +298,7 @@ package struct ModificationExecution {
     private func insert(
         _ expression: Expression, _ column: CompiledColumn, atEnd: Bool, to cells: inout [PendingCell]
     ) throws(CQLError) {
-        if let bytes = try present(expression) { try insertElements(bytes, column, atEnd: atEnd, to: &cells) }
+        if let bytes = try expression.evaluate(bindings).bytes { try insertElements(bytes, column, atEnd: atEnd, to: &cells) }
     }
 
     private func insertElements(
@@ -373,7 +365,7 @@ package struct ModificationExecution {
     private func remove(
         _ expression: Expression, _ column: CompiledColumn, _ current: (any CurrentRow)?, to cells: inout [PendingCell]
     ) throws(CQLError) {
-        guard let bytes = try present(expression) else { return }
+        guard let bytes = try expression.evaluate(bindings).bytes else { return }
         let elements = try Membership.elements(bytes)
         if case .list(let type, _) = column.type {
             let discarded = ValueSet(elements, ByteComparableEncoding(type))

@@ -85,7 +85,7 @@ struct PartitionWork: Sendable {
         return writer.array()
     }
 
-    func clusteringKeys() throws -> [[UInt8]] {
+    func clusteringKeys() throws(CQLError) -> [[UInt8]] {
         var keys: [[UInt8]] = []
         for step in steps where step.plan.namesRows { keys += try step.clusteringKeys() }
         return keys
@@ -130,9 +130,7 @@ struct PartitionWork: Sendable {
     /// Returns a read of what the steps overwrite: their rows, or the entire partition for a range deletion.
     func overwrittenDataRead() throws(CQLError) -> ReadCommand {
         if deletesRanges { return ReadCommand(partitions: .one(token: token, key: key)) }
-        var keys: [[UInt8]] = []
-        for step in steps where step.plan.namesRows { keys += try step.clusteringKeys() }
-        return StoredPartition.command(key, clustering: keys)
+        return StoredPartition.command(key, clustering: try clusteringKeys())
     }
 }
 

@@ -71,10 +71,7 @@ final class ReadProxy: @unchecked Sendable {
         var command: ReadCommand? = StoredPartition.command(key, clustering: clustering)
         let now: Int64 = host.time.wallSeconds
         while let remaining = command {
-            let request = PageRequest(
-                table: table.definition.id, command: remaining, nowSeconds: now,
-                graceStart: table.definition.options.graceStart(at: now),
-                rowLimit: StoredPartition.rowLimit)
+            let request: PageRequest = table.pageRequest(remaining, nowSeconds: now, rowLimit: StoredPartition.rowLimit)
             let page: MergedPage = try await self.page(request, plan, level, table, deadline, trace)
             // The page is in memory, so the cursor never blocks.
             _ = try stored.consume(page.cursor(isReversed: false))

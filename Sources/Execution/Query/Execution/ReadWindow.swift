@@ -12,7 +12,6 @@ struct ReadWindow {
 
     private(set) var count: Int
     private var requestedCount = 0
-    private var rowCount = 0
 
     /// - Parameter readsAllParts: whether all parts will be needed, however many rows they have.
     init(readsAllParts: Bool) {
@@ -31,12 +30,11 @@ struct ReadWindow {
     ///   - missingRowCount: the number of rows still needed to fill the page.
     mutating func record(completedCount: Int, rows: Int, missingRowCount: Int) {
         requestedCount += completedCount
-        rowCount = rows
-        guard rowCount > 0 else {
+        guard rows > 0 else {
             count = ReadWindow.maximumCount
             return
         }
-        let needed: Double = Double(max(1, missingRowCount)) * Double(requestedCount) / Double(rowCount)
+        let needed: Double = Double(max(1, missingRowCount)) * Double(requestedCount) / Double(rows)
         count = needed >= Double(ReadWindow.maximumCount) ? ReadWindow.maximumCount : max(1, Int(needed.rounded(.up)))
     }
 

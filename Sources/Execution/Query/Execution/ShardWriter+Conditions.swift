@@ -66,11 +66,9 @@ extension ShardWriter {
         let keys: [[UInt8]] = try work.clusteringKeys()
         // If only static columns matter, the result shows the partition's first row.
         let readsFirstRow: Bool = keys.isEmpty && !work.table.clustering.isEmpty
-        let read = PageRequest(
-            table: id,
-            command: readsFirstRow ? StoredPartition.first(work.key) : StoredPartition.command(work.key, clustering: keys),
-            nowSeconds: now, graceStart: work.table.definition.options.graceStart(at: now),
-            rowLimit: readsFirstRow ? 1 : StoredPartition.rowLimit)
+        let read: PageRequest = work.table.pageRequest(
+         readsFirstRow ? StoredPartition.first(work.key) : StoredPartition.command(work.key, clustering: keys),
+            nowSeconds: now, rowLimit: readsFirstRow ? 1 : StoredPartition.rowLimit)
         let request = PaxosRequest(
             key: work.key, plan: try placements.replicaPlan(of: work.table, work.token), serial: options.serial,
             commit: options.commit, read: read, isOnePage: readsFirstRow,

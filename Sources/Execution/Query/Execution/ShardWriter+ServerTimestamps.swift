@@ -62,10 +62,8 @@ extension ShardWriter {
         var times = StoredTimes()
         var command: ReadCommand? = try work.overwrittenDataRead()
         while let remaining = command {
-            let request = PageRequest(
-                table: work.table.definition.id, command: remaining, nowSeconds: now,
-                graceStart: work.table.definition.options.graceStart(at: now),
-                rowLimit: StoredPartition.rowLimit)
+            let request: PageRequest = work.table.pageRequest(
+                remaining, nowSeconds: now, rowLimit: StoredPartition.rowLimit)
             let page: MergedPage = try await proxy.page(request, plan, readLevel, work.table, deadline, trace)
             try times.add(page)
             command = page.covered.map { remaining.after($0) }

@@ -171,8 +171,8 @@ private final class TableKeyMigration {
         if update.isEmpty { return }
         var bytes = ByteWriter()
         try update.write(to: &bytes)
-        var work = PartitionWork(table: update.table, key: update.key, steps: [])
-        work.mutation = bytes.array()
+        let work: PartitionWork = PartitionWork(
+            table: update.table, key: update.key, token: update.token, mutation: bytes.array())
         try await writer.write([work], nil, RequestContext(consistency: .quorum))
     }
 

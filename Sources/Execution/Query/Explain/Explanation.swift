@@ -34,9 +34,7 @@ struct Explanation {
     static let metadata = ResultMetadata(columns: columns)
 
     var result: QueryRows {
-        func number(_ value: Int64?) -> [UInt8]? {
-            value.map { value in (0..<8).map { UInt8(truncatingIfNeeded: value >> (56 - $0 * 8)) } }
-        }
+        func number(_ value: Int64?) -> [UInt8]? { value.map(SelectorEvaluation.bigint) }
         let names: [String] = Explanation.paddedToEqualWidth(zip(branches, steps).map { $0 + $1.name })
         let details: [String] = Explanation.paddedToEqualWidth(steps.map(\.detail))
         let rows: [[[UInt8]?]] = steps.indices.map { index in

@@ -16,7 +16,7 @@ package enum AggregateFunctions {
         _ name: QualifiedName, argument type: CQLType, displayName: String? = nil
     ) throws(CQLError) -> AggregateFunction {
         switch name.name {
-        case "count": return AggregateFunction("system.count", returns: .bigint) { CountState() }
+        case "count": return countRows
         case "min", "max":
             let isMaximum: Bool = name.name == "max"
             let form = ByteComparableEncoding(type)

@@ -16,12 +16,12 @@ enum FloorFunctions {
 
     private static func timestampFloor(_ result: CQLType, _ types: [CQLType]) -> ScalarFunction {
         ScalarFunction("system.floor", types, returns: result) { arguments, _ throws(CQLError) in
-            guard let bytes = arguments[0], let instant = try milliseconds(bytes, types[0]),
+            guard let bytes = arguments[0], let instant = milliseconds(bytes, types[0]),
                 let duration = try duration(arguments[1])
             else { return nil }
             var start: Int64 = 0
             if types.count == 3 {
-                guard let bytes = arguments[2], let given = try milliseconds(bytes, types[2]) else { return nil }
+                guard let bytes = arguments[2], let given = milliseconds(bytes, types[2]) else { return nil }
                 start = given
             }
             try check(duration, result)
@@ -52,7 +52,7 @@ enum FloorFunctions {
         }
     }
 
-    private static func milliseconds(_ bytes: [UInt8], _ type: CQLType) throws(CQLError) -> Int64? {
+    private static func milliseconds(_ bytes: [UInt8], _ type: CQLType) -> Int64? {
         bytes.isEmpty ? nil : TimeConversion.milliseconds(bytes, type)
     }
 

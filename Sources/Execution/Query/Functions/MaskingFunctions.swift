@@ -11,14 +11,14 @@ package enum MaskingFunctions {
         let call = Call(name: name, arguments: arguments, receiver: receiver)
         switch name {
         case "mask_null":
-            let type: CQLType = try call.types("any", 1...1)[0]
+            let type: CQLType = try call.valueType("any", 1...1)
             return ScalarFunction("system.\(name)", [type], returns: type) { _, _ throws(CQLError) in nil }
         case "mask_default":
-            let type: CQLType = try call.types("any", 1...1)[0]
+            let type: CQLType = try call.valueType("any", 1...1)
             let value: [UInt8] = try defaultValue(type)
             return ScalarFunction("system.\(name)", [type], returns: type) { _, _ throws(CQLError) in value }
         case "mask_replace":
-            let type: CQLType = try call.types("any, any", 2...2)[0]
+            let type: CQLType = try call.valueType("any, any", 2...2)
             return ScalarFunction("system.\(name)", [type, type], returns: type) { arguments, _ throws(CQLError) in
                 arguments[1]
             }
@@ -35,7 +35,7 @@ package enum MaskingFunctions {
         let receiver: CQLType?
 
         /// Checks the number of arguments and returns the type of the first.
-        func types(_ parameters: String, _ counts: ClosedRange<Int>) throws(CQLError) -> [CQLType] {
+        func valueType(_ parameters: String, _ counts: ClosedRange<Int>) throws(CQLError) -> CQLType {
             guard counts.contains(arguments.count) else {
                 throw .invalid(message: "Invalid number of arguments for function system.\(name)(\(parameters))")
             }
@@ -45,7 +45,7 @@ package enum MaskingFunctions {
                     message: "Cannot infer type of argument \(arguments[0].text) in call to function "
                         + "system.\(name)(\(parameters)): use type casts to disambiguate")
             }
-            return [type.frozen]
+            return type.frozen
         }
 
         func require(_ index: Int, _ types: [CQLType], _ typeNames: String) throws(CQLError) {
@@ -85,15 +85,13 @@ package enum MaskingFunctions {
     }
 
     private static func defaultValues(_ types: [CQLType]) throws(CQLError) -> [[UInt8]?] {
-        var values: [[UInt8]?] = []
-        for type in types { values.append(try defaultValue(type)) }
-        return values
+        try types.map(defaultValue)
     }
 
     /// `mask_inner` exposes the given numbers of characters at each end. `mask_outer` exposes the rest.
     private static func partial(_ call: Call) throws(CQLError) -> ScalarFunction {
         let parameters = "[text|varchar|ascii], int, int, [text]"
-        let type: CQLType = try call.types(parameters, 3...4)[0]
+        let type: CQLType = try call.valueType(parameters, 3...4)
         try call.require(0, [.text, .ascii], "[text|varchar|ascii]")
         try call.require(1, [.int], "int")
         try call.require(2, [.int], "int")
@@ -128,7 +126,7 @@ package enum MaskingFunctions {
     }
 
     private static func hash(_ call: Call) throws(CQLError) -> ScalarFunction {
-        let type: CQLType = try call.types("any, [text]", 1...2)[0]
+        let type: CQLType = try call.valueType("any, [text]", 1...2)
         try call.require(1, [.text], "text")
         let types: [CQLType] = [type] + (call.arguments.count == 2 ? [CQLType.text] : [])
         return ScalarFunction("system.mask_hash", types, returns: .blob) { arguments, _ throws(CQLError) in

@@ -171,7 +171,7 @@ package enum ScalarFunctions {
                         do throws(InvalidValue) { try validator.check(bytes.span.bytes) } catch {
                             throw .invalid(
                                 message:
-                                    "In call to function system.\(name), value 0x\(BlobText.hexadecimal(bytes)) is not a valid "
+                                    "In call to function system.\(name), value 0x\(bytes.span.bytes.hexadecimal) is not a valid "
                                     + "binary representation for type \(type.cqlName)"
                             )
                         }
@@ -201,11 +201,5 @@ extension CQLError {
         return .functionFailure(
             message: "execution of '\(name)[\(texts.joined(separator: ", "))]' failed: \(detail)", keyspace: "system",
             function: short, argumentTypes: texts)
-    }
-}
-
-enum BlobText {
-    static func hexadecimal(_ bytes: [UInt8]) -> String {
-        bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
     }
 }

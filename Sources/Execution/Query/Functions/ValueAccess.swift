@@ -146,8 +146,8 @@ extension ScalarFunction {
             switch type {
             case .set(let element, _): return CollectionValue.set(values, of: element)
             case .map(let key, _, _):
-                let entries = stride(from: 0, to: values.count - 1, by: 2).map { (values[$0], values[$0 + 1]) }
-                return CollectionValue.map(entries.map { (key: $0.0, value: $0.1) }, keyType: key)
+                let entries = stride(from: 0, to: values.count - 1, by: 2).map { (key: values[$0], value: values[$0 + 1]) }
+                return CollectionValue.map(entries, keyType: key)
             case .vector(let element, _):
                 do throws(InvalidValue) {
                     return try CollectionValue.vector(values, of: element)

@@ -10,9 +10,7 @@ package struct CollectionSize {
 
     package init() {}
 
-    package static func applies(to type: CQLType) -> Bool {
-        type.kind == .list || type.kind == .set || type.kind == .map
-    }
+    package static func applies(to type: CQLType) -> Bool { type.isCollection }
 
     /// - Parameter count: the size of the cell's path and value.
     package mutating func addCell(byteCount count: Int) {

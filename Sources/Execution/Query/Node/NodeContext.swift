@@ -121,8 +121,7 @@ enum ComputedRow {
             return
         }
         do throws(DecodingError) {
-            var isMap = false
-            if case .map = column.type { isMap = true }
+            let isMap: Bool = column.type.kind == .map
             var reader = try CollectionReader(value.span.bytes, isMap: isMap)
             while let element = try reader.next() {
                 var path = ByteWriter()

@@ -62,8 +62,7 @@ struct AnalyzedFilter: Sendable {
     }
 
     private func contains(_ value: [UInt8], _ analysis: TextAnalysis, inKeys: Bool) throws(CQLError) -> Bool {
-        var isMap = false
-        if case .map = filter.column.type { isMap = true }
+        let isMap: Bool = filter.column.type.kind == .map
         do throws(DecodingError) {
             var reader = try CollectionReader(value.span.bytes, isMap: isMap)
             var isKey = true

@@ -17,10 +17,7 @@ package final class CompiledIndex: Sendable {
     private var type: CQLType { column.type }
     private var isText: Bool { type == .text || type == .ascii }
     /// Whether this is a vector index, which serves only ANN queries.
-    var isVectorIndex: Bool {
-        if case .vector = type { return definition.family == .attached }
-        return false
-    }
+    var isVectorIndex: Bool { type.kind == .vector && definition.family == .attached }
 
     /// Whether the index serves range restrictions without ALLOW FILTERING, which requires the same value order as
     /// Cassandra's index.

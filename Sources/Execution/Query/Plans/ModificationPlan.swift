@@ -275,18 +275,9 @@ public final class FastWrite: Sendable {
         self.unordered = unordered
         self.deleted = deleted
         self.writesMarker = kind.writesMarker(in: table)
-        if let timestamp {
-            guard let source = FastSource(timestamp) else { return nil }
-            self.timestamp = source
-        } else {
-            self.timestamp = nil
-        }
-        if let timeToLive {
-            guard let source = FastSource(timeToLive) else { return nil }
-            self.timeToLive = source
-        } else {
-            self.timeToLive = nil
-        }
+        self.timestamp = timestamp.flatMap(FastSource.init)
+        self.timeToLive = timeToLive.flatMap(FastSource.init)
+        guard timestamp == nil || self.timestamp != nil, timeToLive == nil || self.timeToLive != nil else { return nil }
     }
 
     private static func parts(of change: ColumnChange) -> (Expression, FastCell.Change)? {

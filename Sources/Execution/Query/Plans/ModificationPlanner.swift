@@ -158,19 +158,17 @@ package struct ModificationPlanner {
     }
 
     private mutating func addition(_ value: Term, _ column: CompiledColumn) throws(CQLError) -> ColumnChange {
-        let bound = { (binder: inout TermBinder, type: CQLType) throws(CQLError) -> Expression in
-            try binder.bind(value, to: type, named: column.name)
-        }
+        func bound() throws(CQLError) -> Expression { try binder.bind(value, to: column.type, named: column.name) }
         switch column.type {
         case .counter:
             return ColumnChange(column: column, action: .count(try counterDelta(value, column), isNegative: false))
         case .list where column.isMultiCell:
-            return ColumnChange(column: column, action: .append(try bound(&binder, column.type)))
+            return ColumnChange(column: column, action: .append(try bound()))
         case .set where column.isMultiCell:
-            return ColumnChange(column: column, action: .add(try bound(&binder, column.type)))
+            return ColumnChange(column: column, action: .add(try bound()))
         case .map where column.isMultiCell:
             do throws(CQLError) {
-                return ColumnChange(column: column, action: .add(try bound(&binder, column.type)))
+                return ColumnChange(column: column, action: .add(try bound()))
             } catch {
                 throw .invalid(message: "Value for a map addition has to be a map, but was: '\(value.cqlText)'")
             }
@@ -284,7 +282,7 @@ package struct ModificationPlanner {
         var analyzer = WhereAnalyzer(table, purpose: .modification("DELETE"))
         let restrictions = try analyzer.analyze(statement.whereClause, &binder)
         let condition = try self.condition(statement.condition)
-        let restrictedCount: Int = restrictions.clustering.count + (restrictions.clusteringTuples?.columnCount ?? 0)
+        let restrictedCount: Int = restrictions.exactClusteringCount
         let hasWholeKey: Bool = restrictedCount == table.clustering.count && restrictions.clusteringRange == nil
         let hasOnlyStatics: Bool = !changes.isEmpty && changes.allSatisfy { $0.column.kind == .static }
         let isStaticOnly: Bool = hasOnlyStatics && !condition.hasRegularColumns

@@ -252,11 +252,7 @@ extension Restrictions {
         if let upper = tokenUpper {
             let value = try Restrictions.token(upper, bindings)
             // The minimum token as an upper bound means the end of the ring. Drivers write the last range that way.
-            if value != .min {
-                last = upper.isInclusive ? value : value - 1
-            } else if upper.isInclusive, tokenLower != nil {
-                last = .max
-            }
+            if value != .min { last = upper.isInclusive ? value : value - 1 }
         }
         return first <= last ? (first, last) : nil
     }

@@ -76,11 +76,8 @@ package struct SelectPlanner {
     private func warnings(_ grouping: Grouping, _ restrictions: Restrictions) -> [String] {
         guard !compiler.aggregates.isEmpty || grouping.columnCount > 0, !table.isComputed else { return [] }
         if !restrictions.namesPartitions { return ["Aggregation query used without partition key"] }
-        let hasIn: Bool = restrictions.partitionKey.contains {
-            if case .isIn = $0 { return true }
-            return false
-        }
-        return hasIn ? ["Aggregation query used on multiple partition keys (IN restriction)"] : []
+        if restrictions.namesOnePartition { return [] }
+        return ["Aggregation query used on multiple partition keys (IN restriction)"]
     }
 
     private func checkIndexes(

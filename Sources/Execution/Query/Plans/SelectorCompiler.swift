@@ -250,11 +250,6 @@ package struct SelectorCompiler {
         let function: ScalarFunction
         if name.name == "token", name.keyspace == nil || name.keyspace == "system" {
             function = ScalarFunction.token(of: table)
-            guard arguments.count == function.argumentTypes.count else {
-                throw .invalid(
-                    message: "Invalid number of arguments in call to function system.token: "
-                        + "\(function.argumentTypes.count) required but \(arguments.count) provided")
-            }
             try ScalarFunctions.check(function, operands.map(\.argument))
         } else {
             function = try ScalarFunctions.resolve(name, operands.map(\.argument), receiver: nil, in: .selection)

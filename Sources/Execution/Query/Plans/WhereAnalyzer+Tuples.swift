@@ -6,8 +6,7 @@ extension WhereAnalyzer {
     mutating func addColumns(
         _ names: [String], _ relation: Relation, _ binder: inout TermBinder
     ) throws(CQLError) {
-        var columns: [CompiledColumn] = []
-        for name in names { columns.append(try table.required(name)) }
+        let columns: [CompiledColumn] = try names.map(table.required)
         for (index, column) in columns.enumerated() {
             guard column.kind == .clustering else {
                 throw .invalid(

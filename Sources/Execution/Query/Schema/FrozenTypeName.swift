@@ -42,7 +42,7 @@ struct FrozenTypeName {
         case .list(let element): plain = "list<\(element.writtenText)>"
         case .set(let element): plain = "set<\(element.writtenText)>"
         case .map(let key, let value): plain = "map<\(key.writtenText), \(value.writtenText)>"
-        case .userDefined(let name): plain = (name.keyspace.map { $0 + "." } ?? "") + name.name
+        case .userDefined(let name): plain = name.displayName
         }
         return isFrozen ? "frozen<\(plain)>" : plain
     }

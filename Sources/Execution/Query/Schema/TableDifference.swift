@@ -20,9 +20,9 @@ package struct TableDifference: Sendable {
             if earlier != table { altered.append((earlier, table)) }
         }
         for (name, table) in old where new[name]?.id != table.id { dropped.append(table) }
-        created.sort { TableDifference.precedes($0, $1) }
+        created.sort(by: TableDifference.precedes)
         altered.sort { TableDifference.precedes($0.after, $1.after) }
-        dropped.sort { TableDifference.precedes($0, $1) }
+        dropped.sort(by: TableDifference.precedes)
     }
 
     private static func precedes(_ left: TableDefinition, _ right: TableDefinition) -> Bool {

@@ -140,17 +140,15 @@ public final class PreparedStatement: Sendable {
     package func isValid(in catalog: Catalog) -> Bool {
         if epoch == catalog.epoch { return true }
         guard functions.isValid(in: catalog.functions) else { return false }
+        func isCurrent(_ table: CompiledTable) -> Bool { catalog.table(table.keyspace, table.name) === table }
         switch plan {
-        case .select(let select): return catalog.table(select.table.keyspace, select.table.name) === select.table
-        case .explain(let explained):
-            let table: CompiledTable = explained.plan.table
-            return catalog.table(table.keyspace, table.name) === table
-        case .changes(let plan): return catalog.table(plan.table.keyspace, plan.table.name) === plan.table
-        case .modification(let plan): return catalog.table(plan.table.keyspace, plan.table.name) === plan.table
-        case .batch(let batch):
-            return batch.plans.allSatisfy { catalog.table($0.table.keyspace, $0.table.name) === $0.table }
-        case .transaction(let plan): return plan.tables.allSatisfy { catalog.table($0.keyspace, $0.name) === $0 }
-        case .truncate(let table): return catalog.table(table.keyspace, table.name) === table
+        case .select(let select): return isCurrent(select.table)
+        case .explain(let explained): return isCurrent(explained.plan.table)
+        case .changes(let plan): return isCurrent(plan.table)
+        case .modification(let plan): return isCurrent(plan.table)
+        case .batch(let batch): return batch.plans.allSatisfy { isCurrent($0.table) }
+        case .transaction(let plan): return plan.tables.allSatisfy(isCurrent)
+        case .truncate(let table): return isCurrent(table)
         case .cancel, .use, .schema, .describe, .access, .backup, .nothing, .unavailable: return true
         }
     }

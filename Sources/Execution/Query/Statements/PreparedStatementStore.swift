@@ -36,10 +36,10 @@ struct PreparedStatementStore {
         var reader = StoredValueReader(rows.bytes)
         var outdated: [[UInt8]] = []
         for _ in 0..<rows.rowCount {
-            let id: [UInt8] = reader.next().map { Array($0) } ?? []
+            let id: [UInt8] = reader.next() ?? []
             let keyspace: String? = reader.next().map { String(decoding: $0, as: UTF8.self) }
             let text: String? = reader.next().map { String(decoding: $0, as: UTF8.self) }
-            let signature: [UInt8]? = reader.next().map { Array($0) }
+            let signature: [UInt8]? = reader.next()
             guard let text, let statement = try? executor.parse(text, keyspace: keyspace),
                 statement.signature == signature
             else {

@@ -24,9 +24,7 @@ public struct StatementID: Hashable, Sendable {
 
     package init(text: String, keyspace: String?) {
         let digest: [UInt8] = MD5.digest(Array((keyspace ?? "").utf8) + Array(text.utf8))
-        let plain = UUID(digest.span.bytes) ?? UUID(high: 0, low: 0)
-        self.high = plain.high
-        self.low = plain.low
+        self.init(UUID(digest.span.bytes) ?? UUID(high: 0, low: 0))
     }
 
     package var bytes: [UInt8] { UUID(high: high, low: low).bytes }

@@ -11,15 +11,11 @@ enum UnsupportedStatements {
         switch statement {
         case .dropTrigger(let drop):
             if drop.ifExists { return nil }
-            let table: String = shown(drop.table, keyspace)
+            let table: String = QualifiedName(keyspace: drop.table.keyspace ?? keyspace, name: drop.table.name).displayName
             return .invalid(message: "Trigger '\(drop.name)' on '\(table)' doesn't exist")
         case .createTrigger(let trigger):
             return .invalid(message: "Trigger class '\(trigger.triggerClass)' couldn't be loaded")
         default: return .invalid(message: "This server does not support the statement.")
         }
-    }
-
-    private static func shown(_ name: QualifiedName, _ keyspace: String?) -> String {
-        (name.keyspace ?? keyspace).map { "\($0).\(name.name)" } ?? name.name
     }
 }

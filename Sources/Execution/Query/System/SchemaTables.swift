@@ -22,11 +22,8 @@ enum SchemaTables {
             ComputedRows(SchemaKeyspaceTables.types) { context in
                 keyspaces(context).flatMap { $0.sortedTypes.map { row($0) } }
             },
-        ] + empty.map { ComputedRows($0) { _ in [] } } + FunctionTables.all
-
-    private static let empty: [TableDefinition] = [
-        SchemaKeyspaceTables.triggers
-    ]
+        ComputedRows(SchemaKeyspaceTables.triggers) { _ in [] },
+        ] + FunctionTables.all
 
     private static func keyspaces(_ context: SystemContext) -> [KeyspaceDefinition] {
         context.schema.sortedKeyspaces.filter { !$0.isVirtual }

@@ -188,9 +188,7 @@ package struct TermBinder {
     private mutating func bindAll(_ terms: [Term], to type: CQLType, named name: String) throws(CQLError)
         -> [Expression]
     {
-        var bound: [Expression] = []
-        for term in terms { bound.append(try bind(term, to: type, named: name)) }
-        return bound
+        try terms.map { term throws(CQLError) in try bind(term, to: type, named: name) }
     }
 
     private mutating func bindCall(
@@ -229,16 +227,10 @@ package struct TermBinder {
     ) throws(CQLError) -> ScalarFunction {
         let overloads: [UserFunction] = markers.functions.overloads(of: name, in: table.keyspace)
         if !overloads.isEmpty { return try function(name, among: overloads, terms, receiver: receiver) }
-        var arguments: [FunctionArgument] = []
-        for term in terms { arguments.append(try argument(term)) }
+        let arguments: [FunctionArgument] = try terms.map(argument)
         if AggregateFunctions.isName(name) { throw TermBinder.misplacedAggregate }
         guard name.name == "token", name.keyspace == nil || name.keyspace == "system" else {
             return try ScalarFunctions.resolve(name, arguments, receiver: receiver, in: .term)
-        }
-        guard arguments.count == table.partitionKey.count else {
-            throw .invalid(
-                message: "Invalid number of arguments in call to function system.token: "
-                    + "\(table.partitionKey.count) required but \(arguments.count) provided")
         }
         let token: ScalarFunction = .token(of: table)
         try ScalarFunctions.check(token, arguments)

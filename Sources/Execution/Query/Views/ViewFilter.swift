@@ -97,7 +97,7 @@ package struct ViewFilter {
     private func columns(of subject: Relation.Subject) throws(CQLError) -> [CompiledColumn] {
         switch subject {
         case .column(let name), .element(let name, _): return [try base.required(name)]
-        case .columns(let names): return try names.map { name throws(CQLError) in try base.required(name) }
+        case .columns(let names): return try names.map(base.required)
         case .token: throw .invalid(message: "Cannot use token relation when defining a materialized view")
         }
     }
