@@ -34,15 +34,15 @@ enum MeasureStreaming {
     }
 
     private static func run(byteCount: Int, folder: String) async throws {
-        let source = try await StreamingNode.start(1, folder: "\(folder)/source", wholeByteCount: 0)
+        let source = try await StreamingNode.start(1, folder: "\(folder)/source", entireSSTableByteCount: 0)
         try await fill(source, byteCount)
         let held: Int = try await source.engine.statistics(of: table).diskByteCount
         let plain: Double = try await SocketCopy.run(byteCount: held, on: source.host)
         report("socket", held, seconds: plain, ratio: 1)
         for isWhole in [true, false] {
             let name: String = isWhole ? "files" : "rows"
-            source.serve(wholeByteCount: isWhole ? 0 : .max)
-            let target = try await StreamingNode.start(isWhole ? 2 : 3, folder: "\(folder)/\(name)", wholeByteCount: 0)
+            source.serve(entireSSTableByteCount: isWhole ? 0 : .max)
+            let target = try await StreamingNode.start(isWhole ? 2 : 3, folder: "\(folder)/\(name)", entireSSTableByteCount: 0)
             source.meet(target)
             target.meet(source)
             let part = StreamReceiver.Part(tables: [table], ranges: .wholeRing, sources: [source.member.id])

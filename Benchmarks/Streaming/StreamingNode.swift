@@ -34,7 +34,7 @@ final class StreamingNode: Sendable {
         return settings
     }
 
-    static func start(_ number: UInt64, folder: String, wholeByteCount: Int) async throws -> StreamingNode {
+    static func start(_ number: UInt64, folder: String, entireSSTableByteCount: Int) async throws -> StreamingNode {
         let system = OperatingSystem(loopCount: 1, diskThreadCount: 4)
         var options = StorageOptions(dataDirectory: "\(folder)/data", commitLogDirectory: "\(folder)/log")
         options.sync = .periodic(milliseconds: 10_000)
@@ -60,14 +60,14 @@ final class StreamingNode: Sendable {
             id: id, internode: address, native: address, datacenter: "dc1", rack: "r1", tokens: [Token(0)],
             state: .normal, releaseVersion: "1")
         let node = StreamingNode(system, member, engine, messages)
-        node.serve(wholeByteCount: wholeByteCount)
+        node.serve(entireSSTableByteCount: entireSSTableByteCount)
         return node
     }
 
     /// Answers streams from now on, with files that are at least so large as they are.
-    func serve(wholeByteCount: Int) {
+    func serve(entireSSTableByteCount: Int) {
         var settings: StreamSettings = StreamingNode.settings
-        settings.entireSSTableByteCount = wholeByteCount
+        settings.entireSSTableByteCount = entireSSTableByteCount
         StreamSource(
             engine: engine, host: host, messenger: messages, settings: settings, appliedEpoch: { 0 },
             truncate: { _ in }

@@ -105,13 +105,13 @@ package struct AdminClient: Sendable {
     ///
     /// - Parameters:
     ///   - onProgress: called with each progress report, on a loop of the host.
-    ///   - isEnough: whether the caller can stop waiting after this report. The operation keeps running.
-    /// - Returns: the final report, or the one that satisfied `isEnough`.
+    ///   - shouldStopWaiting: whether the caller can stop waiting after this report. The operation keeps running.
+    /// - Returns: the final report, or the one that satisfied `shouldStopWaiting`.
     /// - Throws: also if the connection closes before the operation finishes. The operation keeps running.
     package func operate(
         _ path: String, _ query: [HTTPRequest.Parameter],
         onProgress: @escaping @Sendable (OperationReport) -> Void,
-        isEnough: @escaping @Sendable (OperationReport) -> Bool = { _ in false }
+        shouldStopWaiting: @escaping @Sendable (OperationReport) -> Bool = { _ in false }
     ) async throws(AdminClientError) -> OperationReport {
         let last = LastReport()
         let outcome: AdminExchange.Outcome = try await exchange(
@@ -120,10 +120,10 @@ package struct AdminClient: Sendable {
             guard let report = try? OperationReport(json: $0) else { return true }
             last.update(report)
             onProgress(report)
-            return !isEnough(report)
+            return !shouldStopWaiting(report)
         }
         if case .ended = outcome {
-            if let report = last.report, report.state != .running || isEnough(report) { return report }
+            if let report = last.report, report.state != .running || shouldStopWaiting(report) { return report }
             throw .failed(
                 "The connection closed before the operation finished; 'nodetool operations' shows its progress.")
         }

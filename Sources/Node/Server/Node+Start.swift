@@ -9,14 +9,14 @@ extension Node {
     ///
     /// - Parameters:
     ///   - logs: the node's log; nil discards it.
-    ///   - startAgain: called when the node must be restarted, because it founded a cluster on its own and its seeds
+    ///   - requestRestart: called when the node must be restarted, because it founded a cluster on its own and its seeds
     ///     have another one that it can then join.
     ///   - memory: returns the resident memory of the process and the machine's total memory, in bytes, for operators.
     ///   - cpu: returns the CPU time of the process, in nanoseconds, for the dashboard.
     ///   - die: terminates the process promptly, for `commit_failure_policy: die`.
     package static func start(
         _ configuration: NodeConfiguration, on host: Host, logs: NodeLog? = nil,
-        startAgain: (@Sendable () -> Void)? = nil,
+        requestRestart: (@Sendable () -> Void)? = nil,
         memory: (@Sendable () -> (resident: Int, machine: Int))? = nil, cpu: (@Sendable () -> UInt64)? = nil,
         die: (@Sendable () -> Void)? = nil
     ) async throws -> Node {
@@ -26,7 +26,7 @@ extension Node {
         do {
             return try await start(
                 configuration, on: host, logs: logs, admin: admin, transport: { CQLTransport($0, $1, on: $2, $3) },
-                startAgain: startAgain, die: die)
+                requestRestart: requestRestart, die: die)
         } catch {
             await admin.close()
             throw error

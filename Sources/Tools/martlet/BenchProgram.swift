@@ -39,7 +39,7 @@ struct BenchProgram {
             // The first signal ends the run with a report; the second exits immediately.
             if stop.request() { ProcessResources.exit(130) }
         }
-        let run = BenchRun(plans, on: system.host, clocks: { clocks($0) }, stop: stop, tell: logProgress)
+        let run = BenchRun(plans, on: system.host, clocks: { clocks($0) }, stop: stop, logProgress: logProgress)
         let started: Int64 = system.host.time.wallMicroseconds / 1_000
         var reports: [BenchReport]
         do {

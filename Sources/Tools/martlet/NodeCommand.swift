@@ -72,7 +72,7 @@ struct NodeCommand: AsyncParsableCommand {
             do {
                 try await AutomaticAddress.resolve(&configuration, on: system.host)
                 node = try await Node.start(
-                    configuration, on: system.host, logs: logs, startAgain: { signalHandler.requestRestart() },
+                    configuration, on: system.host, logs: logs, requestRestart: { signalHandler.requestRestart() },
                     memory: { (ProcessResources.residentByteCount, ProcessResources.memoryByteCount) },
                     cpu: { ProcessResources.cpuNanoseconds }, die: { signalHandler.fail() })
             } catch {

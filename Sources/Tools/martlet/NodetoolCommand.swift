@@ -22,7 +22,7 @@ struct NodetoolCommand: AsyncParsableCommand {
             if case .interrupt = signal, let interruptionMessage { Terminal.write("\n\(interruptionMessage)\n", to: .error) }
             ProcessResources.exit(signal == .interrupt ? 130 : 143)
         }
-        let nearby: [NodetoolProgram.LocalAdminEndpoint] = await ClusterFolder.endpoints(system).map {
+        let localNodes: [NodetoolProgram.LocalAdminEndpoint] = await ClusterFolder.endpoints(system).map {
             NodetoolProgram.LocalAdminEndpoint(host: $0.address, port: $0.adminPort)
         }
         let credentialSource = NodetoolCredentials(
@@ -32,7 +32,7 @@ struct NodetoolCommand: AsyncParsableCommand {
             Terminal.prompt(question, isSecret: isSecret)
         }
         let program = NodetoolProgram(
-            host: system.host, nearby: nearby, credentialSource: credentialSource, isErrorTerminal: Terminal.isTerminal(.error)
+            host: system.host, localNodes: localNodes, credentialSource: credentialSource, isErrorTerminal: Terminal.isTerminal(.error)
         ) { text in
             Terminal.write(text, to: .output)
         } writeError: { text in

@@ -99,14 +99,14 @@ import Testing
     @Test func workersThatWriteInTurnShareAllRows() {
         var rows: [UInt64] = []
         for worker in 0..<3 {
-            var sequence = RequestSequence(inTurnFrom: worker, step: 3, seed: 1)
+            var sequence = RequestSequence(sequentialFrom: worker, step: 3, seed: 1)
             for _ in 0..<4 { rows.append(sequence.next().row) }
         }
         #expect(rows.sorted() == Array(0..<12))
     }
 
     @Test func rowsInTurnBeginAgainBehindTheLast() {
-        var sequence = RequestSequence(inTurnFrom: 3, step: 2, end: 8, seed: 1)
+        var sequence = RequestSequence(sequentialFrom: 3, step: 2, end: 8, seed: 1)
         #expect((0..<5).map { _ in sequence.next().row } == [3, 5, 7, 3, 5])
     }
 

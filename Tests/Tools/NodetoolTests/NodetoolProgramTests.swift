@@ -51,7 +51,7 @@ private struct Run: Equatable, Sendable {
     private let world = SimulatedWorld(seed: 1)
 
     private func run(
-        _ arguments: String..., nearby: [NodetoolProgram.LocalAdminEndpoint] = [],
+        _ arguments: String..., localNodes: [NodetoolProgram.LocalAdminEndpoint] = [],
         credentialSource: NodetoolCredentials = NodetoolCredentials(),
         isTerminal: Bool = true,
         answer: (@Sendable (HTTPRequest) -> [UInt8])? = nil
@@ -67,7 +67,7 @@ private struct Run: Equatable, Sendable {
                 }
             }
             let program = NodetoolProgram(
-                host: host, nearby: nearby, credentialSource: credentialSource, isErrorTerminal: isTerminal
+                host: host, localNodes: localNodes, credentialSource: credentialSource, isErrorTerminal: isTerminal
             ) { text in
                 shared.text.withLock { $0.output += text }
             } writeError: { text in
@@ -158,16 +158,16 @@ private struct Run: Equatable, Sendable {
     }
 
     @Test func takesThePortOfANodeOfTheClusterNearbyUnlessOneIsGiven() throws {
-        let nearby: [NodetoolProgram.LocalAdminEndpoint] = ["127.0.0.2", "127.0.0.3"].map {
+        let localNodes: [NodetoolProgram.LocalAdminEndpoint] = ["127.0.0.2", "127.0.0.3"].map {
             NodetoolProgram.LocalAdminEndpoint(host: $0, port: 24_199)
         }
-        let unnamed: Run = try run("status", nearby: nearby)
+        let unnamed: Run = try run("status", localNodes: localNodes)
         #expect(unnamed.errors.contains(" 127.0.0.2:24199: connection refused"))
-        let named: Run = try run("-h", "127.0.0.3", "status", nearby: nearby)
+        let named: Run = try run("-h", "127.0.0.3", "status", localNodes: localNodes)
         #expect(named.errors.contains(" 127.0.0.3:24199: connection refused"))
-        let given: Run = try run("-h", "127.0.0.3", "-p", "5", "status", nearby: nearby)
+        let given: Run = try run("-h", "127.0.0.3", "-p", "5", "status", localNodes: localNodes)
         #expect(given.errors.contains(" 127.0.0.3:5: connection refused"))
-        let other: Run = try run("-h", "127.0.0.4", "status", nearby: nearby)
+        let other: Run = try run("-h", "127.0.0.4", "status", localNodes: localNodes)
         #expect(other.errors.contains(" 127.0.0.4:7199: connection refused"))
     }
 

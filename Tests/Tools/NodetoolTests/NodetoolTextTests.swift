@@ -141,18 +141,18 @@ import Testing
     }
 
     @Test func upgradeSaysForWhomTheClusterWaits() throws {
-        func node(_ number: Int, _ release: String?, _ formats: Int?, isUp: Bool = true, isWaitedFor: Bool = false)
+        func node(_ number: Int, _ release: String?, _ formats: Int?, isUp: Bool = true, blocksUpgrade: Bool = false)
             -> UpgradeReport.Node
         {
             UpgradeReport.Node(
                 id: "\(number)", endpoint: Endpoint("10.0.0.\(number)", 7_000), isUp: isUp, release: release,
-                formats: formats, isWaitedFor: isWaitedFor)
+                formats: formats, blocksUpgrade: blocksUpgrade)
         }
         var report = UpgradeReport(
             written: 1, newest: 2, switchTime: nil,
             nodes: [
-                node(1, "1.1", 2), node(2, nil, 1, isWaitedFor: true),
-                node(3, nil, nil, isUp: false, isWaitedFor: true),
+                node(1, "1.1", 2), node(2, nil, 1, blocksUpgrade: true),
+                node(3, nil, nil, isUp: false, blocksUpgrade: true),
             ])
         #expect(try UpgradeReport(json: report.json) == report)
         #expect(

@@ -26,7 +26,7 @@ extension NodeCoordination: PlacementControl {
         let start: UInt64 = time.monotonicNanoseconds
         let end: UInt64 = start &+ UInt64(max(0, limit / .nanoseconds(1)))
         var pause: Duration = NodeCoordination.settlePollInterval
-        while await !hasArrived(at: nodes, begunBefore: start) {
+        while await !hasArrived(at: nodes, startedBefore: start) {
             guard time.monotonicNanoseconds < end else { return false }
             do { try await time.sleep(for: pause) } catch { return false }
             pause = min(pause * 2, NodeCoordination.maximumArrivalPollInterval)
@@ -34,8 +34,8 @@ extension NodeCoordination: PlacementControl {
         return true
     }
 
-    private func hasArrived(at nodes: Set<NodeID>, begunBefore start: UInt64) async -> Bool {
-        guard await allShardsSatisfy({ $0.writes.hasEnded(begunBefore: start) }) else { return false }
+    private func hasArrived(at nodes: Set<NodeID>, startedBefore start: UInt64) async -> Bool {
+        guard await allShardsSatisfy({ $0.writes.hasEnded(startedBefore: start) }) else { return false }
         return await !services.hints.hasHints(for: nodes)
     }
 

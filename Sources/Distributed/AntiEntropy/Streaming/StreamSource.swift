@@ -148,7 +148,7 @@ package final class StreamSource: @unchecked Sendable {
             truncation: truncations?.finished(request.table) ?? 0,
             watermarks: watermarks?.watermarks(request.table, request.ranges) ?? TokenTimeMap())
         let capture: StreamCapture? = try await engine.capture(
-            table: request.table, ranges: request.ranges, wholeByteCount: settings.entireSSTableByteCount)
+            table: request.table, ranges: request.ranges, entireSSTableByteCount: settings.entireSSTableByteCount)
         guard let capture else {
             throw Refusal(code: StreamRefusal.unknownTable, reason: "this node has no table with id \(request.table)")
         }

@@ -53,7 +53,7 @@ package final class MissedWrites: Sendable {
     }
 
     /// Records that hints were dropped without their tables and tokens being known.
-    package func noteEverything() {
+    package func noteUnknownLoss() {
         let now: Int64 = time.wallSeconds
         unknownLossAtSeconds.withLock { $0 = max($0, now) }
     }

@@ -80,7 +80,7 @@ public final class ReplicaPlan {
     package var isLocalReader: Bool { localPosition >= 0 && localPosition < self.set.natural.count }
 
     /// Whether a local read alone meets a consistency level. Hot: once per request.
-    public func isReadHere(at level: Consistency) -> Bool {
+    public func canReadLocally(at level: Consistency) -> Bool {
         let bit: UInt16 = 1 &<< level.rawValue
         if localReadLevels & bit != 0 { return true }
         if remoteReadLevels & bit != 0 { return false }
@@ -94,7 +94,7 @@ public final class ReplicaPlan {
     }
 
     /// Whether a read at a level may use the local data and compare it with digests from peers. Hot: once per request.
-    public func isComparedHere(at level: Consistency) -> Bool {
+    public func canCompareLocally(at level: Consistency) -> Bool {
         let bit: UInt16 = 1 &<< level.rawValue
         if digestReadLevels & bit != 0 { return true }
         guard !level.isSerial, case let rule = readRule(level), localBit & rule.members != 0, rule.others.isEmpty else {
@@ -114,7 +114,7 @@ public final class ReplicaPlan {
     }
 
     /// Whether this node is the only replica, and that is enough for a write at a level. Hot: once per request.
-    public func isWrittenHere(at level: Consistency) -> Bool {
+    public func canWriteLocally(at level: Consistency) -> Bool {
         let bit: UInt16 = 1 &<< level.rawValue
         if localWriteLevels & bit != 0 { return true }
         guard isLocalOnly, writeRule(level).isMet(by: 1) else { return false }

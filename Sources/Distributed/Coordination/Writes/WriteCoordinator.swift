@@ -183,7 +183,7 @@ public final class WriteCoordinator: @unchecked Sendable {
     }
 
     /// Whether all writes that started before a monotonic time have finished.
-    package func hasEnded(begunBefore nanoseconds: UInt64) -> Bool {
+    package func hasEnded(startedBefore nanoseconds: UInt64) -> Bool {
         !operations.inUse.contains { $0.isActive && $0.startNanoseconds < nanoseconds }
     }
 

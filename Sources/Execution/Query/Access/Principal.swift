@@ -11,12 +11,12 @@ package struct Principal: Sendable {
     /// Whether this node enforces permissions (`authorizer`).
     package let enforcesPermissions: Bool
 
-    package init(_ role: String, _ rules: AccessRules, isChecked: Bool) {
+    package init(_ role: String, _ rules: AccessRules, enforcesPermissions: Bool) {
         self.role = role
         self.rules = rules
         self.roles = rules.memberships(of: role)
         self.isSuperuser = rules.isSuperuser(role)
-        self.enforcesPermissions = isChecked
+        self.enforcesPermissions = enforcesPermissions
     }
 
     /// Returns the same role under newer rules.
@@ -26,7 +26,7 @@ package struct Principal: Sendable {
         guard let current = newer.roles[role], current.creationEpoch == rules.roles[role]?.creationEpoch else {
             throw Principal.anonymous
         }
-        return Principal(role, newer, isChecked: enforcesPermissions)
+        return Principal(role, newer, enforcesPermissions: enforcesPermissions)
     }
 
     /// Whether the role passes every permission check.

@@ -45,7 +45,7 @@ extension ReadProxy {
             // Joining must not move a read to another datacenter, or off this node.
             guard next.set.isSettled, rule.isMet(by: shared),
                 (shared & localReplicas).nonzeroBitCount >= neededLocalCount,
-                plan.isReadHere(at: level) == next.isReadHere(at: level)
+                plan.canReadLocally(at: level) == next.canReadLocally(at: level)
             else { break }
             (count, common) = (count + 1, shared)
         }

@@ -26,7 +26,7 @@ extension ShardExecutor {
         let shard: Int = slices.shard(of: token)
         if shard != index { return .otherShard(shard) }
         let plan: ReplicaPlan = statement.ring.plan(of: token)
-        guard plan.isReadHere(at: level) else { return try readWithPeers(statement, request, plan, token, observer) }
+        guard plan.canReadLocally(at: level) else { return try readWithPeers(statement, request, plan, token, observer) }
         let result: SingleRowResult = try readRow(statement, token)
         if case .needsCursor = result { return .notFast }
         guard store.isLastReadDurable else {
@@ -72,7 +72,7 @@ extension ShardExecutor {
         _ observer: any FastObserver
     ) throws -> FastOutcome {
         let level: Consistency = request.parameters.consistency
-        guard plan.isComparedHere(at: level) else { return fetchRow(statement, request, plan, token, observer) }
+        guard plan.canCompareLocally(at: level) else { return fetchRow(statement, request, plan, token, observer) }
         let (group, alive) = (plan.readGroup(level), coordination.view.alive(of: plan))
         guard group.isMet(by: alive) else {
             throw CQLError.unavailable(level, required: group.needed, alive: (alive & group.members).nonzeroBitCount)

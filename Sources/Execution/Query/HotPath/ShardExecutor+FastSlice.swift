@@ -36,8 +36,8 @@ extension ShardExecutor {
         else { return .notFast }
         let token = buffers.token
         let plan: ReplicaPlan = statement.ring.plan(of: token)
-        let isLocalRead: Bool = plan.isReadHere(at: level)
-        guard isLocalRead || plan.isComparedHere(at: level) || plan.isFetched(at: level) else { return .notFast }
+        let isLocalRead: Bool = plan.canReadLocally(at: level)
+        guard isLocalRead || plan.canCompareLocally(at: level) || plan.isFetched(at: level) else { return .notFast }
         if slices.shard(of: token) != index { return .otherShard(slices.shard(of: token)) }
         guard statement.pages.isWorthTrying() else { return .notFast }
         turnStepCount &+= 16

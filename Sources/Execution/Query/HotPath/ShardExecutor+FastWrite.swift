@@ -31,7 +31,7 @@ extension ShardExecutor {
             try buffers.encodeMutation(statement, token, times)
         else { return .notFast }
         if statement.isCounter { return try updateCountersFast(statement, token, level, observer, request.tag) }
-        guard plan.isWrittenHere(at: level) else {
+        guard plan.canWriteLocally(at: level) else {
             return try writeWithPeers(statement, plan, level, observer, request.tag)
         }
         do throws(ReplicaError) {

@@ -23,12 +23,12 @@ package actor LiveSchema {
 
     package init(
         catalog: Catalog, localDatacenter: String, group: ShardGroup,
-        tellClients: @escaping @Sendable (SchemaChange) -> Void
+        notifyClients: @escaping @Sendable (SchemaChange) -> Void
     ) {
         self.catalog = catalog
         self.localDatacenter = localDatacenter
         self.group = group
-        self.notifyClients = tellClients
+        self.notifyClients = notifyClients
     }
 
     /// Returns the schema that statements see: the cluster's `shared` schema plus this node's local keyspaces.

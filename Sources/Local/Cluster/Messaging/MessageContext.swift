@@ -51,7 +51,7 @@ struct MovedPeers {
     }
 
     /// Records a member's observed address. Returns the updated members, or nil if nothing changed.
-    mutating func found(_ node: NodeID, at address: SocketAddress) -> [Member]? {
+    mutating func overrideAddress(_ node: NodeID, at address: SocketAddress) -> [Member]? {
         guard let member = members.first(where: { $0.id == node }), member.state != .left,
             (addresses[node]?.seen ?? member.internode) != address
         else { return nil }

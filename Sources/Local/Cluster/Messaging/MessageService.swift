@@ -69,8 +69,8 @@ package final class MessageService: Messenger, Sendable {
     }
 
     /// Overrides a member's address with an observed one until its address in the metadata changes.
-    package func found(_ node: NodeID, at address: SocketAddress) {
-        guard let members = moved.withLock({ $0.found(node, at: address) }) else { return }
+    package func overrideAddress(_ node: NodeID, at address: SocketAddress) {
+        guard let members = moved.withLock({ $0.overrideAddress(node, at: address) }) else { return }
         apply(members)
     }
 

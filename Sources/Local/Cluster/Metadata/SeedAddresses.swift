@@ -5,9 +5,9 @@ package struct SeedAddresses: Equatable, Sendable {
     package var addresses: [SocketAddress]
     package var unresolvedNames: [String]
 
-    package init(_ addresses: [SocketAddress], unknownNames: [String] = []) {
+    package init(_ addresses: [SocketAddress], unresolvedNames: [String] = []) {
         self.addresses = addresses
-        self.unresolvedNames = unknownNames
+        self.unresolvedNames = unresolvedNames
     }
 }
 

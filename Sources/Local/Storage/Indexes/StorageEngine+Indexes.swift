@@ -9,7 +9,7 @@ package struct IndexState: Sendable {
     package var fileCount = 0
     /// The number of SSTables that are not indexed yet. Searches scan them instead.
     package var unindexedSSTableCount = 0
-    package var missingByteCount = 0
+    package var unindexedByteCount = 0
 
     package init() {}
 }
@@ -27,7 +27,7 @@ extension StorageEngine {
                 states[name, default: IndexState()].entryCount += part.entryCount
                 states[name, default: IndexState()].fileCount += part.fileCount
                 states[name, default: IndexState()].unindexedSSTableCount += part.unindexedSSTableCount
-                states[name, default: IndexState()].missingByteCount += part.missingByteCount
+                states[name, default: IndexState()].unindexedByteCount += part.unindexedByteCount
             }
         }
         return states
@@ -62,7 +62,7 @@ extension TableStore {
             }
             let missing: [LiveSSTable] = unindexedSSTables(index)
             state.unindexedSSTableCount = missing.count
-            state.missingByteCount = missing.reduce(0) { $0 + $1.byteCount }
+            state.unindexedByteCount = missing.reduce(0) { $0 + $1.byteCount }
             states[index.definition.name] = state
         }
         return states

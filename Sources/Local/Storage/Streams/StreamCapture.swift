@@ -94,7 +94,7 @@ struct ShardCapture: Sendable {
         self.shard = shard
     }
 
-    init(_ table: TableStore, _ ranges: TokenRanges, wholeByteCount: Int) {
+    init(_ table: TableStore, _ ranges: TokenRanges, entireSSTableByteCount: Int) {
         self.shard = table.shard
         self.incompleteRanges = TokenRanges(table.incompleteRanges.runs.flatMap { ranges.clamped(to: $0).runs })
         // Cleanup runs one SSTable at a time, so these tokens may have rows whose tombstones are already gone.
@@ -111,7 +111,7 @@ struct ShardCapture: Sendable {
                     incompleteRanges = incompleteRanges.union(
                         TokenRanges(lost.runs.flatMap { ranges.clamped(to: $0).runs }))
                 }
-            } else if ranges.contains(tokens), !foreign.intersects(tokens), file.byteCount >= wholeByteCount,
+            } else if ranges.contains(tokens), !foreign.intersects(tokens), file.byteCount >= entireSSTableByteCount,
                 // An imported SSTable may have a newer format that peers cannot read yet.
                 file.table.format <= shard.directory.sstableFormat
             {
@@ -129,11 +129,11 @@ extension StorageEngine {
     /// Flushes a table and retains all SSTables that intersect `ranges`. They contain at least every write made before
     /// the call.
     ///
-    /// - Parameter wholeByteCount: smaller SSTables are never streamed as entire files.
+    /// - Parameter entireSSTableByteCount: smaller SSTables are never streamed as entire files.
     /// - Returns: nil if the table does not exist. The caller must check `incompleteRanges` before treating the capture as
     ///   complete.
     package func capture(
-        table id: UUID, ranges: TokenRanges, wholeByteCount: Int = 256 << 10
+        table id: UUID, ranges: TokenRanges, entireSSTableByteCount: Int = 256 << 10
     ) async throws(StorageError) -> StreamCapture? {
         let perShard: [ShardCapture?] = try await fromEachShardAsync("capture a table") {
             (shard) throws(StorageError) in
@@ -145,7 +145,7 @@ extension StorageEngine {
             }
             // The table may have been dropped, or even recreated, during the flush.
             guard let current = shard.table(id) else { return nil }
-            return ShardCapture(current, ranges, wholeByteCount: wholeByteCount)
+            return ShardCapture(current, ranges, entireSSTableByteCount: entireSSTableByteCount)
         }
         let parts: [ShardCapture] = perShard.compactMap(\.self)
         guard parts.count == shards.count else { return nil }

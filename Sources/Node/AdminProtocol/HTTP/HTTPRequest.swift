@@ -92,7 +92,7 @@ package enum PercentEncoding {
     }
 
     /// - Returns: nil if an escape is truncated or invalid, or the bytes are not UTF-8.
-    package static func decoded(_ text: some Sequence<UInt8>, plusIsBlank: Bool) -> String? {
+    package static func decoded(_ text: some Sequence<UInt8>, plusIsSpace: Bool) -> String? {
         var bytes: [UInt8] = []
         var iterator = text.makeIterator()
         while let byte = iterator.next() {
@@ -101,7 +101,7 @@ package enum PercentEncoding {
                 else { return nil }
                 bytes.append(high << 4 | low)
             } else {
-                bytes.append(plusIsBlank && byte == UInt8(ascii: "+") ? UInt8(ascii: " ") : byte)
+                bytes.append(plusIsSpace && byte == UInt8(ascii: "+") ? UInt8(ascii: " ") : byte)
             }
         }
         return String(validating: bytes, as: UTF8.self)

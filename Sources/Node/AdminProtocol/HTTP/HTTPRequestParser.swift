@@ -79,14 +79,14 @@ package struct HTTPRequestParser: Sendable {
             guard bytes.first == UInt8(ascii: "/") else { return nil }
             let parts: [ArraySlice<UInt8>] = bytes.split(
                 separator: UInt8(ascii: "?"), maxSplits: 1, omittingEmptySubsequences: false)
-            guard let path = PercentEncoding.decoded(parts[0], plusIsBlank: false) else { return nil }
+            guard let path = PercentEncoding.decoded(parts[0], plusIsSpace: false) else { return nil }
             var query: [HTTPRequest.Parameter] = []
             if parts.count == 2 {
                 for pair in parts[1].split(separator: UInt8(ascii: "&")) {
                     let halves: [ArraySlice<UInt8>] = pair.split(
                         separator: UInt8(ascii: "="), maxSplits: 1, omittingEmptySubsequences: false)
-                    guard let name = PercentEncoding.decoded(halves[0], plusIsBlank: true),
-                        let value = PercentEncoding.decoded(halves.count == 2 ? halves[1] : [], plusIsBlank: true)
+                    guard let name = PercentEncoding.decoded(halves[0], plusIsSpace: true),
+                        let value = PercentEncoding.decoded(halves.count == 2 ? halves[1] : [], plusIsSpace: true)
                     else { return nil }
                     query.append(HTTPRequest.Parameter(name, value))
                 }

@@ -11,17 +11,17 @@ package struct UpgradeReport: Report {
         /// The newest format version that the node supports, or nil if its gossip state has not arrived yet.
         package var formats: Int?
         /// Whether the node blocks the switch to a newer format version.
-        package var isWaitedFor: Bool
+        package var blocksUpgrade: Bool
 
         package init(
-            id: String, endpoint: Endpoint, isUp: Bool, release: String?, formats: Int?, isWaitedFor: Bool
+            id: String, endpoint: Endpoint, isUp: Bool, release: String?, formats: Int?, blocksUpgrade: Bool
         ) {
             self.id = id
             self.endpoint = endpoint
             self.isUp = isUp
             self.release = release
             self.formats = formats
-            self.isWaitedFor = isWaitedFor
+            self.blocksUpgrade = blocksUpgrade
         }
 
         package init(json: JSONValue) throws(MalformedReport) {
@@ -30,14 +30,14 @@ package struct UpgradeReport: Report {
                 id: try record.text("host_id"),
                 endpoint: try Endpoint(json: json),
                 isUp: try record.text("status") == "up", release: try record.optionalText("release"),
-                formats: try record.optionalInteger("formats"), isWaitedFor: try record.boolean("waited_for"))
+                formats: try record.optionalInteger("formats"), blocksUpgrade: try record.boolean("waited_for"))
         }
 
         package var json: JSONValue {
             .record([
                 "host_id": .string(id), "address": .string(endpoint.address), "port": .integer(endpoint.port),
                 "status": .string(isUp ? "up" : "down"), "release": .optional(release), "formats": .optional(formats),
-                "waited_for": .boolean(isWaitedFor),
+                "waited_for": .boolean(blocksUpgrade),
             ])
         }
     }

@@ -70,7 +70,7 @@ struct HintRoutes: HandoffControl {
     func truncateHints(of node: String?) async throws(AdminFailure) {
         let (services, metadata) = try source.current()
         // The ranges of the hints are not looked up, so mark all ranges for early verification.
-        if await !services.hints.backlog().isEmpty { services.repair.missed.noteEverything() }
+        if await !services.hints.backlog().isEmpty { services.repair.missed.noteUnknownLoss() }
         guard let node else { return await services.hints.truncate() }
         // A node that has left may still have hints here, and may be known only by its ID.
         let matches: [Member] = metadata.members.filter { member in

@@ -77,7 +77,7 @@ struct SwitchRoutes: Sendable {
     /// it marks the end of startup.
     private func requireStarted(_ services: any SwitchServices) async throws(AdminFailure) {
         if await services.clientListener.isOpen || services.repair.current != nil { return }
-        throw .unavailable(services.staleRowsWait ?? "The node is starting or joining the ring.")
+        throw .unavailable(services.staleRowsWaitReason ?? "The node is starting or joining the ring.")
     }
 
     private var clientSwitches: [AdminRoute] {
@@ -174,7 +174,7 @@ protocol SwitchServices: Sendable {
     var delivery: HintDelivery { get }
     var clientListener: any ClientListener { get }
     var log: Logger { get }
-    var staleRowsWait: String? { get }
+    var staleRowsWaitReason: String? { get }
     func drainClients() async
 }
 

@@ -27,7 +27,7 @@ struct ConsoleStatement: Sendable {
     }
 
     /// A warning about what the statement would drop or truncate; nil if it is not destructive.
-    var destruction: String? {
+    var destructiveWarning: String? {
         // Running the statement reports its syntax error.
         guard let parsed: ParsedStatement = try? CQLParser.parse(text) else { return nil }
         switch parsed.statement {

@@ -208,8 +208,8 @@ struct DashboardRoutes: Sendable {
             throw .unavailable("The node is not accepting clients (nodetool enablebinary).")
         }
         let statement: ConsoleStatement = try ConsoleStatement(input.text, level: input.level)
-        if needsConfirmation, let destruction: String = statement.destruction {
-            return .record(["needs_confirmation": .string(destruction)])
+        if needsConfirmation, let destructiveWarning: String = statement.destructiveWarning {
+            return .record(["needs_confirmation": .string(destructiveWarning)])
         }
         let startNanoseconds: UInt64 = time.monotonicNanoseconds
         let result: QueryResult = try await Self.run(statement, as: login, from: caller.address, on: services)

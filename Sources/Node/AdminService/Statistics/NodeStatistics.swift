@@ -34,7 +34,7 @@ struct NodeStatistics: Sendable {
             .change("/clientstats/clear") { (_) throws(AdminFailure) in
                 let services: any StatisticsServices = try self.source.current().services
                 for (index, sessions) in services.sessions.enumerated() {
-                    services.host.loops[index].execute { sessions.forgetHistory() }
+                    services.host.loops[index].execute { sessions.clearHistory() }
                 }
             },
         ]

@@ -98,7 +98,7 @@ struct ClusterStatus: ClusterReporting {
                 UpgradeReport.Node(
                     id: node.member.id.description, endpoint: Endpoint(node.member.internode), isUp: node.isUp,
                     release: node.release, formats: node.formats.map { Int($0.rawValue) },
-                    isWaitedFor: waitingFor.contains(node.member.id))
+                    blocksUpgrade: waitingFor.contains(node.member.id))
             })
     }
 

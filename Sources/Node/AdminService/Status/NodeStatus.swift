@@ -36,7 +36,7 @@ struct NodeStatus: NodeReporting {
             if let draining = draining.phase {
                 return Readiness(isReady: false, reason: "The node is \(draining.rawValue).")
             }
-            if let wait = services.staleRowsWait { return Readiness(isReady: false, reason: wait) }
+            if let wait = services.staleRowsWaitReason { return Readiness(isReady: false, reason: wait) }
             let condition: NodeHealth = services.condition.current
             guard await services.clientListener.isOpen else {
                 let state: MemberState? = metadata.member(NodeID(services.local.hostID))?.state
@@ -174,7 +174,7 @@ protocol StatusServices: Sendable {
     var gossip: GossipLoop { get }
     var condition: HealthReporter { get }
     var clientListener: any ClientListener { get }
-    var staleRowsWait: String? { get }
+    var staleRowsWaitReason: String? { get }
     func peerTraffic() async -> [PeerTraffic]
     func readRepairs() async throws(AdminFailure) -> (attempted: Int, repaired: Int)
 }

@@ -31,7 +31,7 @@ extension SystemViewRows {
                     row["files"] = .int(state.fileCount)
                     row["size_bytes"] = .bigint(state.byteCount)
                     row["missing_files"] = .int(state.unindexedSSTableCount)
-                    row["missing_bytes"] = .bigint(state.missingByteCount)
+                    row["missing_bytes"] = .bigint(state.unindexedByteCount)
                 } else {
                     let options: [String] = columnIndex.index.options.sorted { $0.key < $1.key }.map {
                         "\($0.key)=\($0.value)"

@@ -106,7 +106,7 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
     }
 
     package func follow(_ statements: StatementService) {
-        auditsRequests = statements.audit?.wantsRequests ?? false
+        auditsRequests = statements.audit?.auditsRequests ?? false
         slowNanoseconds = statements.slowNanoseconds
     }
 
@@ -143,7 +143,7 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
         return counts
     }
 
-    package func forgetHistory() {
+    package func clearHistory() {
         history.removeAll()
     }
 

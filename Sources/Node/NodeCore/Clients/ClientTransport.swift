@@ -42,7 +42,7 @@ package protocol ClientSessions: AnyObject, Sendable {
     func broadcast(_ event: Event)
     /// Applies changed roles and permissions, and ends the sessions of roles that may no longer log in.
     func applyAccessRules()
-    func forgetHistory()
+    func clearHistory()
     /// Stops reading requests. Those already read still get a response.
     func pauseAll()
     func closeAll()

@@ -27,15 +27,15 @@ extension Node.Services {
     }
 
     /// Starts recording requests that take at least `slow_query_log_timeout`.
-    func keepSlowRequests(_ requests: SlowRequests, from configuration: NodeConfiguration) {
+    func startSlowRequestLog(_ requests: SlowRequests, from configuration: NodeConfiguration) {
         let threshold: Duration = configuration[.slowQueryLogTimeout]
-        changeStatements { $0.keepSlow(requests, from: threshold) }
+        changeStatements { $0.recordSlowRequests(requests, from: threshold) }
     }
 
     package func setSlowThreshold(_ configuration: NodeConfiguration) {
         let threshold: Duration = configuration[.slowQueryLogTimeout]
         changeStatements { service in
-            if let requests = service.slowRequests { service.keepSlow(requests, from: threshold) }
+            if let requests = service.slowRequests { service.recordSlowRequests(requests, from: threshold) }
         }
     }
 

@@ -74,11 +74,11 @@ package final class Node: Sendable {
     /// A started node closes `admin` when it stops. If this method throws, the caller must close it.
     package static func start(
         _ configuration: NodeConfiguration, on host: Host, logs: NodeLog, admin: any NodeManagement,
-        transport: ClientTransport.Factory, startAgain: (@Sendable () -> Void)?, die: (@Sendable () -> Void)?
+        transport: ClientTransport.Factory, requestRestart: (@Sendable () -> Void)?, die: (@Sendable () -> Void)?
     ) async throws -> Node {
         // Contradictory guardrails must stop a node before it joins a cluster.
         _ = try configuration.guardrails()
-        return try await NodeStart(configuration, host, logs, startAgain: startAgain, die: die).run(admin, transport)
+        return try await NodeStart(configuration, host, logs, requestRestart: requestRestart, die: die).run(admin, transport)
     }
 
     /// Reloads the certificates for new connections. On failure, logs an error and keeps the old ones.

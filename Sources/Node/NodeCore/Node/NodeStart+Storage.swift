@@ -161,7 +161,7 @@ extension NodeStart {
     /// Keeps clients out while stale rows of regained ranges cannot be discarded: their reads would be served from those rows.
     /// `MetadataFollower` logs the failure and retries. It may succeed only after self-healing.
     func waitUntilStaleRowsAreGone(_ services: Node.Services) async throws {
-        while services.staleRowsWait != nil {
+        while services.staleRowsWaitReason != nil {
             storage.whenLost { services.healer.begin($0) }
             try await host.time.sleep(for: NodeStart.fillingTimeout)
         }
@@ -205,7 +205,7 @@ extension NodeStart {
 
 extension Node.Services {
     /// The reason why a starting node must not accept clients yet, if stale rows are the cause.
-    package var staleRowsWait: String? {
+    package var staleRowsWaitReason: String? {
         let applied: AppliedEpoch = coordination.services.applied
         guard applied.epoch == 0, metadata.current?.missed.of(NodeID(local.hostID)).isEmpty == false else { return nil }
         return "The node accepts no clients until it has deleted the stale rows of ranges that it has regained"

@@ -20,7 +20,7 @@ struct NodeStart {
     let logs: NodeLog
     let log: Logger
     /// Called when the node needs to be restarted.
-    let startAgain: (@Sendable () -> Void)?
+    let requestRestart: (@Sendable () -> Void)?
     let storage: StorageWatch
     /// The components opened so far.
     let shutdownSequence = ShutdownSequence()
@@ -32,10 +32,10 @@ struct NodeStart {
     let die: (@Sendable () -> Void)?
 
     init(
-        _ configuration: NodeConfiguration, _ host: Host, _ logs: NodeLog, startAgain: (@Sendable () -> Void)? = nil,
+        _ configuration: NodeConfiguration, _ host: Host, _ logs: NodeLog, requestRestart: (@Sendable () -> Void)? = nil,
         die: (@Sendable () -> Void)? = nil
     ) {
-        self.startAgain = startAgain
+        self.requestRestart = requestRestart
         self.die = die
         self.configuration = configuration
         self.host = host
@@ -87,7 +87,7 @@ struct NodeStart {
         try await watchLogs(of: group)
         let live = LiveSchema(
             catalog: catalog, localDatacenter: local.dataCenter, group: group,
-            tellClients: schemaChangeBroadcaster(sessions, admin))
+            notifyClients: schemaChangeBroadcaster(sessions, admin))
         let backups: BackupService = try await openBackups(membership, data, engine, repair, staging)
         await membership.follower.attach(
             MetadataFollower.Services(
@@ -186,7 +186,7 @@ struct NodeStart {
         shutdownSequence.add(.load) { await load.stop() }
         let seedWatch = SeedWatch(
             metadata: membership.metadata, liveness: services.gossip.liveness, seeds: membership.seeds, host: host,
-            condition: services.condition, log: logs.logger("cluster"), startAgain: startAgain)
+            condition: services.condition, log: logs.logger("cluster"), requestRestart: requestRestart)
         log.info(
             "Startup complete",
             metadata: ["cluster.name": "\(services.local.clusterName)", "host.id": "\(services.local.hostID)"])
@@ -218,7 +218,7 @@ struct NodeStart {
             await history.wait()
         }
         admin.slowRequests.setLogger(logs.logger("sessions"))
-        services.keepSlowRequests(admin.slowRequests, from: configuration)
+        services.startSlowRequestLog(admin.slowRequests, from: configuration)
     }
 
     private func identity(_ folder: String) async throws -> LocalNode {
@@ -294,7 +294,7 @@ struct NodeStart {
         let follower = MetadataFollower(local, at: internode, messages, host, logs.logger("cluster"))
         await metadata.listen { await follower.follow($0) }
         messages.listen(metadata)
-        await metadata.onAddressChanged { messages.service.found($0, at: $1) }
+        await metadata.onAddressChanged { messages.service.overrideAddress($0, at: $1) }
         let seeds = try SeedDirectory(configuration, host, logs.logger("cluster"))
         let skipsBootstrap: @Sendable (ClusterMetadata) -> Bool = try mayJoinWithoutBootstrap(NodeID(local.hostID))
         let hasData: Bool = try await StorageEngine.hasData(configuration.storage, on: host.disk)
@@ -342,7 +342,7 @@ struct NodeStart {
         let hints = try await HintStore.open(host: host, options: configuration.hints) { problem in
             hintLog.warning("Hints need attention", metadata: ["reason": "\(problem)"])
             switch problem {
-            case .lost, .corrupt, .unreadable, .missing: repair.missed.noteEverything()
+            case .lost, .corrupt, .unreadable, .missing: repair.missed.noteUnknownLoss()
             default: break
             }
         }

@@ -14,7 +14,7 @@ struct SeedWatch: Sendable {
     let condition: HealthReporter
     let log: Logger
     /// Called when the node must restart in order to join its seeds' cluster.
-    let startAgain: (@Sendable () -> Void)?
+    let requestRestart: (@Sendable () -> Void)?
 
     private static let pollInterval: Duration = .seconds(2)
     private static let maximumBackoff: Duration = .seconds(30)
@@ -57,7 +57,7 @@ struct SeedWatch: Sendable {
                 log.warning(
                     "This node founded a single-node cluster, but a seed belongs to another cluster; joining that one",
                     metadata: ["seed": "\(seed)", "cluster.id": "\(other.clusterID)"])
-                if let startAgain { return startAgain() }
+                if let requestRestart { return requestRestart() }
             }
             for (seed, other) in found.others where !other.yields(to: current) {
                 guard reported.insert(other.clusterID).inserted else { continue }

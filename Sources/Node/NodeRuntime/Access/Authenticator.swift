@@ -184,7 +184,7 @@ package final class Authenticator: Sendable {
     /// Returns the permissions of a logged-in role, or nil if the role no longer exists.
     package func principal(_ role: String) -> Principal? {
         let rules: AccessRules = self.rules
-        return rules.roles[role] == nil ? nil : Principal(role, rules, isChecked: options.enforcesPermissions)
+        return rules.roles[role] == nil ? nil : Principal(role, rules, enforcesPermissions: options.enforcesPermissions)
     }
 
     /// - Parameter role: nil for an unknown name, which is not logged because it may be a misplaced password.

@@ -44,7 +44,7 @@ package final class AuditLog: Sendable {
     }
 
     /// Whether all requests must take the general path, where they are audited.
-    package var wantsRequests: Bool {
+    package var auditsRequests: Bool {
         if case .nowhere = sink { return false }
         return options.filter.admitsRequests
     }

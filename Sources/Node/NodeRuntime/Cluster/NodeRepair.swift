@@ -65,7 +65,7 @@ package final class NodeRepair: Sendable {
     /// Called if the previous run may have ended with unwritten hints. Their ranges are unknown, so all ranges are
     /// verified ahead of other repairs that are due.
     package func hintsWereLost() {
-        missed.noteEverything()
+        missed.noteUnknownLoss()
         missed.spread(over: currentState?.tables.map(\.id) ?? [])
     }
 

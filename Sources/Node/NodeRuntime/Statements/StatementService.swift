@@ -155,7 +155,7 @@ package final class StatementService: @unchecked Sendable {
     }
 
     /// Starts recording slow requests. A threshold of 0 disables it.
-    package func keepSlow(_ requests: SlowRequests, from threshold: Duration) {
+    package func recordSlowRequests(_ requests: SlowRequests, from threshold: Duration) {
         slowRequests = requests
         slowNanoseconds = threshold > .zero ? UInt64(clamping: Int64(threshold / .nanoseconds(1))) : .max
     }

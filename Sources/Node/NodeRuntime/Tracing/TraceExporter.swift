@@ -158,8 +158,8 @@ package struct TraceEndpoint: Sendable, Equatable {
         var parameters: [HTTPRequest.Parameter] = []
         for pair in rest.drop(while: { $0 != "?" }).dropFirst().split(separator: "&") {
             let key: Substring = pair.prefix { $0 != "=" }
-            guard let name = PercentEncoding.decoded(key.utf8, plusIsBlank: true),
-                let value = PercentEncoding.decoded(pair.dropFirst(key.count + 1).utf8, plusIsBlank: true)
+            guard let name = PercentEncoding.decoded(key.utf8, plusIsSpace: true),
+                let value = PercentEncoding.decoded(pair.dropFirst(key.count + 1).utf8, plusIsSpace: true)
             else { throw invalidURL }
             parameters.append(HTTPRequest.Parameter(name, value))
         }

@@ -28,7 +28,7 @@ struct BackupRunPlan {
         self.spareCount = spareCount
         self.shardCount = 1 + generator.below(2)
         self.otherShape = ClusterShape(
-            nodeCount: generator.pick((1...5).filter { $0 != nodeCount }), copyCount: 1 + generator.below(3))
+            nodeCount: generator.pick((1...5).filter { $0 != nodeCount }), replicationFactor: 1 + generator.below(3))
         self.otherShardCount = 1 + generator.below(3)
         var faults: FaultPlan = options.plan ?? BackupRunPlan.faults(&generator, shape.nodeCount, length)
         if options.injectsCorruption ?? (options.plan == nil && generator.oneIn(4)), shape.survivesLoss, spareCount == 0

@@ -30,7 +30,7 @@ package final class OperatorRun: @unchecked Sendable {
         let supervisor = SimulatedNodeSupervisor(cluster, clock)
         let driver = FaultDriver(cluster, supervisor, clock)
         // Datacenters are added and removed, so the workloads are unaware of them and use QUORUM and SERIAL.
-        let shape = ClusterShape(nodeCount: plan.machineCount, copyCount: 1)
+        let shape = ClusterShape(nodeCount: plan.machineCount, replicationFactor: 1)
         let traffic = ClientTraffic(cluster, clock, &generator, kinds: plan.workloads) {
             SimulationRun.make($0, clock, cluster, driver, shape, FaultPlan([]))
         }

@@ -43,16 +43,16 @@ package struct ClusterShape: Sendable, Equatable {
     }
 
     /// One datacenter with one rack.
-    package init(nodeCount: Int, copyCount: Int) {
+    package init(nodeCount: Int, replicationFactor: Int) {
         self.init(
             locations: Array(repeating: NodeLocation(datacenter: "datacenter1", rack: "rack1"), count: nodeCount),
-            factors: [Factor(datacenter: "datacenter1", count: min(copyCount, nodeCount))], isDatacenterAware: false)
+            factors: [Factor(datacenter: "datacenter1", count: min(replicationFactor, nodeCount))], isDatacenterAware: false)
     }
 
     /// Two datacenters. If the node count is odd, the first has the extra node.
     ///
     /// - Parameter rackCount: the number of racks in each datacenter.
-    package init(twoDatacentersOf nodeCount: Int, copyCount: Int, rackCount: Int) {
+    package init(twoDatacentersOf nodeCount: Int, replicationFactor: Int, rackCount: Int) {
         let first: Int = (nodeCount + 1) / 2
         let locations: [NodeLocation] = (0..<nodeCount).map { node in
             let isFirst: Bool = node < first
@@ -62,8 +62,8 @@ package struct ClusterShape: Sendable, Equatable {
         self.init(
             locations: locations,
             factors: [
-                Factor(datacenter: "dc1", count: min(copyCount, first)),
-                Factor(datacenter: "dc2", count: min(copyCount, nodeCount - first)),
+                Factor(datacenter: "dc1", count: min(replicationFactor, first)),
+                Factor(datacenter: "dc2", count: min(replicationFactor, nodeCount - first)),
             ], isDatacenterAware: true)
     }
 
@@ -83,15 +83,15 @@ package struct ClusterShape: Sendable, Equatable {
         if let layout { chosen = layout }
         if chosen == .datacenters, isFixed, nodeCount < 4 { chosen = .plain }
         switch chosen {
-        case .plain: return ClusterShape(nodeCount: nodeCount + spareCount, copyCount: min(3, nodeCount))
-        case .single: return ClusterShape(nodeCount: nodeCount + spareCount, copyCount: 1)
-        case .many: return ClusterShape(nodeCount: nodeCount + spareCount, copyCount: nodeCount >= 5 ? 5 : 2)
+        case .plain: return ClusterShape(nodeCount: nodeCount + spareCount, replicationFactor: min(3, nodeCount))
+        case .single: return ClusterShape(nodeCount: nodeCount + spareCount, replicationFactor: 1)
+        case .many: return ClusterShape(nodeCount: nodeCount + spareCount, replicationFactor: nodeCount >= 5 ? 5 : 2)
         case .datacenters:
             let count: Int = isFixed ? nodeCount : 6 + extraNodeCount
             // Spares come from both datacenters alternately, so each keeps as many nodes as without spares.
-            let copyCount: Int = min(3, count / 2)
+            let replicationFactor: Int = min(3, count / 2)
             return ClusterShape(
-                twoDatacentersOf: count + spareCount, copyCount: copyCount, rackCount: extraRackCount + 1)
+                twoDatacentersOf: count + spareCount, replicationFactor: replicationFactor, rackCount: extraRackCount + 1)
         }
     }
 

@@ -24,16 +24,16 @@ package struct BenchRun: Sendable {
     ///   - plans: one for each cluster; they differ only in their targets.
     ///   - clocks: returns the CPU clocks for the target nodes.
     ///   - stop: ends the measurement early.
-    ///   - tell: receives progress lines.
+    ///   - logProgress: receives progress lines.
     package init(
         _ plans: [BenchPlan], on host: Host, clocks: @escaping @Sendable ([SocketAddress]) -> CPUClocks,
-        stop: BenchStop = BenchStop(), tell: @escaping @Sendable (String) -> Void
+        stop: BenchStop = BenchStop(), logProgress: @escaping @Sendable (String) -> Void
     ) {
         self.plans = plans
         self.host = host
         self.clocks = clocks
         self.stop = stop
-        self.logProgress = tell
+        self.logProgress = logProgress
     }
 
     /// Returns a report for each cluster and level.
@@ -43,7 +43,7 @@ package struct BenchRun: Sendable {
         var sites: [LoadSite] = []
         for plan in plans {
             try plan.validate(clusterCount: plans.count)
-            sites.append(try await explainingErrors(plan) { try await .open(plan, on: host, tell: logProgress) })
+            sites.append(try await explainingErrors(plan) { try await .open(plan, on: host, logProgress: logProgress) })
         }
         let differences: [String] = BenchWarnings.differences(sites.map(\.setup))
         var variants: [Variant] = []
@@ -170,7 +170,7 @@ package struct BenchRun: Sendable {
         } catch let error as CQLError {
             throw BenchError("\(cluster)The server refused: \(error.message)")
         } catch ClientError.authenticationRequired {
-            throw BenchError("\(cluster)The server requires authentication", wantsLogin: true)
+            throw BenchError("\(cluster)The server requires authentication", needsCredentials: true)
         } catch let error as ClientError {
             // With several nodes, the error may come from any of them.
             throw BenchError(

@@ -56,7 +56,7 @@ struct LoadPhase: Sendable {
         let progress = site.group.start { index in
             let load = WorkerLoad(
                 operations: [preloadOperation],
-                sequence: RequestSequence(inTurnFrom: index, step: workers, seed: (plan.seed ?? 1) &+ UInt64(index)),
+                sequence: RequestSequence(sequentialFrom: index, step: workers, seed: (plan.seed ?? 1) &+ UInt64(index)),
                 inFlight: plan.inFlight, remainingCount: count / workers + (index < count % workers ? 1 : 0))
             load.isPreload = true
             load.routes = site.routes
@@ -94,7 +94,7 @@ struct LoadPhase: Sendable {
         let progress = site.group.start { index in
             let load = WorkerLoad(
                 operations: [read],
-                sequence: RequestSequence(inTurnFrom: index, step: workerCount, seed: 0),
+                sequence: RequestSequence(sequentialFrom: index, step: workerCount, seed: 0),
                 inFlight: plan.inFlight, remainingCount: checkers[index].rowCount)
             load.isReadBack = true
             load.routes = site.routes
@@ -337,7 +337,7 @@ struct LoadPhase: Sendable {
             let (first, end): (Int, Int) = (Int(range.lowerBound), Int(range.upperBound) + 1)
             if !wraps { remaining = min(remaining, max(0, (end - first - index + workerCount - 1) / workerCount)) }
             return RequestSequence(
-                inTurnFrom: first + index, step: workerCount, end: end, shares: shares, seed: seed)
+                sequentialFrom: first + index, step: workerCount, end: end, shares: shares, seed: seed)
         case nil:
             return RequestSequence(
                 rows: partitionCount, shares: shares, distribution: plan.rowDistribution, turn: (index, workerCount),

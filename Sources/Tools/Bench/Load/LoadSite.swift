@@ -19,7 +19,7 @@ struct LoadSite: Sendable {
     /// All statements, kept to prepare them again on restarted nodes.
     private let texts: [String]
 
-    static func open(_ plan: BenchPlan, on host: Host, tell: (String) -> Void) async throws -> LoadSite {
+    static func open(_ plan: BenchPlan, on host: Host, logProgress: (String) -> Void) async throws -> LoadSite {
         var survey: ClusterSurvey = try await .connect(plan, on: host)
         let (control, options): (CQLConnection, ConnectionOptions) = (survey.control, survey.options)
         let workload: WorkloadPlan = try await LoadSchema(plan: plan, control: control).workload()
@@ -29,7 +29,7 @@ struct LoadSite: Sendable {
         if targets.contains(where: { $0.address != control.address }) {
             let addresses: [SocketAddress] = targets.map(\.address)
             if let warning = await control.awaitSchemaAgreement(host.time, isAwaited: addresses.contains) {
-                tell(warning)
+                logProgress(warning)
             }
         }
         let verifyOperation: OperationPlan? = plan.isVerified ? workload.verifyOperation : nil

@@ -28,10 +28,10 @@ enum BankWorkload {
             schema: [keyspace, "CREATE TABLE IF NOT EXISTS \(table) (id bigint PRIMARY KEY, balance bigint)"],
             keyspace: plan.keyspace, table: "bank_accounts",
             preloadOperation: OperationPlan(
-                name: "open", share: 1, statements: [StatementPlan(open, values)], answer: .applied),
+                name: "open", share: 1, statements: [StatementPlan(open, values)], resultKind: .applied),
             operations: [
                 OperationPlan(
-                    name: "transfer", share: 1, statements: [StatementPlan(transfer, values)], answer: .applied)
+                    name: "transfer", share: 1, statements: [StatementPlan(transfer, values)], resultKind: .applied)
             ])
     }
 

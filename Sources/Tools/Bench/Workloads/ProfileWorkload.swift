@@ -141,7 +141,7 @@ struct ProfileWorkload {
             var statement = StatementPlan(query.text, Self.defaultNumbers)
             statement.others = { source($0.name, $0.type, draw: query.isMultiRow ? $1 : nil) }
             return OperationPlan(
-                name: name, share: 1, statements: [statement], answer: OperationPlan.Answer(of: query.text),
+                name: name, share: 1, statements: [statement], resultKind: OperationPlan.ResultKind(of: query.text),
                 expected: expected)
         }
         guard let query = profile.rangeQueries.first(where: { $0.name == name }) else { return nil }
@@ -149,7 +149,7 @@ struct ProfileWorkload {
         let text = "SELECT \(query.columns) FROM \(CQLIdentifier.quoted(profile.table)) WHERE token(\(key)) >= ?"
         return OperationPlan(
             name: name, share: 1, statements: [StatementPlan(text, ["partition key token": .number(.token)])],
-            answer: .page, pageSize: query.pageSize)
+            resultKind: .page, pageSize: query.pageSize)
     }
 
     /// The default values of markers that belong to no column.
@@ -191,7 +191,7 @@ struct ProfileWorkload {
         if columns.contains(where: { $0.type == "counter" }) { batch.type = .counter }
         return OperationPlan(
             name: "insert", share: 1, statements: [statement], form: .batch(batch),
-            answer: profile.condition == nil ? .done : .applied)
+            resultKind: profile.condition == nil ? .done : .applied)
     }
 
     private func source(_ name: String, _ type: CQLType, draw: Int? = nil) -> MarkerSource {

@@ -45,7 +45,7 @@ struct QueryWorkload {
                 operations.append(
                     OperationPlan(
                         name: name, share: share, statements: [statement],
-                        answer: OperationPlan.Answer(of: text), keyspace: plan.keyspace)
+                        resultKind: OperationPlan.ResultKind(of: text), keyspace: plan.keyspace)
                 )
             }
         }
@@ -61,7 +61,7 @@ struct QueryWorkload {
 
     /// Samples values for the markers from existing rows. Other markers keep generated values of their type.
     private func sample(_ markers: [ColumnSpecification], into statement: inout StatementPlan) async throws {
-        let words: [Substring] = OperationPlan.Answer.words(of: statement.text)
+        let words: [Substring] = OperationPlan.ResultKind.words(of: statement.text)
         guard !words.contains("insert") else { return }
         let first: ColumnSpecification = markers[0]
         let text =

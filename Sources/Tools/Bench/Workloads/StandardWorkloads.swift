@@ -66,7 +66,7 @@ extension WorkloadPlan {
         let read = OperationPlan(
             name: "read", share: 1,
             statements: [StatementPlan("SELECT \(list) FROM \(qualified) WHERE key = ?", values)],
-            answer: .rows)
+            resultKind: .rows)
         let columns: String = names.map { "\($0) blob" }.joined(separator: ", ")
         return WorkloadPlan(
             name: plan.workload.rawValue,
@@ -94,7 +94,7 @@ extension WorkloadPlan {
         workload.operations = [
             OperationPlan(
                 name: "scan", share: 1, statements: [StatementPlan(text, ["partition key token": .number(.token)])],
-                answer: .page)
+                resultKind: .page)
         ]
         return workload
     }
@@ -125,7 +125,7 @@ extension WorkloadPlan {
             insertsRows: true)
         let read = OperationPlan(
             name: "read", share: 0.5,
-            statements: [StatementPlan("SELECT \(list) FROM \(table) WHERE y_id = ?", values)], answer: .rows)
+            statements: [StatementPlan("SELECT \(list) FROM \(table) WHERE y_id = ?", values)], resultKind: .rows)
         let update = OperationPlan(
             name: "update", share: 0.5,
             statements: names.enumerated().map { index, name in
@@ -160,7 +160,7 @@ extension WorkloadPlan {
         case .ycsbC: return [weighted(read, 1)]
         case .ycsbD: return [weighted(read, 0.95), insert]
         case .ycsbE:
-            return [OperationPlan(name: "scan", share: 0.95, statements: [scan], answer: .page), insert]
+            return [OperationPlan(name: "scan", share: 0.95, statements: [scan], resultKind: .page), insert]
         case .ycsbF:
             var readModifyWrite: OperationPlan = read
             readModifyWrite.name = "read-modify-write"
@@ -181,7 +181,7 @@ extension WorkloadPlan {
             name: "write", share: 1,
             statements: [StatementPlan("INSERT INTO \(table) (key, place, value) VALUES (?, ?, ?)", values)])
         let text = "SELECT place, value FROM \(table) WHERE key = ? AND place >= ? LIMIT \(sliceRows)"
-        let slice = OperationPlan(name: "slice", share: 1, statements: [StatementPlan(text, values)], answer: .rows)
+        let slice = OperationPlan(name: "slice", share: 1, statements: [StatementPlan(text, values)], resultKind: .rows)
         return WorkloadPlan(
             name: "wide",
             schema: [
@@ -203,7 +203,7 @@ extension WorkloadPlan {
             name: "append", share: 1,
             statements: [StatementPlan("INSERT INTO \(table) (sensor, day, at, value) VALUES (?, ?, ?, ?)", values)])
         let text = "SELECT at, value FROM \(table) WHERE sensor = ? AND day = ? LIMIT \(sliceRows)"
-        let latest = OperationPlan(name: "latest", share: 1, statements: [StatementPlan(text, values)], answer: .rows)
+        let latest = OperationPlan(name: "latest", share: 1, statements: [StatementPlan(text, values)], resultKind: .rows)
         return WorkloadPlan(
             name: "series",
             schema: [
@@ -227,7 +227,7 @@ extension WorkloadPlan {
             statements: [StatementPlan("UPDATE \(table) SET hits = hits + 1 WHERE key = ?", values)])
         let read = OperationPlan(
             name: "read", share: 1, statements: [StatementPlan("SELECT hits FROM \(table) WHERE key = ?", values)],
-            answer: .rows)
+            resultKind: .rows)
         return WorkloadPlan(
             name: "counter",
             schema: [keyspace(plan), "CREATE TABLE IF NOT EXISTS \(table) (key bigint PRIMARY KEY, hits counter)"],
@@ -248,10 +248,10 @@ extension WorkloadPlan {
             statements: [
                 StatementPlan("UPDATE \(table) SET version = ?, value = ? WHERE key = ? IF version = ?", values)
             ],
-            answer: .applied)
+            resultKind: .applied)
         let read = OperationPlan(
             name: "compare-and-set", share: 1,
-            statements: [StatementPlan("SELECT version FROM \(table) WHERE key = ?", values)], answer: .rows,
+            statements: [StatementPlan("SELECT version FROM \(table) WHERE key = ?", values)], resultKind: .rows,
             following: [change], isSerial: true)
         let first = StatementPlan("INSERT INTO \(table) (key, version, value) VALUES (?, ?, ?)", values)
         return WorkloadPlan(
@@ -275,7 +275,7 @@ extension WorkloadPlan {
             statements: [StatementPlan("INSERT INTO \(table) (id, city, name) VALUES (?, ?, ?)", values)])
         let lookUp = OperationPlan(
             name: "look-up", share: 1,
-            statements: [StatementPlan("SELECT id, name FROM \(table) WHERE city = ?", values)], answer: .rows)
+            statements: [StatementPlan("SELECT id, name FROM \(table) WHERE city = ?", values)], resultKind: .rows)
         return WorkloadPlan(
             name: "index",
             schema: [

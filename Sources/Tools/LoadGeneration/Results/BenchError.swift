@@ -4,8 +4,8 @@ package struct BenchError: Error, Sendable, Equatable, CustomStringConvertible {
     /// Whether the server requires authentication and the plan has no credentials.
     package let needsCredentials: Bool
 
-    package init(_ description: String, wantsLogin: Bool = false) {
+    package init(_ description: String, needsCredentials: Bool = false) {
         self.description = description
-        self.needsCredentials = wantsLogin
+        self.needsCredentials = needsCredentials
     }
 }

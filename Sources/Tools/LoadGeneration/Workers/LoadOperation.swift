@@ -62,7 +62,7 @@ package final class LoadOperation: Sendable {
     let name: String
     let statements: [BoundStatement]
     let form: OperationPlan.Form
-    let resultKind: OperationPlan.Answer
+    let resultKind: OperationPlan.ResultKind
     let insertsRows: Bool
     /// Whether a read must return a row with the `expected` values.
     let isValidated: Bool

@@ -10,7 +10,7 @@ package struct OperationPlan: Sendable {
     }
 
     /// How the response is interpreted.
-    package enum Answer: Sendable {
+    package enum ResultKind: Sendable {
         case done
         /// Rows; an empty result counts as a missing row.
         case rows
@@ -45,7 +45,7 @@ package struct OperationPlan: Sendable {
     /// Variants that differ in a column; one is chosen for each request.
     package var statements: [StatementPlan]
     package var form = Form.single
-    package var resultKind = Answer.done
+    package var resultKind = ResultKind.done
     /// Whether the operation adds new rows.
     package var insertsRows = false
     /// The follow-up for the same row, sent after the response. Both together count as one request.
@@ -60,7 +60,7 @@ package struct OperationPlan: Sendable {
     var expected: [MarkerValue]?
 
     package init(
-        name: String, share: Double, statements: [StatementPlan], form: Form = .single, answer: Answer = .done,
+        name: String, share: Double, statements: [StatementPlan], form: Form = .single, resultKind: ResultKind = .done,
         insertsRows: Bool = false, following: [OperationPlan] = [], isSerial: Bool = false, pageSize: Int? = nil,
         keyspace: String? = nil, shape: PartitionShape? = nil, expected: [MarkerValue]? = nil
     ) {
@@ -68,7 +68,7 @@ package struct OperationPlan: Sendable {
         self.share = share
         self.statements = statements
         self.form = form
-        self.resultKind = answer
+        self.resultKind = resultKind
         self.insertsRows = insertsRows
         self.following = following
         self.isSerial = isSerial

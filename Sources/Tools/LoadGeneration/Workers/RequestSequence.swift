@@ -55,7 +55,7 @@ package struct RequestSequence: Sendable {
     }
 
     /// Creates the sequence `first`, `first + step` and so on. It wraps around at `end`, if there is one.
-    package init(inTurnFrom first: Int, step: Int, end: Int? = nil, shares: [Double] = [1], seed: UInt64) {
+    package init(sequentialFrom first: Int, step: Int, end: Int? = nil, shares: [Double] = [1], seed: UInt64) {
         let order = Order.sequential(step: UInt64(max(1, step)), end: end.map { UInt64(max(1, $0)) })
         self.init(rows: .max, shares: shares, order: order, first: UInt64(max(0, first)), seed: seed)
     }

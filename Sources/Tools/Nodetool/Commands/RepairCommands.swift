@@ -185,7 +185,7 @@ enum RepairCommands {
         _ path: String, _ query: [HTTPRequest.Parameter], _ call: NodetoolCall
     ) async throws(AdminClientError) -> NodetoolOutput {
         let report: OperationReport = try await call.client.operate(
-            path, query, onProgress: { _ in }, isEnough: { RepairText.id($0) != nil })
+            path, query, onProgress: { _ in }, shouldStopWaiting: { RepairText.id($0) != nil })
         guard let id = RepairText.id(report) else {
             throw .failed(report.reason ?? "The repair ended in state \(report.state.rawValue).")
         }

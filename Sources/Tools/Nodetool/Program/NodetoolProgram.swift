@@ -29,18 +29,18 @@ package struct NodetoolProgram: Sendable {
     private static let failedCheck: Int32 = 3
 
     /// - Parameters:
-    ///   - nearby: the nodes of a local cluster in the working directory. They supply the default port, and the first
+    ///   - localNodes: the nodes of a local cluster in the working directory. They supply the default port, and the first
     ///     is the default node.
     ///   - credentialSource: provides credentials that the command line lacks.
     ///   - isErrorTerminal: whether `writeError` writes to a terminal rather than a file.
     package init(
-        host: Host, nearby: [LocalAdminEndpoint] = [], credentialSource: NodetoolCredentials = NodetoolCredentials(),
+        host: Host, localNodes: [LocalAdminEndpoint] = [], credentialSource: NodetoolCredentials = NodetoolCredentials(),
         isErrorTerminal: Bool = true,
         write: @escaping @Sendable (String) -> Void, writeError: @escaping @Sendable (String) -> Void
     ) {
         self.host = host
         self.isErrorTerminal = isErrorTerminal
-        self.localNodes = nearby
+        self.localNodes = localNodes
         self.credentialSource = credentialSource
         self.write = write
         self.writeError = writeError

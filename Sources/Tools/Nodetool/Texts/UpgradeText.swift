@@ -29,7 +29,7 @@ enum UpgradeText {
                 "It switches to the newer format at \(time), unless a node starts or stops first. After that, rollback is impossible."
             )
         }
-        let waiting: [UpgradeReport.Node] = report.nodes.filter(\.isWaitedFor)
+        let waiting: [UpgradeReport.Node] = report.nodes.filter(\.blocksUpgrade)
         if !waiting.isEmpty {
             let names: [String] = waiting.map { node in
                 node.endpoint.text(withPort: withPorts) + (node.isUp ? "" : " (down)")

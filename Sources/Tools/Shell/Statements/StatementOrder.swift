@@ -7,10 +7,10 @@ package import CQL
 /// statements that read existing data: queries, conditions and list operations.
 package enum StatementOrder {
     /// Whether a statement's effect is independent of execution order, given a timestamp in script order.
-    package static func isOrderIndependent(_ text: String) -> Bool { tables(ofFree: text) != nil }
+    package static func isOrderIndependent(_ text: String) -> Bool { tables(ifOrderIndependent: text) != nil }
 
     /// Returns the tables that a statement writes; nil unless it is order-independent.
-    package static func tables(ofFree text: String) -> [QualifiedName]? {
+    package static func tables(ifOrderIndependent text: String) -> [QualifiedName]? {
         // The first letter rules out most other statements without parsing.
         guard let start = text.utf8.first, "IiUuDdBb".utf8.contains(start) else { return nil }
         guard let parsed = try? CQLParser.parse(text), parsed.bindMarkers.isEmpty else { return nil }

@@ -67,7 +67,7 @@ extension ShellSession {
     }
 
     private func mayOverlap(_ text: String, _ client: CQLSession) async -> Bool {
-        guard let tables = StatementOrder.tables(ofFree: text) else { return false }
+        guard let tables = StatementOrder.tables(ifOrderIndependent: text) else { return false }
         // If the schema cannot be read, statements run one at a time, which is always safe.
         if serialTables == nil { serialTables = (try? await SerialTables.read(client)) ?? .unknown }
         return tables.allSatisfy { serialTables?.mayContain($0.name, in: $0.keyspace) == false }

@@ -95,7 +95,7 @@ import Testing
         let machine = world.makeHost(name: "a")
         let tokens: [ClosedRange<Token>] = try world.run(on: machine.host.loops[0]) {
             let missed = await MissedWrites.open(directory: "/data", host: machine.host)
-            missed.noteEverything()
+            missed.noteUnknownLoss()
             missed.spread(over: [ReplicaWorld.table])
             return missed.tokens(of: ReplicaWorld.table)
         }

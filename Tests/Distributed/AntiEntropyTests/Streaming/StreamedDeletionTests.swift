@@ -55,9 +55,9 @@ import Testing
 
     /// The SSTable whose tombstone is gone travels whole or as rows.
     @Test(arguments: [1, 1_000], [false, true])
-    func streamedSSTablesKeepTheirDeletionSummaries(wholeByteCount: Int, isOlderSource: Bool) throws {
+    func streamedSSTablesKeepTheirDeletionSummaries(entireSSTableByteCount: Int, isOlderSource: Bool) throws {
         let test = StreamWorld(seed: 30)
-        test.settings.entireSSTableByteCount = wholeByteCount
+        test.settings.entireSSTableByteCount = entireSSTableByteCount
         try test.run(shards: [1, 1]) { test in
             let (source, target) = (test.nodes[0], test.nodes[1])
             try await source.write(0)
@@ -68,7 +68,7 @@ import Testing
                 source.handlers[.streamDeletions] = { _ in throw Refusal(code: TransportFailure.noHandler, reason: "") }
             }
             try await target.receiver.pull(test.pull([.wholeRing]), held: StreamedDeletionTests.silent)
-            let capture = try await target.engine.capture(table: StreamWorld.table, ranges: .all, wholeByteCount: 1)
+            let capture = try await target.engine.capture(table: StreamWorld.table, ranges: .all, entireSSTableByteCount: 1)
             #expect(capture?.deletions.map(\.firstDeletionSeconds).sorted() == [isOlderSource ? .max : 1, .max, .max])
         }
     }

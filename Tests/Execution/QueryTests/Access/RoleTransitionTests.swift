@@ -13,7 +13,7 @@ import Testing
     /// The metadata of a cluster, which statements change one after the other.
     private struct Roles {
         var metadata: ClusterMetadata
-        var isChecked = true
+        var enforcesPermissions = true
 
         /// Root, a superuser, gives the statements.
         init(_ statements: String...) throws {
@@ -30,7 +30,7 @@ import Testing
 
         /// Carries a statement out; returns the sentence with which it is refused.
         mutating func refusal(_ text: String, by role: String = "root") throws -> String? {
-            let principal = Principal(role, metadata.access, isChecked: isChecked)
+            let principal = Principal(role, metadata.access, enforcesPermissions: enforcesPermissions)
             let context = RoleTransition.Context(principal: principal, keyspace: nil, passwordHash: "hash")
             do {
                 let transition = try RoleTransition.applying(
@@ -88,7 +88,7 @@ import Testing
         #expect(try roles.refusal("GRANT new TO ann", by: "ann") == nil)
         #expect(try roles.refusal("DROP ROLE new", by: "ann") == nil)
         #expect(roles.access.grants[.role("new")] == nil)
-        roles.isChecked = false
+        roles.enforcesPermissions = false
         #expect(try roles.refusal("CREATE ROLE other") == nil)
         #expect(roles.access.grants[.role("other")] == nil)
     }

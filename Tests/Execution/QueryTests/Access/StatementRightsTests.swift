@@ -145,7 +145,7 @@ import Testing
     }
 
     /// Ann with some rights, among others.
-    private func ann(_ grants: [(PermissionSet, AccessResource)], isChecked: Bool = true) -> Principal {
+    private func ann(_ grants: [(PermissionSet, AccessResource)], enforcesPermissions: Bool = true) -> Principal {
         var rules = AccessRules()
         for name in ["ann", "bob", "staff", "cat"] { rules.set(Role(name: name)) }
         var cat = Role(name: "cat")
@@ -155,7 +155,7 @@ import Testing
         for (permissions, resource) in grants {
             rules.set(permissions.union(rules.grants[resource]?["ann"] ?? []), of: "ann", on: resource)
         }
-        return Principal("ann", rules, isChecked: isChecked)
+        return Principal("ann", rules, enforcesPermissions: enforcesPermissions)
     }
 
     /// The sentence with which somebody is refused; nil when he is not.
@@ -229,8 +229,8 @@ import Testing
         arguments: [
             "BACKUP CLUSTER TO 'u'", "RESTORE CLUSTER FROM 'u'", "CREATE BACKUP SCHEDULE s FOR CLUSTER TO 'u'",
         ], [true, false])
-    func theClusterScopeNeedsASuperuser(text: String, isChecked: Bool) throws {
-        let principal: Principal = ann([(.all, .allKeyspaces), (.all, .allRoles)], isChecked: isChecked)
+    func theClusterScopeNeedsASuperuser(text: String, enforcesPermissions: Bool) throws {
+        let principal: Principal = ann([(.all, .allKeyspaces), (.all, .allRoles)], enforcesPermissions: enforcesPermissions)
         #expect(try refusal(text, by: principal)?.hasPrefix("Only superusers") == true)
     }
 
@@ -290,7 +290,7 @@ import Testing
     /// Rights to roles would be worth something once somebody asks for them.
     @Test func whereNobodyAsksForRightsSuperusersAloneChangeRoles() throws {
         for (text, takes) in Self.matrix {
-            let message: String? = try refusal(text, by: ann([(.all, .allRoles)], isChecked: false))
+            let message: String? = try refusal(text, by: ann([(.all, .allRoles)], enforcesPermissions: false))
             let isChange: Bool = Self.ofRoles.contains { $0.text == text } && !takes.isEmpty
             #expect((message != nil) == isChange, "\(text)")
         }

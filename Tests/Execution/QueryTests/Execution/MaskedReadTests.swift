@@ -24,7 +24,7 @@ import Testing
         var rules = AccessRules()
         rules.set(Role(name: "ann", canLogin: true))
         rules.set(permissions, of: "ann", on: .allKeyspaces)
-        context.login = Login(Principal("ann", rules, isChecked: true))
+        context.login = Login(Principal("ann", rules, enforcesPermissions: true))
         return context
     }
 

@@ -69,7 +69,7 @@ import Testing
         rules.set(Role(name: "ann"))
         rules.set(.select, of: "ann", on: .allKeyspaces)
         var context = RequestContext(keyspace: "ks")
-        context.login = Login(Principal("ann", rules, isChecked: true))
+        context.login = Login(Principal("ann", rules, enforcesPermissions: true))
         try define("g(x int, extra y)", "return extra.getInt(\"a\");")
         try node.run("ALTER TABLE t ALTER v MASKED WITH g({a: 3})")
         try node.run("ALTER TYPE y ADD b int")

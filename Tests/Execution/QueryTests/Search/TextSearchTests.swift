@@ -253,7 +253,7 @@ import Testing
             var (context, rules) = (RequestContext(keyspace: "ks"), AccessRules())
             rules.set(Role(name: "ann", canLogin: true))
             rules.set(permissions, of: "ann", on: .allKeyspaces)
-            context.login = Login(Principal("ann", rules, isChecked: true))
+            context.login = Login(Principal("ann", rules, enforcesPermissions: true))
             guard case .rows(let rows) = try node.run(text, [], context).kind else { return [] }
             return NodeUnderTest.texts(rows)
         }

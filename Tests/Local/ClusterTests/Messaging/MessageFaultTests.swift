@@ -224,7 +224,7 @@ import Testing
             try await moved.start()
             moved.handle(.ping) { _ in [3] }
             service.setMembers(Array(nodes.members[..<2]))
-            service.found(peer, at: identity.address)
+            service.overrideAddress(peer, at: identity.address)
             #expect(try await service.request(.ping, [], to: peer, timeout: .seconds(1)) == [3])
             // What the cluster says of others changes nothing; what it says of this one later does.
             service.setMembers(nodes.members)

@@ -50,7 +50,7 @@ final class MetadataHarness: @unchecked Sendable {
     /// Starts the node of a machine; returns once it is a member.
     @discardableResult
     func start(
-        _ index: Int, seeds: [SocketAddress]? = nil, unknownNames: [String] = [], native: UInt16 = 9042,
+        _ index: Int, seeds: [SocketAddress]? = nil, unresolvedNames: [String] = [], native: UInt16 = 9042,
         hasData: Bool = false, timeout: Duration = .seconds(20)
     ) async throws -> ClusterMetadata {
         let host: Host = machines[index].host
@@ -70,7 +70,7 @@ final class MetadataHarness: @unchecked Sendable {
         let life: Int = lives[index]
         let notified = LastEpoch()
         await log.listen { value in self.note(value, index, life, notified) }
-        let found = SeedAddresses(seeds ?? self.seeds, unknownNames: unknownNames)
+        let found = SeedAddresses(seeds ?? self.seeds, unresolvedNames: unresolvedNames)
         return try await log.start(seeds: { found }, timeout: timeout, hasData: hasData)
     }
 

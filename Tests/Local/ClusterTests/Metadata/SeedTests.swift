@@ -30,8 +30,8 @@ import Testing
     @Test func aSeedWithoutAnAddressIsPassedOver() throws {
         let harness = MetadataHarness(seed: 2, machineCount: 2)
         try harness.run {
-            let first = try await harness.start(0, seeds: [harness.address(0)], unknownNames: ["nosuch.invalid"])
-            let second = try await harness.start(1, seeds: [harness.address(0)], unknownNames: ["nosuch.invalid"])
+            let first = try await harness.start(0, seeds: [harness.address(0)], unresolvedNames: ["nosuch.invalid"])
+            let second = try await harness.start(1, seeds: [harness.address(0)], unresolvedNames: ["nosuch.invalid"])
             #expect(first.clusterID == second.clusterID)
             #expect(second.members.count == 2)
         }
@@ -42,7 +42,7 @@ import Testing
         let harness = MetadataHarness(seed: 3, machineCount: 1)
         #expect(throws: MetadataFailure.noCluster(seeds: ["nosuch.invalid"])) {
             try harness.run {
-                try await harness.start(0, seeds: [], unknownNames: ["nosuch.invalid"], timeout: .seconds(3))
+                try await harness.start(0, seeds: [], unresolvedNames: ["nosuch.invalid"], timeout: .seconds(3))
             }
         }
     }

@@ -95,7 +95,7 @@ import Testing
             try await test.fill(source, changes: 300)
             try await target.engine.setOwnedRanges(OwnedRangesTests.half, tables: [EngineChange.table])
             let ingest = try #require(try await TableIngest.begin(EngineChange.table, in: target.engine))
-            try await test.transfer(source, into: ingest, .all, wholeByteCount: 0, isInterrupted: false)
+            try await test.transfer(source, into: ingest, .all, entireSSTableByteCount: 0, isInterrupted: false)
             #expect(try await ingest.commit() == .live)
             try await target.engine.cleanup()
             try await test.compare(target, OwnedRangesTests.half, "after both")
@@ -110,7 +110,7 @@ import Testing
             try await test.fill(source, changes: 300)
             let ingest = try #require(try await TableIngest.begin(EngineChange.table, in: target.engine))
             try await source.engine.setOwnedRanges(OwnedRangesTests.half, tables: [EngineChange.table])
-            try await test.transfer(source, into: ingest, .all, wholeByteCount: 0, isInterrupted: false)
+            try await test.transfer(source, into: ingest, .all, entireSSTableByteCount: 0, isInterrupted: false)
             #expect(try await ingest.commit() == .live)
             try await test.compare(target, OwnedRangesTests.half, "after the stream")
         }

@@ -28,7 +28,7 @@ import Testing
         let sourceShards: Int = 1 + test.generator.below(4)
         let targetShards: Int = 1 + test.generator.below(4)
         let isInterrupted: Bool = test.generator.oneIn(2)
-        let wholeByteCount: Int = test.generator.oneIn(2) ? 0 : .max
+        let entireSSTableByteCount: Int = test.generator.oneIn(2) ? 0 : .max
         var definition: TableDefinition = EngineChange.definition
         if test.generator.oneIn(2) { definition.options.compression = ["enabled": "false"] }
         let ranges: TokenRanges = try test.world.run(on: test.machine.host.loops[0]) { [definition] in
@@ -38,7 +38,7 @@ import Testing
             let ranges: TokenRanges = test.ranges()
             let ingest = try #require(try await TableIngest.begin(EngineChange.table, in: target.engine))
             try await test.transfer(
-                source, into: ingest, ranges, wholeByteCount: wholeByteCount, isInterrupted: isInterrupted)
+                source, into: ingest, ranges, entireSSTableByteCount: entireSSTableByteCount, isInterrupted: isInterrupted)
             #expect(try await target.visible(now: 0).isEmpty, "nothing is seen before the commit")
             #expect(try await ingest.commit() == .live)
             try await test.compare(target, ranges, "after the commit")
@@ -80,7 +80,7 @@ import Testing
 
     private static func crashRun(_ test: StreamedEngines) throws {
         let shards: Int = 1 + test.generator.below(3)
-        let wholeByteCount: Int = test.generator.oneIn(2) ? 0 : .max
+        let entireSSTableByteCount: Int = test.generator.oneIn(2) ? 0 : .max
         let ranges: TokenRanges = test.ranges()
         try test.world.run(on: test.machine.host.loops[0]) {
             let source = try await test.open("source", shards: 1 + test.generator.below(4))
@@ -108,7 +108,7 @@ import Testing
                     }
                     let ingest = try #require(try await TableIngest.begin(EngineChange.table, in: target.engine))
                     try await test.transfer(
-                        source, into: ingest, ranges, wholeByteCount: wholeByteCount, isInterrupted: false)
+                        source, into: ingest, ranges, entireSSTableByteCount: entireSSTableByteCount, isInterrupted: false)
                     #expect(try await ingest.commit() == .live)
                     test.machine.disk.crashAfterOperation = nil
                     try await test.compare(target, ranges, "after \(crashCount) crashes")
@@ -141,7 +141,7 @@ import Testing
     @Test func aTableThatIsEmptiedMeanwhileStaysEmpty() throws {
         let test = StreamedEngines(seed: 1)
         try StreamTests.prepared(test) { source, target, ingest in
-            try await test.transfer(source, into: ingest, .all, wholeByteCount: 0, isInterrupted: false)
+            try await test.transfer(source, into: ingest, .all, entireSSTableByteCount: 0, isInterrupted: false)
             try await target.engine.truncate(id: EngineChange.table)
             #expect(try await ingest.commit() == .truncated)
             #expect(try await target.visible(now: 0).isEmpty)
@@ -152,7 +152,7 @@ import Testing
     @Test func aTableThatIsDroppedMeanwhileStaysAway() throws {
         let test = StreamedEngines(seed: 2)
         try StreamTests.prepared(test) { source, target, ingest in
-            try await test.transfer(source, into: ingest, .all, wholeByteCount: .max, isInterrupted: false)
+            try await test.transfer(source, into: ingest, .all, entireSSTableByteCount: .max, isInterrupted: false)
             try await target.engine.dropTable(id: EngineChange.table)
             #expect(try await ingest.commit() == .dropped)
             #expect(try await test.strays(target).isEmpty)
@@ -163,7 +163,7 @@ import Testing
     @Test func whatIsGivenUpLeavesNothing() throws {
         let test = StreamedEngines(seed: 3)
         try StreamTests.prepared(test) { source, target, ingest in
-            try await test.transfer(source, into: ingest, .all, wholeByteCount: 0, isInterrupted: false)
+            try await test.transfer(source, into: ingest, .all, entireSSTableByteCount: 0, isInterrupted: false)
             let capture = try #require(try await source.engine.capture(table: EngineChange.table, ranges: .all))
             let rows = capture.rows(in: .all)
             try await ingest.beginRows(on: 0, in: .all, expectedPartitionCount: 1)
@@ -178,7 +178,7 @@ import Testing
         let test = StreamedEngines(seed: 4)
         try StreamTests.prepared(test) { source, target, ingest in
             let capture = try #require(
-                try await source.engine.capture(table: EngineChange.table, ranges: .all, wholeByteCount: .max))
+                try await source.engine.capture(table: EngineChange.table, ranges: .all, entireSSTableByteCount: .max))
             try await source.engine.compact(table: EngineChange.table)
             try await source.engine.truncate(id: EngineChange.table)
             for shard in ingest.shards.indices {
@@ -196,7 +196,7 @@ import Testing
         let test = StreamedEngines(seed: 5)
         try StreamTests.prepared(test) { source, target, ingest in
             let capture = try #require(
-                try await source.engine.capture(table: EngineChange.table, ranges: .all, wholeByteCount: 0))
+                try await source.engine.capture(table: EngineChange.table, ranges: .all, entireSSTableByteCount: 0))
             let file: CapturedFile = try #require(capture.files.first)
             for corruptOffset in stride(from: 0, to: file.byteCount, by: max(1, file.byteCount / 60)) {
                 var offset = 0
@@ -220,7 +220,7 @@ import Testing
         let test = StreamedEngines(seed: 6)
         try StreamTests.prepared(test) { source, target, ingest in
             let capture = try #require(
-                try await source.engine.capture(table: EngineChange.table, ranges: .all, wholeByteCount: .max))
+                try await source.engine.capture(table: EngineChange.table, ranges: .all, entireSSTableByteCount: .max))
             let rows = capture.rows(in: TokenRanges.all.clamped(to: ingest.slices.tokens(of: 0)))
             let chunk: [UInt8] = try await rows.next(byteCount: 4_000)
             for _ in 0..<600 {
@@ -245,7 +245,7 @@ import Testing
         let test = StreamedEngines(seed: 7)
         try StreamTests.prepared(test) { source, target, ingest in
             let capture = try #require(
-                try await source.engine.capture(table: EngineChange.table, ranges: .all, wholeByteCount: .max))
+                try await source.engine.capture(table: EngineChange.table, ranges: .all, entireSSTableByteCount: .max))
             let slice: TokenRanges = TokenRanges.all.clamped(to: ingest.slices.tokens(of: 0))
             let chunk: [UInt8] = try await capture.rows(in: slice).next(byteCount: 1 << 20)
             func refusal(_ ranges: TokenRanges, _ chunks: [[UInt8]]) async -> Bool {

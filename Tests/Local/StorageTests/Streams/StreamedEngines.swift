@@ -105,7 +105,7 @@ final class StreamedEngines: @unchecked Sendable {
     /// Brings ranges over into files that are not live yet. With `isInterrupted` another capture goes on now and then
     /// where the one before was.
     func transfer(
-        _ source: EngineUnderTest, into ingest: TableIngest, _ ranges: TokenRanges, wholeByteCount: Int,
+        _ source: EngineUnderTest, into ingest: TableIngest, _ ranges: TokenRanges, entireSSTableByteCount: Int,
         isInterrupted: Bool
     ) async throws {
         var positions: [Int: StreamPosition] = [:]
@@ -113,7 +113,7 @@ final class StreamedEngines: @unchecked Sendable {
         var hasFiles = false
         while true {
             let capture = try await source.engine.capture(
-                table: EngineChange.table, ranges: ranges, wholeByteCount: wholeByteCount)
+                table: EngineChange.table, ranges: ranges, entireSSTableByteCount: entireSSTableByteCount)
             guard let capture else { throw EngineMismatch("seed \(seed): no table") }
             // A capture that goes on sees the files of before again, under other names perhaps.
             if !hasFiles || isInterrupted { try await bringFiles(capture, into: ingest) }

@@ -15,7 +15,7 @@ import Testing
     /// Four nodes in two datacenters. The last one was down while rows 40 to 59 were written.
     private func drifted(_ replication: String = simple) throws -> SimulatedCluster {
         let cluster = try SimulatedCluster(
-            seed: 1, shape: ClusterShape(twoDatacentersOf: 4, copyCount: 2, rackCount: 1), shardCount: 1,
+            seed: 1, shape: ClusterShape(twoDatacentersOf: 4, replicationFactor: 2, rackCount: 1), shardCount: 1,
             settings: ["hinted_handoff_enabled": "false", "continuous_repair": "false", "num_tokens": "4"])
         try cluster.start()
         try cluster.run { cluster in

@@ -43,7 +43,7 @@ import Testing
 
     @Test(arguments: [[1], [1, 2], [3, 4], [2, 3, 4, 5]])
     func aLevelIsAvailableExactlyWhenTheStatementSucceeds(killed: [Int]) throws {
-        let (cluster, connection) = try Self.started(ClusterShape(twoDatacentersOf: 6, copyCount: 2, rackCount: 1))
+        let (cluster, connection) = try Self.started(ClusterShape(twoDatacentersOf: 6, replicationFactor: 2, rackCount: 1))
         try cluster.run { cluster in
             for node in killed { cluster.nodes[node].kill() }
             try await cluster.waitUntilSeenDown(killed)
@@ -69,7 +69,7 @@ import Testing
     }
 
     @Test func aStalledReplicaIsNamedBeforeItIsKnownToBeDown() throws {
-        let (cluster, connection) = try Self.started(ClusterShape(nodeCount: 3, copyCount: 3))
+        let (cluster, connection) = try Self.started(ClusterShape(nodeCount: 3, replicationFactor: 3))
         try cluster.run { cluster in
             cluster.nodes[1].kill()
             try await cluster.waitUntilSeenDown([1])

@@ -39,7 +39,7 @@ extension FormatVersion {
         try cluster.run { cluster in
             let mixed: UpgradeReport = try await Self.report(cluster, at: 1)
             #expect(mixed.written == Self.present && mixed.canRollBack && mixed.switchTime == nil)
-            #expect(mixed.nodes.map(\.isWaitedFor) == [true, false, true])
+            #expect(mixed.nodes.map(\.blocksUpgrade) == [true, false, true])
             // One node goes back and comes again.
             for formats in [FormatVersion.newest, .next] { try await Self.restart(cluster.nodes[1], formats) }
             for index in [0, 2] { try await Self.restart(cluster.nodes[index], .next) }
@@ -50,7 +50,7 @@ extension FormatVersion {
             }
             let waiting: UpgradeReport = try await Self.report(cluster, at: 0)
             #expect(waiting.written == Self.present && waiting.canRollBack && waiting.switchTime != nil)
-            #expect(waiting.nodes.allSatisfy { !$0.isWaitedFor })
+            #expect(waiting.nodes.allSatisfy { !$0.blocksUpgrade })
         }
         try cluster.run { cluster in
             try await cluster.waitUntil("the formats are upgraded", within: 70) {

@@ -28,11 +28,11 @@ import Testing
         "DROP INDEX k.i", "DROP ROLE r",
     ])
     func recognisesDestructiveStatements(_ input: String) throws {
-        #expect(try ConsoleStatement(input, level: nil).destruction != nil)
+        #expect(try ConsoleStatement(input, level: nil).destructiveWarning != nil)
     }
 
     @Test(arguments: ["SELECT * FROM k.t WHERE v = 'DROP TABLE t'", "ALTER TABLE k.t ADD \"drop\" int", "DROP"])
     func doesNotAskAboutOtherStatements(_ input: String) throws {
-        #expect(try ConsoleStatement(input, level: nil).destruction == nil)
+        #expect(try ConsoleStatement(input, level: nil).destructiveWarning == nil)
     }
 }

@@ -7,7 +7,7 @@ import Testing
     // 9010454139840013625.
 
     @Test func replicasAreTheOwnerAndTheNextNodesAroundTheRing() {
-        let shape = ClusterShape(nodeCount: 4, copyCount: 2)
+        let shape = ClusterShape(nodeCount: 4, replicationFactor: 2)
         let ring = ObservedRing([(-4_000_000_000_000_000_000, 1), (0, 2), (1, 2), (2, 3), (3, 4)], shape)
         #expect(ring.replicas(of: 0) == [2, 3])
         #expect(ring.replicas(of: 1) == [1, 2])
@@ -15,19 +15,19 @@ import Testing
     }
 
     @Test func thereAreNoMoreReplicasThanNodes() {
-        let shape = ClusterShape(nodeCount: 1, copyCount: 3)
+        let shape = ClusterShape(nodeCount: 1, replicationFactor: 3)
         #expect(ObservedRing([(5, 1), (6, 1)], shape).replicas(of: 0) == [1])
         #expect(ObservedRing([], shape).replicas(of: 0) == [])
     }
 
     @Test func eachDatacenterHasItsCopiesOnAsManyRacksAsItCan() {
         // Nodes 1 and 3 of dc1, and 5 and 7 of dc2, are on rack1; the others on rack2.
-        let shape = ClusterShape(twoDatacentersOf: 8, copyCount: 2, rackCount: 2)
+        let shape = ClusterShape(twoDatacentersOf: 8, replicationFactor: 2, rackCount: 2)
         let ring = ObservedRing([(1, 1), (2, 3), (3, 5), (4, 4), (5, 7), (6, 2), (7, 6), (8, 8)], shape)
         #expect(ring.replicas(of: 0) == [1, 4, 5, 6])
         let three = ObservedRing(
             [(1, 1), (2, 3), (3, 5), (4, 4), (5, 7), (6, 2), (7, 6), (8, 8)],
-            ClusterShape(twoDatacentersOf: 8, copyCount: 3, rackCount: 2))
+            ClusterShape(twoDatacentersOf: 8, replicationFactor: 3, rackCount: 2))
         #expect(three.replicas(of: 0) == [1, 3, 4, 5, 6, 7])
     }
 }
@@ -58,10 +58,10 @@ import Testing
 
     @Test func theStrategyNamesTheDatacenters() {
         #expect(
-            ClusterShape(nodeCount: 3, copyCount: 1).replication
+            ClusterShape(nodeCount: 3, replicationFactor: 1).replication
                 == "{'class': 'SimpleStrategy', 'replication_factor': 1}")
         #expect(
-            ClusterShape(twoDatacentersOf: 5, copyCount: 3, rackCount: 1).replication
+            ClusterShape(twoDatacentersOf: 5, replicationFactor: 3, rackCount: 1).replication
                 == "{'class': 'NetworkTopologyStrategy', 'dc1': 3, 'dc2': 2}")
     }
 }
