@@ -1,7 +1,6 @@
 import CassandraFiles
 package import DataModel
 package import Environment
-import Primitives
 import Storage
 
 /// The SSTables in one directory: those of one Cassandra table, or of any number of Martlet tables.

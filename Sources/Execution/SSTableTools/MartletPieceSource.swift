@@ -1,6 +1,4 @@
 import CassandraFiles
-import DataModel
-import Primitives
 import Storage
 
 /// Reads the rows of a Martlet SSTable as mutations.

@@ -1,7 +1,6 @@
 import CassandraFiles
 import DataModel
 package import Environment
-import Primitives
 import Storage
 
 /// The offline `martlet sstable` commands, which dump SSTables, verify them or print their statistics.

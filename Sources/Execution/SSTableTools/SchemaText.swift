@@ -3,7 +3,6 @@ package import CassandraFiles
 package import DataModel
 import Definitions
 import Primitives
-import Query
 
 /// The tables defined by CQL statements, such as a snapshot's `schema.cql` or the output of DESCRIBE.
 ///

@@ -2,7 +2,6 @@ import CassandraFiles
 package import DataModel
 import Definitions
 package import Environment
-import Query
 
 /// Checks the columns of a snapshot against those of the target table. SSTables identify columns by ID, so cells of a
 /// column that the table lacks would be invisible, and would later appear in the next column that is added.

@@ -1,6 +1,5 @@
 import DataModel
 import Definitions
-import Query
 
 /// Corrects the invalid CQL that Cassandra writes to a snapshot's `schema.cql`, mostly in release 3 (`ColumnFamilyStoreCQLHelper`).
 enum SnapshotStatement {

@@ -1,5 +1,3 @@
-import Primitives
-
 /// The certificate names that swift-nio-ssl does not expose (RFC 5280, sections 4.1 and 4.2.1.6).
 ///
 /// Anything that cannot be parsed is omitted, so that no peer gets a name that its certificate does not clearly have.

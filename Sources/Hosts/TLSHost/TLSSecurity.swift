@@ -1,7 +1,6 @@
 import Environment
 import NIOCore
 import NIOSSL
-import Primitives
 import Synchronization
 import SystemHost
 

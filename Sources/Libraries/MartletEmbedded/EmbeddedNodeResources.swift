@@ -1,6 +1,5 @@
 import Environment
 import MartletClient
-import NodeCore
 import NodeRuntime
 import SystemHost
 

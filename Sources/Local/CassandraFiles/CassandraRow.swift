@@ -1,5 +1,4 @@
 package import DataModel
-import Primitives
 
 /// One item in the sequence that a data file contains.
 package enum CassandraItem: Sendable {

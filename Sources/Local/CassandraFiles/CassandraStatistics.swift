@@ -1,4 +1,3 @@
-import DataModel
 import Primitives
 
 /// The needed fields of the STATS component of Cassandra's `Statistics.db`.

@@ -1,6 +1,5 @@
 package import DataModel
 package import Environment
-import Primitives
 
 /// Why a request to a node's admin port failed.
 package enum AdminClientError: Error, Equatable, Sendable {

@@ -1,5 +1,4 @@
 import AdminProtocol
-import NodeCore
 package import NodeRuntime
 
 /// The users of the admin port, from the file named by `admin_password_file`.

@@ -1,4 +1,3 @@
-import AdminProtocol
 package import CQL
 package import Coordination
 package import Environment

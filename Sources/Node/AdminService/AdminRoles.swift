@@ -2,8 +2,6 @@ import AdminProtocol
 import CQL
 import Coordination
 import DataModel
-import Environment
-import NodeCore
 package import NodeRuntime
 import Primitives
 import Query

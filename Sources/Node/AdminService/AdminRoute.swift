@@ -1,8 +1,6 @@
 package import AdminProtocol
 package import DataModel
-import NodeCore
 import Query
-import Storage
 
 /// The handler for one method and path of the admin port.
 package struct AdminRoute: Sendable {

@@ -1,6 +1,5 @@
 package import AdminProtocol
 import DataModel
-import NodeCore
 
 /// Authorizes admin requests, dispatches them to their routes and builds the HTTP responses.
 package struct AdminRoutes: Sendable {

@@ -1,7 +1,6 @@
 import AdminProtocol
 import DataModel
 package import Environment
-import NodeCore
 import Primitives
 
 /// The server of the admin port: HTTP/1.1 with JSON, for `martlet nodetool`, scripts and monitoring.

@@ -1,6 +1,5 @@
 package import Environment
 package import Logging
-import NodeCore
 import NodeRuntime
 import SSTableTools
 

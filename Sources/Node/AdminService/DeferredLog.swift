@@ -1,5 +1,4 @@
 import Environment
-import NodeCore
 import NodeRuntime
 import Synchronization
 

@@ -1,11 +1,9 @@
-import AdminProtocol
 import Cluster
 import DataModel
 import Definitions
 import Environment
 import NodeCore
 import NodeRuntime
-import Query
 import Storage
 
 /// Returns the resident memory of the process and the machine's total memory, in bytes.

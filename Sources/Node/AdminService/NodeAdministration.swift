@@ -1,6 +1,5 @@
 package import AdminProtocol
 package import Environment
-import NodeCore
 
 /// The operator's interface to a node, independent of the transport.
 ///

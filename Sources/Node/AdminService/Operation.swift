@@ -1,7 +1,6 @@
 import AdminProtocol
 package import DataModel
 import Environment
-import NodeCore
 package import Primitives
 import Query
 import Synchronization

@@ -1,7 +1,6 @@
 import AdminProtocol
 import Cluster
 import DataModel
-import NodeCore
 import Primitives
 import Query
 

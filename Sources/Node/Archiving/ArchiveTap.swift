@@ -1,5 +1,4 @@
 package import Coordination
-import DataModel
 package import Storage
 
 /// Copies the changes of one shard into the buffers of all continuous schedules.

@@ -1,8 +1,6 @@
-import Cluster
 package import Coordination
 import DataModel
 package import Primitives
-import Storage
 
 /// The mutations of one archived block that a restore replays, with their original table IDs.
 package struct ReplayBatch: Sendable {

@@ -5,7 +5,6 @@ import DataModel
 import Environment
 import Primitives
 import Query
-import Storage
 
 /// Adds the table's current rows to imported mutations, for a change feed with images or counters.
 ///

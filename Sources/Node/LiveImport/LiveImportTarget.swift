@@ -7,7 +7,6 @@ import Coordination
 package import DataModel
 import Definitions
 import Environment
-import NodeCore
 package import Primitives
 import Query
 import SSTableTools

@@ -1,7 +1,5 @@
 package import CQL
 package import Cluster
-import DataModel
-import Environment
 package import Primitives
 
 /// A change observed by a node, which the dashboard marks on its time axis.

@@ -1,6 +1,5 @@
 package import AntiEntropy
 import Cluster
-import DataModel
 
 /// The name of a table with its keyspace.
 package struct QualifiedTable: Hashable, Sendable {

@@ -1,9 +1,7 @@
 import ArgumentParser
 import Bench
-import Driver
 import Environment
 import LoadGeneration
-import Shell
 import SystemHost
 
 /// `martlet bench`: the load generator.

@@ -3,7 +3,6 @@ import Bench
 import DevelopmentCluster
 import Environment
 import LoadGeneration
-import Shell
 import ShellConsole
 import SystemHost
 

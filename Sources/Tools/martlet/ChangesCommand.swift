@@ -4,7 +4,6 @@ import ChangeExport
 import Driver
 import Environment
 import KafkaHost
-import Shell
 import ShellConsole
 import Synchronization
 import SystemHost

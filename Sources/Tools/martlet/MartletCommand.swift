@@ -1,5 +1,4 @@
 import ArgumentParser
-import Shell
 import ShellConsole
 import SystemHost
 

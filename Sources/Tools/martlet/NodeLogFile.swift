@@ -1,4 +1,3 @@
-import NodeCore
 import NodeRuntime
 import SystemHost
 

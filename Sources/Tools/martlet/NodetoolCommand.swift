@@ -1,7 +1,6 @@
 import ArgumentParser
 import DevelopmentCluster
 import Nodetool
-import Shell
 import ShellConsole
 import SystemHost
 

@@ -1,7 +1,5 @@
 import ArgumentParser
-import Environment
 import Primitives
-import Shell
 import ShellConsole
 import SystemHost
 

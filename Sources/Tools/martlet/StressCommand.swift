@@ -1,9 +1,6 @@
 import ArgumentParser
 import Bench
-import Driver
-import Environment
 import LoadGeneration
-import Shell
 import ShellConsole
 import SystemHost
 

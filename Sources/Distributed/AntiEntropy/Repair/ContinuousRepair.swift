@@ -3,7 +3,6 @@ package import Coordination
 import DataModel
 package import Environment
 import Primitives
-import Storage
 import Synchronization
 
 /// Repairs all ranges continuously in the background. Each node repairs the ranges of which it is the first live

@@ -1,8 +1,6 @@
 package import Cluster
-import DataModel
 package import Environment
 package import Primitives
-import Storage
 import Synchronization
 
 /// Keeps replicas from purging the tombstones of a table while it is imported, however long that takes.

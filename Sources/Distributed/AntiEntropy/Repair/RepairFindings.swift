@@ -1,7 +1,4 @@
 package import Cluster
-import DataModel
-import Primitives
-import Storage
 
 /// The differences that a preview repair has found: tables, ranges, nodes and sample keys. A pure value.
 ///

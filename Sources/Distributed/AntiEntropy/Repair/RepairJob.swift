@@ -1,9 +1,7 @@
 package import Cluster
 package import Coordination
-import DataModel
 package import Environment
 package import Primitives
-import Storage
 import Synchronization
 
 /// The progress or the result of a repair.

@@ -1,6 +1,5 @@
 package import Cluster
 import Coordination
-import DataModel
 
 /// Decides which range this node verifies next, and when. A pure value.
 ///

@@ -1,5 +1,4 @@
 package import Cluster
-import DataModel
 package import Primitives
 
 /// The properties of a table that repair needs.

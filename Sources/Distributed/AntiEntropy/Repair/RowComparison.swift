@@ -1,6 +1,5 @@
 package import Coordination
 package import DataModel
-import Primitives
 package import Storage
 
 /// A unit (a row or a partition head) that differs between replicas.

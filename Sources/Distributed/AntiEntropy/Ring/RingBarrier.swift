@@ -1,6 +1,5 @@
 package import Cluster
 package import Environment
-import Primitives
 
 /// Ensures that all nodes have left the previous step of a ring change before the next step is taken.
 ///

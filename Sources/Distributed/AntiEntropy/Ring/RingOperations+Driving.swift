@@ -1,5 +1,4 @@
 import Cluster
-import Coordination
 import DataModel
 import Environment
 import Primitives

@@ -1,6 +1,4 @@
 package import Cluster
-import Environment
-import Primitives
 
 /// Keeps lost nodes from blocking their own removal.
 extension RingOperations {

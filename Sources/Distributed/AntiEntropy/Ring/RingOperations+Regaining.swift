@@ -1,7 +1,6 @@
 import Cluster
 import DataModel
 import Environment
-import Primitives
 
 /// Unstreamed ranges that a change returns to their former owner, alongside replicas that may never have received the
 /// rows.

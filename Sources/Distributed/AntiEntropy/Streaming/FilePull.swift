@@ -1,6 +1,4 @@
 import Cluster
-import Coordination
-import DataModel
 import Environment
 import Primitives
 import Storage

@@ -1,6 +1,5 @@
 import Cluster
 import Environment
-import Primitives
 
 /// Why a stream request got no usable response.
 enum StreamRequestError: Error {

@@ -1,8 +1,6 @@
 package import Cluster
-import Coordination
 import Environment
 package import Primitives
-import Storage
 
 /// Truncation of tables while they are streamed. Rows that were streamed before must not survive on the receiver. It
 /// may have truncated the table before they arrived, or missed the truncation because it was not a member yet.

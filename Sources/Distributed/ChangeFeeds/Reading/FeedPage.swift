@@ -1,5 +1,4 @@
 import Coordination
-import DataModel
 import Primitives
 
 /// The next events after a position. A pure value: `FeedReader` feeds it the replicas' responses.

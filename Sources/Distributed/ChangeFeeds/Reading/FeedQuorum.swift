@@ -1,9 +1,7 @@
-import AntiEntropy
 import Cluster
 import Coordination
 import DataModel
 import Environment
-import Primitives
 import Storage
 
 /// Closes a time on the replicas of a token range and reads their changes. Used on the shard's loop.

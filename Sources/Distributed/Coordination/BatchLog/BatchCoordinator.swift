@@ -2,7 +2,6 @@ package import Cluster
 package import DataModel
 package import Environment
 import Primitives
-import Storage
 
 /// Writes logged batches. Either all mutations of a batch are applied or none is, even if the coordinator fails.
 ///

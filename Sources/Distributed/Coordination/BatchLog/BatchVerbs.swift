@@ -1,5 +1,4 @@
 package import Cluster
-import DataModel
 package import Environment
 import Primitives
 

@@ -1,5 +1,4 @@
 import DataModel
-import Primitives
 import Storage
 
 /// Prepares changes that enter a feed long after they were written, and therefore after newer changes.

@@ -1,6 +1,4 @@
-import Cluster
 package import DataModel
-import Environment
 import Primitives
 import Storage
 

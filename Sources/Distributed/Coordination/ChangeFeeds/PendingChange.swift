@@ -1,6 +1,5 @@
 import Cluster
 import DataModel
-import Primitives
 
 /// A change on its way to its replicas. It holds its time on the `ChangeClock` until `end`.
 ///

@@ -1,5 +1,3 @@
-import DataModel
-import Primitives
 import Storage
 
 extension TableStore {

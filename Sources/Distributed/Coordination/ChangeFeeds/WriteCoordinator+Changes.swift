@@ -1,5 +1,3 @@
-import Cluster
-import DataModel
 import Primitives
 
 extension WriteCoordinator {

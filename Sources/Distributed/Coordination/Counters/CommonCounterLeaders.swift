@@ -1,7 +1,6 @@
 import Cluster
 import DataModel
 import Environment
-import Primitives
 
 /// Orders the counter leaders for tables with change feeds, so that all coordinators choose the same one while it is
 /// healthy. Two leaders would each publish a value without the other's concurrent update.

@@ -2,7 +2,6 @@ package import Cluster
 import DataModel
 package import Environment
 import Primitives
-import Storage
 
 /// Handles forwarded counter writes on one loop: leads each on its partition's shard and returns the outcome.
 ///

@@ -1,4 +1,3 @@
-import DataModel
 import Primitives
 
 /// Exempts a hint received from another node from this node's last truncation time (the cutoff) for its table.

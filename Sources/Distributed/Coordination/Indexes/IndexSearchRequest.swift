@@ -1,4 +1,3 @@
-import DataModel
 package import Primitives
 package import Storage
 

@@ -1,7 +1,6 @@
 package import Cluster
 package import DataModel
 import Environment
-import Primitives
 package import Storage
 
 /// Index searches.

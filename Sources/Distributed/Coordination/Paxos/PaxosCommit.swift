@@ -1,7 +1,6 @@
 import Cluster
 import DataModel
 import Environment
-import Primitives
 
 /// Sends one Paxos commit to all replicas, counts the acknowledgments, and stores hints for replicas that miss it.
 ///

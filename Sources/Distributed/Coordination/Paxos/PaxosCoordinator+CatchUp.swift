@@ -1,7 +1,6 @@
 import Cluster
 import DataModel
 import Environment
-import Primitives
 import Storage
 
 /// Catch-up: brings the last decision to a quorum before anything else is proposed.

@@ -1,7 +1,6 @@
 import Cluster
 import DataModel
 import Environment
-import Primitives
 
 /// The prepare, propose and commit phases.
 extension PaxosCoordinator {

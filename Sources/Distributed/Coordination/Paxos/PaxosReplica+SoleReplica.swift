@@ -1,7 +1,6 @@
 import Cluster
 import DataModel
 import Environment
-import Primitives
 import Storage
 
 /// The outcome of a decision made by a sole replica.

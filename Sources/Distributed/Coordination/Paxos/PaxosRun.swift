@@ -1,7 +1,5 @@
 import Cluster
-import DataModel
 import Environment
-import Primitives
 
 /// The proposer's state for one request, across all of its Paxos rounds.
 ///

@@ -1,6 +1,5 @@
 package import DataModel
 package import Primitives
-import Storage
 
 /// Encodes Paxos state in `system.paxos`. The partition key is that of the data, and the clustering key is the table
 /// ID. The state and its data are therefore on the same shard for any shard count.

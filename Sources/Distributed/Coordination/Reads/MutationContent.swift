@@ -1,6 +1,5 @@
 import DataModel
 import Primitives
-import Storage
 
 /// The deletions and encoded rows of one partition, collected to be written as a mutation.
 struct MutationContent {

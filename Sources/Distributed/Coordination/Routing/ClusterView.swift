@@ -1,6 +1,5 @@
 public import Cluster
 package import DataModel
-import Environment
 
 /// One shard's view of the cluster: data placement, node liveness and connections.
 ///

@@ -1,6 +1,5 @@
 import DataModel
 import Environment
-import Primitives
 import Storage
 
 /// A shard's unsettled intents, keyed by original ballot.

@@ -1,7 +1,6 @@
 import Cluster
 import DataModel
 import Environment
-import Primitives
 import Storage
 
 /// The coordinator's Paxos state for one partition of a transaction.

@@ -1,5 +1,4 @@
 package import DataModel
-import Storage
 
 extension TableOptions {
     /// The extensions that the database uses internally. Users can neither see nor set them.

@@ -2,7 +2,6 @@ package import Cluster
 import DataModel
 package import Environment
 package import Primitives
-import Storage
 import Synchronization
 
 /// Records the last truncation of each table on this node. Its local time prevents older hints and batches from

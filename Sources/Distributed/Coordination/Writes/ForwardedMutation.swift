@@ -1,5 +1,4 @@
 import Cluster
-import DataModel
 import Environment
 import Primitives
 

@@ -1,6 +1,5 @@
 import Cluster
 import DataModel
-import Environment
 import Primitives
 
 /// Forwards writes that bypass the write coordinator (hints and repaired rows) to a partition's new owners during a

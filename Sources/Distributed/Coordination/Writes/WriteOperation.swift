@@ -2,7 +2,6 @@ import Cluster
 import DataModel
 import Environment
 import Primitives
-import Storage
 
 /// Receives the outcome of a coordinated write. Called once, on the coordinating loop.
 public protocol WriteObserver: AnyObject {

@@ -1,5 +1,4 @@
 import Cluster
-import Coordination
 import Environment
 import Logging
 import Primitives

@@ -1,5 +1,4 @@
 import DataModel
-import Primitives
 import Storage
 
 /// Reads the rows of a cursor one at a time. Confined to the cursor's loop; `Sendable` is unchecked for that reason.

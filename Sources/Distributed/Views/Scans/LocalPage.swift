@@ -1,5 +1,4 @@
 import Coordination
-import DataModel
 import Environment
 import Primitives
 import Storage

@@ -1,4 +1,3 @@
-import AntiEntropy
 import Cluster
 import DataModel
 import Primitives

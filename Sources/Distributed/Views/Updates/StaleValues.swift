@@ -1,6 +1,4 @@
-import Coordination
 import DataModel
-import Primitives
 import Storage
 
 /// Keeps old values from reappearing when a base row returns to a view key that it left long ago.

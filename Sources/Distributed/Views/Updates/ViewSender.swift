@@ -1,4 +1,3 @@
-import Cluster
 import Coordination
 import DataModel
 import Environment

@@ -2,7 +2,6 @@ import CQL
 import Cluster
 import Coordination
 import DataModel
-import Primitives
 import Query
 
 /// Creates, updates and drops change logs together with their tables.

@@ -1,7 +1,6 @@
 import CQL
 import Coordination
 import DataModel
-import Query
 
 /// The `cdc` option: a boolean as in Cassandra, or a map with ScyllaDB's option names.
 extension TableOptions {

@@ -1,7 +1,6 @@
 import Coordination
 package import DataModel
 import Query
-import Storage
 
 /// Generates the CREATE statements that DESCRIBE prints.
 ///

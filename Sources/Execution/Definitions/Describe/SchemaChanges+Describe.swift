@@ -1,7 +1,6 @@
 package import CQL
 package import Cluster
 package import DataModel
-import Primitives
 package import Query
 
 extension SchemaChanges {

@@ -1,5 +1,4 @@
 import CQL
-import Query
 
 /// Builds the text of a CREATE statement, indented by four spaces per level.
 struct StatementText {

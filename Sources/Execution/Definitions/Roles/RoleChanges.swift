@@ -2,7 +2,6 @@ package import CQL
 package import Cluster
 package import DataModel
 package import Environment
-import Primitives
 package import Query
 import Synchronization
 

@@ -1,8 +1,6 @@
 package import CQL
 import Cluster
 package import DataModel
-import Query
-import Storage
 
 /// Turns the columns that `CREATE TABLE … WITH COMPACT STORAGE` declares into those that the table stores.
 ///

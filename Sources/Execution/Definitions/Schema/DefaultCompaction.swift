@@ -1,5 +1,4 @@
 package import CQL
-import Query
 
 /// The `default_compaction` setting: the compaction options of tables that specify none.
 ///

@@ -1,6 +1,5 @@
 import Cluster
 import Environment
-import Query
 
 extension MetadataLog {
     /// Waits up to two seconds for the live nodes to apply a restrictive change, such as a drop.

@@ -1,6 +1,5 @@
 package import Cluster
 package import Primitives
-import Query
 
 /// The inputs of a schema change other than the statement and the schema.
 package struct SchemaContext: Sendable {

@@ -1,7 +1,6 @@
 import CQL
 import Cluster
 import DataModel
-import Query
 
 extension SchemaTransition {
     /// Rejects a `transactional_mode` that some writes or some nodes would ignore.

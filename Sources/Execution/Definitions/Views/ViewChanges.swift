@@ -1,6 +1,5 @@
 import CQL
 import Cluster
-import Coordination
 import DataModel
 import Primitives
 import Query

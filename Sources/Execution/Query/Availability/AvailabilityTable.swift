@@ -1,8 +1,6 @@
 import CQL
-import Cluster
 import Coordination
 import DataModel
-import Environment
 import Storage
 
 /// `system_views.availability`: the consistency levels that currently have enough replicas for the statement in the

@@ -1,8 +1,6 @@
 import CQL
-import Cluster
 import Coordination
 import DataModel
-import Storage
 
 /// The replica sets that a statement would use, and the consistency levels that it accepts. Nothing is executed.
 struct ReplicaDemand {

@@ -1,8 +1,6 @@
 package import CQL
 package import Coordination
 public import DataModel
-import Primitives
-import Storage
 import Synchronization
 
 /// A column definition with precomputed properties for validating and encoding its values.

@@ -1,7 +1,6 @@
 import CQL
 import ChangeFeeds
 import DataModel
-import Primitives
 
 /// A SELECT from `changes(table)`.
 package final class ChangesPlan: Sendable {

@@ -2,7 +2,6 @@ import CQL
 import ChangeFeeds
 import Coordination
 import DataModel
-import Environment
 import Primitives
 
 /// Executes one page of a SELECT from `changes(table)`. Used on the executor's loop.

@@ -1,8 +1,6 @@
-import CQL
 import Cluster
 import Coordination
 import DataModel
-import Primitives
 
 extension CompiledTable {
     var storesConsumers: Bool { definition.id == ChangeConsumers.definition.id }

@@ -2,8 +2,6 @@ import ChangeFeeds
 import Cluster
 import Coordination
 package import DataModel
-import Environment
-import Primitives
 
 /// How far a named consumer has read a change feed, as its stored position shows.
 package struct ConsumerStatus: Sendable {

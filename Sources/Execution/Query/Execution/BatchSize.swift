@@ -1,6 +1,4 @@
 import CQL
-import DataModel
-import Primitives
 
 /// Tracks the size of a batch, so that an oversized batch is rejected before any of it is written.
 struct BatchSize {

@@ -1,6 +1,5 @@
 import CQL
 package import DataModel
-import Primitives
 
 /// Validates values against their column's CHECK constraints before they are written.
 enum ColumnChecks {

@@ -1,5 +1,4 @@
 package import CQL
-import Coordination
 package import DataModel
 
 /// Rejects consistency levels that a statement does not support, before any work is done. `ConsistencyRequirement` and

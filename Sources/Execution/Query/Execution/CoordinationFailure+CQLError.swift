@@ -3,7 +3,6 @@ import Cluster
 import Coordination
 import DataModel
 import Environment
-import Storage
 
 extension CoordinationFailure {
     /// - Parameter topology: supplies the addresses of the failed replicas.

@@ -1,7 +1,6 @@
 import CQL
 import Coordination
 import DataModel
-import Primitives
 
 /// The current values that a failed lightweight transaction returns: the columns that its conditions name, from the
 /// rows that they test.

@@ -1,9 +1,7 @@
-import CQL
 import Cluster
 import Coordination
 import DataModel
 import Environment
-import Primitives
 import Storage
 
 /// Reads a page of a SELECT through an index. It looks up row keys and then reads those rows normally, because index

@@ -3,7 +3,6 @@ import Cluster
 import Coordination
 import DataModel
 import Environment
-import Primitives
 import Storage
 
 /// Finds the replicas of a read and fetches pages and index entries from them, as Cassandra's StorageProxy does.

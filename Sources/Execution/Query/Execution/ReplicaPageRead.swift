@@ -3,7 +3,6 @@ import Cluster
 import Coordination
 import DataModel
 import Environment
-import Primitives
 import Storage
 
 /// Reads one page of a SELECT from the replicas of its partitions and ranges.

@@ -1,6 +1,5 @@
 import CQL
 import DataModel
-import Primitives
 
 /// The rows that an aggregate query combines into one result row.
 ///

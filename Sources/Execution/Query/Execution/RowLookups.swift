@@ -1,7 +1,5 @@
-import CQL
 import Cluster
 import Coordination
-import DataModel
 import Storage
 
 /// Single-row reads in several partitions with the same replicas, as an index or an IN produces them. They are sent as

@@ -1,6 +1,5 @@
 import CQL
 import DataModel
-import Primitives
 import Storage
 
 /// Rejects rows that cannot match a filter, from their raw bytes. Undecided rows go through the filters themselves.

@@ -1,6 +1,4 @@
 import CQL
-import DataModel
-import Primitives
 
 /// Evaluates selectors other than plain columns.
 package enum SelectorEvaluation {

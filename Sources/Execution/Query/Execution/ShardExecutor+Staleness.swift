@@ -1,7 +1,5 @@
 import CQL
-import Cluster
 package import Coordination
-import DataModel
 import Environment
 
 /// Requests on a node whose cluster metadata is out of date.

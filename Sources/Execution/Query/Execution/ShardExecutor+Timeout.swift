@@ -1,9 +1,7 @@
 package import CQL
-import Cluster
 import Coordination
 import DataModel
 import Environment
-import Primitives
 
 /// USING TIMEOUT: a request's own limit, which replaces the configured timeouts.
 extension ShardExecutor {

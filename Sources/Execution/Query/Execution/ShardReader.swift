@@ -3,7 +3,6 @@ import Cluster
 import Coordination
 import DataModel
 import Environment
-import Primitives
 import Storage
 
 /// Executes SELECT statements, on the replicas or, if this node is the only replica, on its own shards.

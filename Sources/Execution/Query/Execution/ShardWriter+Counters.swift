@@ -3,7 +3,6 @@ import Cluster
 import Coordination
 import DataModel
 import Environment
-import Primitives
 import Storage
 
 /// Counter updates.

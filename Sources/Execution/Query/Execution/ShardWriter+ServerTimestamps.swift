@@ -3,7 +3,6 @@ import Cluster
 import Coordination
 import DataModel
 import Environment
-import Primitives
 import Storage
 
 /// Server-side timestamps on a node whose clock is or was wrong (docs/decisions/clocks.md).

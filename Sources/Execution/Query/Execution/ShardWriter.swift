@@ -3,7 +3,6 @@ import Cluster
 import Coordination
 import DataModel
 import Environment
-import Primitives
 import Storage
 
 /// Executes writes beyond a single simple row: collections, ranges, batches, counters and conditions.

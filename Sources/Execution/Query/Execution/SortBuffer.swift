@@ -1,6 +1,5 @@
 import DataModel
 import Environment
-import Primitives
 
 /// The encoded result rows of a top-k query or of an ORDER BY across partitions, with their byte-comparable sort keys.
 struct SortBuffer {

@@ -1,8 +1,6 @@
 import CQL
-import Cluster
 import Coordination
 import DataModel
-import Environment
 import Primitives
 import Storage
 

@@ -1,4 +1,3 @@
-import Coordination
 import DataModel
 import Environment
 import Primitives

@@ -1,9 +1,6 @@
-import CQL
 import Cluster
 import Coordination
 import DataModel
-import Environment
-import Primitives
 import Storage
 
 /// Executes an ANN query: reads the rows nearest to a query vector among those that match all restrictions.

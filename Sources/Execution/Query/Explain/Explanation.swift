@@ -1,6 +1,5 @@
 package import CQL
 import DataModel
-import Primitives
 
 /// An EXPLAIN statement and the plan of its SELECT.
 package struct ExplainedSelect: Sendable {

@@ -3,7 +3,6 @@ import Cluster
 import Coordination
 import DataModel
 import Environment
-import Primitives
 import Storage
 
 /// Executes EXPLAIN: what a SELECT would read, from where, and its estimated size. ANALYZE adds what it actually read.

@@ -1,6 +1,5 @@
 package import CQL
 package import DataModel
-import Primitives
 
 /// The built-in aggregates: `count`, `min`, `max`, `sum`, `avg`.
 package enum AggregateFunctions {

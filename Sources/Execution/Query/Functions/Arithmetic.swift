@@ -1,6 +1,5 @@
 package import CQL
 package import DataModel
-import Primitives
 
 /// The operators `+ - * / %` and unary minus, on numbers and on timestamps or dates with durations.
 package enum Arithmetic {

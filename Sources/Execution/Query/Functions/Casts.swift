@@ -1,6 +1,5 @@
 package import CQL
 package import DataModel
-import Primitives
 
 /// The conversions of CAST, which are also functions: `cast_as_int` and, in older spelling, `castasint`.
 package enum Casts {

@@ -1,6 +1,5 @@
 import CQL
 import DataModel
-import Primitives
 
 /// Functions on entire collections: `map_keys`, `map_values`, `collection_count`, `_min`, `_max`, `_sum` and `_avg`.
 enum CollectionFunctions {

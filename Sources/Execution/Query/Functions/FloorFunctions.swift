@@ -1,6 +1,5 @@
 import CQL
 import DataModel
-import Primitives
 
 /// `floor`: rounds a timestamp, date or time down to a multiple of a duration.
 enum FloorFunctions {

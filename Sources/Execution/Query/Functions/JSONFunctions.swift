@@ -1,6 +1,5 @@
 import CQL
 import DataModel
-import Primitives
 
 /// `to_json` and `from_json`, also in their older spellings.
 enum JSONFunctions {

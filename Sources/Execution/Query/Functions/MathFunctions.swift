@@ -1,6 +1,5 @@
 import CQL
 import DataModel
-import Primitives
 
 /// `abs`, `exp`, `log`, `log10` and `round` for every numeric type. The result has the argument's type.
 enum MathFunctions {

@@ -1,5 +1,4 @@
 package import DataModel
-import Primitives
 
 /// A value of a numeric type, for arithmetic.
 package enum Number: Sendable {

@@ -1,6 +1,5 @@
 import CQL
 import DataModel
-import Primitives
 
 /// `sum` and `avg`. Integer sums wrap in their own type, as in Cassandra. Integer averages truncate toward zero.
 enum NumberFold {

@@ -1,7 +1,6 @@
 package import CQL
 package import DataModel
 import JavaInterpreter
-import Primitives
 import Synchronization
 
 /// A user-defined function or aggregate as plans see it. All shards share it, and its body is compiled on first use.

@@ -1,6 +1,5 @@
 import CQL
 import DataModel
-import Primitives
 
 /// Vector similarity, from 0 to 1: `similarity_cosine`, `similarity_euclidean` and `similarity_dot_product`.
 enum VectorFunctions {

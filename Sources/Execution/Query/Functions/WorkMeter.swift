@@ -1,6 +1,5 @@
 import CQL
 import DataModel
-import Primitives
 import Synchronization
 
 /// Limits the work that a request does without yielding to other requests on its shard.

@@ -3,7 +3,6 @@ package import Cluster
 import Coordination
 import DataModel
 import Environment
-import Primitives
 import Storage
 
 extension ShardGroup {

@@ -1,7 +1,6 @@
 package import CQL
 import DataModel
 import Environment
-import Primitives
 
 /// The bounds within which a request of a simple statement cannot violate a guardrail.
 ///

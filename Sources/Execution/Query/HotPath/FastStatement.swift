@@ -1,7 +1,6 @@
 import CQL
 import Coordination
 import DataModel
-import Primitives
 import Storage
 
 /// A simple statement on one shard, with everything that its requests would otherwise look up. It is valid until the

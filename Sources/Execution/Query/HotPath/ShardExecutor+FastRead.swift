@@ -1,5 +1,4 @@
 import CQL
-import Cluster
 import Coordination
 import DataModel
 import Environment

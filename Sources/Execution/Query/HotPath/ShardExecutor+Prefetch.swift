@@ -1,6 +1,5 @@
 public import CQL
 import DataModel
-import Primitives
 import Storage
 
 /// Prefetching. A row request stalls twice on memory, for a quarter of its time. When many requests arrive together,

@@ -1,9 +1,7 @@
 package import CQL
 import Cluster
-import Coordination
 import DataModel
 import Primitives
-import Storage
 
 /// A BATCH of prepared simple writes, as one mutation per partition. Its rows are encoded by the hot path, and it then
 /// executes like any other batch.

@@ -1,8 +1,6 @@
 package import CQL
-import Cluster
 import Coordination
 package import DataModel
-import Environment
 import Primitives
 import Storage
 

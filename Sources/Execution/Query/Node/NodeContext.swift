@@ -1,5 +1,4 @@
 import CQL
-import Cluster
 package import DataModel
 package import Environment
 package import Primitives

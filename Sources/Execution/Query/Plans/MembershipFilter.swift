@@ -1,6 +1,3 @@
-import CQL
-import DataModel
-
 /// An IN or NOT IN filter. Its values are evaluated and sorted once, not once per row.
 struct MembershipFilter: Sendable {
     private let values: ValueSet

@@ -1,6 +1,5 @@
 package import CQL
 import DataModel
-import Primitives
 
 /// Plans INSERT, UPDATE and DELETE: validates them against the table and determines the change to each column.
 package struct ModificationPlanner {

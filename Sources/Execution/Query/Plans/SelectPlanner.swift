@@ -1,6 +1,5 @@
 package import CQL
 package import DataModel
-import Primitives
 import Storage
 
 /// Plans a SELECT: what is selected, which partitions and rows are read, in which order.

@@ -1,6 +1,5 @@
 package import CQL
 package import DataModel
-import Primitives
 
 /// A compiled selector with its type, and its result column name if it has no alias.
 package struct CompiledItem: Sendable {

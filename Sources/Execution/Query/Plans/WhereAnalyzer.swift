@@ -1,6 +1,5 @@
 package import CQL
 import DataModel
-import Primitives
 
 /// Classifies the relations of a WHERE clause into partition restrictions, clustering restrictions and filters.
 package struct WhereAnalyzer {

@@ -1,5 +1,4 @@
 import CQL
-import DataModel
 import Primitives
 
 /// A DELETE from `system_views.running_statements`. It names one statement, so it cannot partially succeed.

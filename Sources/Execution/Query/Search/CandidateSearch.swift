@@ -1,9 +1,7 @@
-import CQL
 import Cluster
 import Coordination
 import DataModel
 import Environment
-import Primitives
 import Storage
 
 /// Requests candidate rows from replicas, for both vector and text rankings.

@@ -1,9 +1,7 @@
 import CQL
-import Cluster
 import Coordination
 import DataModel
 import Environment
-import Primitives
 import Storage
 
 extension ReadProxy {

@@ -1,5 +1,4 @@
 import DataModel
-import Primitives
 import Storage
 
 /// The sort criterion of a top-k query.

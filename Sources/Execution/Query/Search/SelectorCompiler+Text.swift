@@ -1,6 +1,5 @@
 import CQL
 import DataModel
-import Primitives
 import Storage
 
 /// The calls of `bm25` and `snippets` in a selection.

@@ -1,5 +1,4 @@
 package import CQL
-import DataModel
 
 /// Validates which statements may be combined in a batch.
 package enum BatchRules {

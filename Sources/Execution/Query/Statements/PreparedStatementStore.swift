@@ -1,6 +1,5 @@
 import CQL
 import DataModel
-import Primitives
 
 /// Keeps prepared statements in `system.prepared_statements`, so that they survive a restart.
 struct PreparedStatementStore {

@@ -1,6 +1,4 @@
 package import CQL
-import DataModel
-import Primitives
 
 /// Prepares statements and looks them up by ID: on this shard, on all shards, and after a restart.
 extension ShardExecutor {

@@ -1,4 +1,3 @@
-import DataModel
 public import Primitives
 
 /// The request kinds that statistics distinguish, with Cassandra's names.

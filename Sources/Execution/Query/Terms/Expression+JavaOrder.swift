@@ -1,4 +1,3 @@
-import CQL
 import DataModel
 
 /// A term's value is sorted. Its calls see the sets and maps of user-defined functions unsorted, as in a selector.

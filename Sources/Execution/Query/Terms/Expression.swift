@@ -1,6 +1,5 @@
 package import CQL
 package import DataModel
-import Primitives
 
 /// A bound value: bytes, null or unset.
 package enum TermValue: Sendable, Equatable {

@@ -1,5 +1,4 @@
 package import CQL
-import DataModel
 
 /// The metadata of a statement's bind markers. It is filled in during planning and returned to clients by PREPARE.
 package struct MarkerSpecifications: Sendable {

@@ -1,6 +1,5 @@
 package import CQL
 package import DataModel
-import Primitives
 
 /// Converts a parsed term to an expression of an expected type, and records the types of its bind markers.
 package struct TermBinder {

@@ -1,6 +1,5 @@
 import CQL
 import Coordination
-import DataModel
 import Storage
 import Synchronization
 

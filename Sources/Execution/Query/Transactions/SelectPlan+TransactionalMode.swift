@@ -1,4 +1,3 @@
-import CQL
 import DataModel
 
 extension SelectPlan {

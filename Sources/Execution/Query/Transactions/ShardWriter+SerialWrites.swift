@@ -3,7 +3,6 @@ import Cluster
 import Coordination
 import DataModel
 import Environment
-import Primitives
 
 /// Unconditional writes to tables with a `transactional_mode`. They keep their semantics but run as one serial step.
 extension ShardWriter {

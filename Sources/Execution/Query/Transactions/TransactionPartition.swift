@@ -1,9 +1,7 @@
-import CQL
 import Coordination
 import DataModel
 import Environment
 import Primitives
-import Storage
 
 /// A transaction's reads and writes in one partition.
 ///

@@ -1,4 +1,3 @@
-import CQL
 import Coordination
 import DataModel
 import Environment

@@ -1,6 +1,5 @@
 import CQL
 package import DataModel
-import Primitives
 
 /// A table's role in materialized views: a view, a base table, or neither.
 package struct TableViews: Equatable, Sendable {

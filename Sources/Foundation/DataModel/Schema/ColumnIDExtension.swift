@@ -1,5 +1,3 @@
-import Primitives
-
 /// Encodes a table's column IDs as a table extension, so that a statement that recreates the table assigns the same
 /// IDs. SSTables refer to columns by ID (docs/decisions/column-ids.md).
 ///

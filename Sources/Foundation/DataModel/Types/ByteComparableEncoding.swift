@@ -1,5 +1,3 @@
-import Primitives
-
 /// The precomputed ordering of a type. Cached with a table's definition and borrowed on hot paths.
 ///
 /// `order` compares two values as Cassandra does. `ComparableEncoder` encodes values so that bytes have the same order.

@@ -1,5 +1,3 @@
-import Primitives
-
 /// An arithmetic error, with Cassandra's message where Cassandra has one.
 package struct ArithmeticFailure: Error, Hashable, Sendable, CustomStringConvertible {
     package let description: String

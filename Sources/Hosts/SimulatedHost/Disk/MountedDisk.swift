@@ -1,5 +1,4 @@
 import Environment
-import Primitives
 
 /// A machine's disk as one process sees it. After the process has ended, no call returns.
 ///

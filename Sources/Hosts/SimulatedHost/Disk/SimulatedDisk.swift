@@ -1,4 +1,3 @@
-import Environment
 import Primitives
 
 /// The disk of one machine, which outlives its processes. Files are in memory, with durable state tracked separately.

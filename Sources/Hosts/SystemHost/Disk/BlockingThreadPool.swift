@@ -1,5 +1,4 @@
 import CSystemCalls
-import Environment
 import Glibc
 
 /// A bounded thread pool for work that must not run on a loop: blocking calls such as file I/O, and long computations.

@@ -1,7 +1,6 @@
 import CSystemCalls
 import Environment
 import Glibc
-import Primitives
 
 /// A file read with direct I/O, so that reads return what is on the device and do not evict cached pages. If the file
 /// system rejects direct I/O, it uses plain reads.

@@ -1,4 +1,3 @@
-import Environment
 import NIOCore
 import Synchronization
 

@@ -1,4 +1,3 @@
-import Environment
 import Primitives
 
 /// Detects work that blocks a loop for too long.

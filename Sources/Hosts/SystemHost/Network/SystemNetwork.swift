@@ -2,7 +2,6 @@ import Environment
 import Glibc
 package import NIOCore
 import NIOPosix
-import Primitives
 
 /// TCP connections, each on the event loop of its owner.
 struct SystemNetwork: Network {

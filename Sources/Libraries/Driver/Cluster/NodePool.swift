@@ -1,4 +1,3 @@
-import CQL
 import Environment
 import Synchronization
 

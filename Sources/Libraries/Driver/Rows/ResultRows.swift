@@ -1,5 +1,4 @@
 public import CQL
-import Primitives
 
 /// The rows of one page. They stay in the response's bytes, and each value is decoded on access.
 public struct ResultRows: Sequence, Sendable {

@@ -1,6 +1,5 @@
 public import CQL
 import DataModel
-import Primitives
 
 /// One row of a result.
 public struct Row: Sendable {

@@ -1,6 +1,5 @@
 public import CQL
 public import DataModel
-import Primitives
 
 extension CQLEncodable where Self: FixedWidthInteger {
     public func boundValue(as type: CQLType?) throws -> BoundValue {

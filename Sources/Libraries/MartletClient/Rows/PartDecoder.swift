@@ -1,4 +1,3 @@
-import DataModel
 import Driver
 
 /// Presents one value to a `Decodable` type.

@@ -1,6 +1,5 @@
 import CQL
 public import Driver
-import Environment
 
 /// A transaction may have been applied. Run it again with `id` to get its result; it is applied at most once.
 public struct TransactionOutcomeUnknown: Error, CustomStringConvertible {

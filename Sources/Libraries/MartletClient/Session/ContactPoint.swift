@@ -1,4 +1,3 @@
-import CQL
 import Driver
 import Environment
 

@@ -1,5 +1,4 @@
 import Driver
-import Environment
 import Logging
 
 /// Logs the connection events of a session.

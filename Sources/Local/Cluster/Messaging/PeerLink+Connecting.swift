@@ -1,5 +1,4 @@
 import Environment
-import Primitives
 
 /// Connecting a link, and handling the loss of its connection.
 extension PeerLink {

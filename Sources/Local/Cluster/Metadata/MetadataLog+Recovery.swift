@@ -1,6 +1,3 @@
-import Environment
-import Primitives
-
 /// Why the voters were not replaced. Nothing was changed.
 package enum VoterRecoveryRefused: Error, Equatable, Sendable, CustomStringConvertible {
     /// Enough voters are left for a normal decision.

@@ -1,5 +1,4 @@
 package import Environment
-import Primitives
 
 /// Queries seeds for their cluster, and tracks members whose address has changed.
 extension MetadataLog {

@@ -1,6 +1,5 @@
 package import DataModel
 package import Environment
-import Primitives
 import Synchronization
 
 /// Maintains the cluster metadata: it learns decided edits, votes on proposals, and proposes changes.

@@ -1,4 +1,3 @@
-import DataModel
 import Primitives
 
 /// The bodies of the metadata consensus messages (docs/formats/metadata.md). Integers are big-endian.

@@ -1,5 +1,4 @@
 package import DataModel
-import Primitives
 
 /// The ranges that nodes gave up without proof that the new owners have their rows.
 ///

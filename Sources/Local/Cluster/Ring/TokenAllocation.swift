@@ -1,5 +1,4 @@
 package import DataModel
-import Primitives
 
 /// Chooses the tokens of a new node so that all nodes of its datacenter own about the same share of the ring.
 ///

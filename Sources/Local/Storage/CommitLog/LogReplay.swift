@@ -1,5 +1,4 @@
 package import Environment
-import Primitives
 
 /// Reads the commit log of earlier processes, in the order in which each shard wrote it.
 ///

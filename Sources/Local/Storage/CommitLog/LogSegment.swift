@@ -1,5 +1,4 @@
 import Environment
-import Primitives
 import Synchronization
 
 /// A commit log segment that is open for writing.

@@ -1,5 +1,3 @@
-import Primitives
-
 /// Checks the existence and length of the commit log segments against their own headers. A pure value.
 ///
 /// A segment's name and size are durable before anything is written to it, and segments are removed in order. A gap

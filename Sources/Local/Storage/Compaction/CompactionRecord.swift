@@ -1,5 +1,4 @@
 import DataModel
-import Environment
 package import Primitives
 
 /// The reason that SSTables are rewritten.

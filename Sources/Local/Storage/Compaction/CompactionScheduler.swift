@@ -1,4 +1,3 @@
-import DataModel
 import Environment
 import Primitives
 

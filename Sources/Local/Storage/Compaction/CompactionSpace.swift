@@ -1,6 +1,5 @@
 import DataModel
 import Environment
-import Primitives
 
 /// Keeps the compactions of a table from filling the disk.
 struct CompactionSpace {

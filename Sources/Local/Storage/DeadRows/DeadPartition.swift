@@ -1,5 +1,4 @@
 import DataModel
-import Primitives
 
 /// A clustering range of a partition in which no row has live data.
 struct DeadRange: Sendable {

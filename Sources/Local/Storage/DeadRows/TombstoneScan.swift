@@ -1,5 +1,4 @@
 import DataModel
-import Primitives
 
 /// The state of a scan for dead rows in one direction, including concurrent writes.
 ///

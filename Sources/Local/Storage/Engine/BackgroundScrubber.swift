@@ -1,6 +1,4 @@
-import DataModel
 import Environment
-import Primitives
 
 /// Continuously verifies all SSTables of a shard, each once per configured window, so that corruption is found while
 /// other replicas still have the data.

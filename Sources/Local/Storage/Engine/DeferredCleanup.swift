@@ -1,6 +1,5 @@
 import DataModel
 import Environment
-import Primitives
 
 /// Defers the cleanup of SSTables that cannot be opened, by recording which tokens to discard if they reappear.
 ///

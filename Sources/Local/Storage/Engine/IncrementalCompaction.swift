@@ -1,6 +1,5 @@
 import DataModel
 import Environment
-import Primitives
 
 /// The inputs and progress of a compaction that commits its output in pieces.
 ///

@@ -1,6 +1,4 @@
-import DataModel
 import Environment
-import Primitives
 
 /// Writes the frozen memtables of one shard to SSTables.
 ///

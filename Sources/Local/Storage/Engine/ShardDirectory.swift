@@ -1,6 +1,5 @@
 import DataModel
 import Environment
-import Primitives
 
 /// The data directory of one shard: its manifest, the generations of its SSTables, and the removal of obsolete files.
 ///

@@ -1,6 +1,4 @@
 import DataModel
-import Environment
-import Primitives
 
 /// Cleanup: removes data that the node no longer owns. It runs one SSTable at a time between other compactions, subject
 /// to the compaction throttle.

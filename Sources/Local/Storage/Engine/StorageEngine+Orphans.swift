@@ -1,4 +1,3 @@
-import DataModel
 import Environment
 package import Primitives
 import Synchronization

@@ -1,5 +1,4 @@
 package import DataModel
-import Environment
 package import Primitives
 
 /// The token ranges that this node owns according to the ring.

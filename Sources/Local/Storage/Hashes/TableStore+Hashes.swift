@@ -1,6 +1,5 @@
 package import DataModel
 import Environment
-import Primitives
 
 /// How hashing uses the cached hash tree.
 package enum HashMode: UInt8, Sendable {

@@ -1,5 +1,4 @@
 import DataModel
-import Primitives
 
 /// Writes vector index files, which group an SSTable's vectors into lists of nearby vectors.
 extension IndexFileWriter {

@@ -1,6 +1,4 @@
-import DataModel
 import Environment
-import Primitives
 
 /// The in-memory terms and row keys of an index: an unsorted batch that receives writes, and sorted runs.
 ///

@@ -1,5 +1,4 @@
 import DataModel
-import Primitives
 
 /// An approximate nearest-neighbor search of a vector index. It scans the newest vectors in memory. In each index file
 /// and memtable cluster, it probes lists by centroid distance until they stop yielding nearer vectors.

@@ -1,6 +1,5 @@
 import DataModel
 import Environment
-import Primitives
 
 /// Builds and opens the index files that belong to the SSTables of one shard.
 ///

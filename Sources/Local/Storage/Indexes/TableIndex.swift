@@ -1,5 +1,4 @@
 import DataModel
-import Primitives
 
 /// A secondary index on one shard. For each SSTable it has an index file that maps terms to row keys.
 ///

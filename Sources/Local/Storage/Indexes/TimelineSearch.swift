@@ -1,6 +1,5 @@
 package import DataModel
 import Environment
-import Primitives
 
 /// The first rows of a *timeline*: a table whose only index is on a bigint column that equals each row's write timestamp.
 package struct TimelinePage: Sendable {

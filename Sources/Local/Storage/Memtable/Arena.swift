@@ -1,5 +1,3 @@
-import Primitives
-
 /// A bump allocator that grows in chunks and frees them all at once. Released blocks are reused through free lists.
 ///
 /// A memtable stores all its data in one arena, so dropping it frees only a few large chunks. The first chunk is small

@@ -1,6 +1,5 @@
 public import DataModel
 import Environment
-import Primitives
 
 /// A local read. It merges all sources of one table on one shard in order, and omits shadowed data.
 ///

@@ -1,6 +1,3 @@
-import DataModel
-import Primitives
-
 /// Finds SSTables that contain duplicates of the same texts, so that they are compacted together.
 ///
 /// Term statistics are summed over SSTables. A ring change streams a range from several replicas, and a compaction

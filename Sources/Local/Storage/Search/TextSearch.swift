@@ -1,5 +1,4 @@
 package import DataModel
-import Primitives
 
 /// A request to a full-text index.
 package struct TextSearch: Hashable, Sendable {

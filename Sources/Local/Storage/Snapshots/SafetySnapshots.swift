@@ -1,6 +1,5 @@
 import DataModel
 import Environment
-import Primitives
 
 /// Keeps SSTables for a day when the node is about to remove rows from them that no user deleted.
 ///

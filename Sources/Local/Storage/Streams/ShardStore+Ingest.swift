@@ -1,6 +1,4 @@
-import DataModel
 import Environment
-import Primitives
 
 /// The source of SSTables that were not flushed or compacted on this node.
 package enum FileOrigin: Sendable {

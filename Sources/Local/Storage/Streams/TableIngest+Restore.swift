@@ -1,6 +1,5 @@
 package import DataModel
 import Environment
-import Primitives
 
 /// Restores SSTables from a backup of a table with the same columns but another ID.
 extension TableIngest {

@@ -1,7 +1,6 @@
 import AdminProtocol
 import CQL
 import DataModel
-import NodeCore
 import NodeRuntime
 
 /// Parses the query of an admin request as a backup statement. Unconsumed parameters become its options, so none is

@@ -5,7 +5,6 @@ import DataModel
 import Environment
 import NodeCore
 import NodeRuntime
-import Primitives
 import Query
 
 /// The backup statements as admin routes, with the same options and permissions.

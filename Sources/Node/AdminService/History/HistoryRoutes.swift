@@ -6,7 +6,6 @@ import Logging
 import NodeCore
 import NodeMetrics
 import NodeRuntime
-import Primitives
 
 /// `GET /history`: the metric history of all nodes, collected through internode messages.
 struct HistoryRoutes: Sendable {

@@ -7,7 +7,6 @@ import Environment
 import NodeCore
 import NodeMetrics
 import NodeRuntime
-import Primitives
 import Query
 import Storage
 import Synchronization

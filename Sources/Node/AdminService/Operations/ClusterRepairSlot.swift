@@ -2,9 +2,7 @@ import AdminProtocol
 import Cluster
 import DataModel
 import Environment
-import NodeCore
 import NodeRuntime
-import Primitives
 import Synchronization
 
 /// Limits a node to one cluster repair at a time. Holds its operation, and its checkpoint until it completes.

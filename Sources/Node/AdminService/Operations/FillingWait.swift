@@ -1,9 +1,6 @@
-import AdminProtocol
 import Cluster
-import DataModel
 import Environment
 import NodeCore
-import Primitives
 
 extension Node.Services {
     private static let fillingPollInterval: Duration = .milliseconds(250)

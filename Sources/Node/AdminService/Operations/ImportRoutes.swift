@@ -1,20 +1,14 @@
 import AdminProtocol
 import AntiEntropy
 import Backup
-import CQL
 import CassandraFiles
 import Cluster
-import Coordination
 import DataModel
 import Environment
 import LiveImport
-import NodeCore
 import Primitives
-import Query
 import SSTableTools
 import Storage
-import Synchronization
-import Views
 
 /// Imports SSTables. SSTables from a snapshot of this cluster are linked unchanged. Cassandra SSTables, and any that
 /// are imported without a table name, are written row by row.

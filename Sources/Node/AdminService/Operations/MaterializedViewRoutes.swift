@@ -3,7 +3,6 @@ import Cluster
 import DataModel
 import NodeCore
 import NodeRuntime
-import Primitives
 import Views
 
 /// Shows the state of materialized views, and checks them on request.

@@ -1,12 +1,10 @@
 import AdminProtocol
 import AntiEntropy
 import Cluster
-import Coordination
 import DataModel
 import Environment
 import NodeCore
 import Primitives
-import Query
 import Synchronization
 
 /// The routes that add, remove and move nodes, and report on those changes.

@@ -2,7 +2,6 @@ import AdminProtocol
 import AntiEntropy
 import Cluster
 import DataModel
-import NodeCore
 import NodeRuntime
 import Primitives
 

@@ -2,7 +2,6 @@ import AdminProtocol
 import DataModel
 import Environment
 import NodeCore
-import Primitives
 import Query
 import Storage
 

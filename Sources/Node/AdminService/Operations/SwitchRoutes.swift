@@ -8,7 +8,6 @@ import Logging
 import NodeCore
 import NodeRuntime
 import Primitives
-import Query
 import Storage
 import Views
 

@@ -3,7 +3,6 @@ import Cluster
 import DataModel
 import Definitions
 import NodeCore
-import Query
 
 /// Manages the cluster-wide CIDR groups, which restrict the addresses from which roles may log in.
 struct NetworkRoutes: Sendable {

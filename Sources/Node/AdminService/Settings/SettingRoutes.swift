@@ -6,7 +6,6 @@ import Environment
 import Logging
 import NodeCore
 import NodeRuntime
-import Primitives
 import Query
 import Storage
 

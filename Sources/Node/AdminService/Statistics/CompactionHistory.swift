@@ -1,5 +1,4 @@
 import AdminProtocol
-import CQL
 import DataModel
 import Environment
 import NodeCore

@@ -1,7 +1,6 @@
 import AdminProtocol
 import Cluster
 import Coordination
-import DataModel
 import Environment
 import NodeCore
 import NodeRuntime

@@ -1,13 +1,9 @@
 import AdminProtocol
 import AntiEntropy
-import Cluster
-import Coordination
-import DataModel
 import Environment
 import NodeCore
 import NodeMetrics
 import NodeRuntime
-import Query
 
 /// Computes how much of each table has been verified as consistent across replicas.
 struct RepairCoverage: Sendable {

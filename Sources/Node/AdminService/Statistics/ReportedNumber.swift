@@ -1,4 +1,3 @@
-import AdminProtocol
 import DataModel
 import Primitives
 

@@ -1,6 +1,5 @@
 import AdminProtocol
 import Cluster
-import Coordination
 import DataModel
 import Environment
 import NodeCore

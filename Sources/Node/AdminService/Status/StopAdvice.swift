@@ -1,7 +1,6 @@
 import Cluster
 import Coordination
 import DataModel
-import NodeCore
 
 /// Whether a node can be stopped now without losing QUORUM for any data.
 package enum StopAdvice: Equatable, Sendable {

@@ -1,5 +1,3 @@
-import AdminProtocol
-import CQL
 import Coordination
 import DataModel
 import Environment

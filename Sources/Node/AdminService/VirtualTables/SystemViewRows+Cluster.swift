@@ -3,7 +3,6 @@ import AntiEntropy
 import CQL
 import Cluster
 import Coordination
-import DataModel
 import Environment
 import Logging
 import NodeCore

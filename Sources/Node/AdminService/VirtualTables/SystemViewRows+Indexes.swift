@@ -1,7 +1,5 @@
 import AdminProtocol
-import Cluster
 import DataModel
-import NodeCore
 import Query
 import Storage
 

@@ -3,9 +3,7 @@ import AntiEntropy
 import Cluster
 import DataModel
 import Environment
-import NodeCore
 import NodeRuntime
-import Primitives
 import Query
 import Storage
 

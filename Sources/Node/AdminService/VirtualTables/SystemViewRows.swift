@@ -1,7 +1,6 @@
 import AdminProtocol
 import CQL
 import Cluster
-import Coordination
 import DataModel
 import Environment
 import NodeCore

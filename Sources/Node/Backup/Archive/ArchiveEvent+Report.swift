@@ -1,7 +1,6 @@
 package import AdminProtocol
 package import Archiving
 package import DataModel
-import Storage
 
 extension ArchiveEvent: Report {
     var name: BackupScope { BackupScope(names: names) }

@@ -1,4 +1,3 @@
-import Cluster
 import Environment
 import Primitives
 

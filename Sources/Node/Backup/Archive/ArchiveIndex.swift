@@ -1,5 +1,3 @@
-import AdminProtocol
-import Cluster
 import Environment
 import Primitives
 

@@ -1,4 +1,3 @@
-import AdminProtocol
 import Cluster
 import DataModel
 import Environment

@@ -4,7 +4,6 @@ import Coordination
 import DataModel
 import Environment
 import Primitives
-import Synchronization
 
 /// One node's work for a job. It may be rerun from the start, and is cancelled when its job ends or changes drivers.
 struct NodeTask: Sendable {

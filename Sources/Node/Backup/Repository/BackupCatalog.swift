@@ -1,7 +1,6 @@
 import Cluster
 import Coordination
 import DataModel
-import Environment
 import Primitives
 
 /// The schema of a scope without change logs and, for a cluster, its roles and permissions.

@@ -1,6 +1,4 @@
-import AdminProtocol
 import DataModel
-import Primitives
 
 /// A backup's catalog and file lists, as far as they are intact.
 struct BackupContents: Sendable {

@@ -1,5 +1,4 @@
 import AdminProtocol
-import AntiEntropy
 import Cluster
 import DataModel
 

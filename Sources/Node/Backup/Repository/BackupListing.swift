@@ -1,4 +1,3 @@
-import AdminProtocol
 import Environment
 import Primitives
 

@@ -2,7 +2,6 @@ import AdminProtocol
 import Cluster
 import DataModel
 import Primitives
-import Storage
 
 /// One node's contribution to a backup.
 struct BackupPart {

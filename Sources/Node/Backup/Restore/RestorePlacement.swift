@@ -1,6 +1,5 @@
 import Cluster
 import DataModel
-import Primitives
 
 /// Determines which node must load which tokens of a restore, for one version of the metadata. A pure value.
 struct RestorePlacement {

@@ -1,4 +1,3 @@
-import AdminProtocol
 package import Cluster
 package import DataModel
 import Primitives

@@ -1,6 +1,5 @@
 package import AdminProtocol
 package import DataModel
-import Primitives
 
 /// A schedule by which the cluster takes and expires backups automatically.
 package struct BackupSchedule {

@@ -2,7 +2,6 @@ import AdminProtocol
 import Cluster
 import DataModel
 import Environment
-import Primitives
 
 /// Reads a backup back, dividing the work among the live nodes, and decides whether it can be restored.
 struct BackupVerifier {

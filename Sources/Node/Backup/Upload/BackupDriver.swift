@@ -1,8 +1,5 @@
-import AdminProtocol
 import Cluster
 import DataModel
-import Primitives
-import Storage
 
 /// One attempt at a backup: has every live replica upload its SSTables, checks the coverage, and writes the manifest.
 struct BackupDriver {

@@ -1,8 +1,6 @@
 import AdminProtocol
-import AntiEntropy
 import Cluster
 import DataModel
-import Environment
 import Primitives
 
 /// Determines what a backup must contain at one epoch, and whether the nodes' parts cover it.

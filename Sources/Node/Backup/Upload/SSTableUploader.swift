@@ -1,6 +1,4 @@
-import AdminProtocol
 import Cluster
-import DataModel
 import Environment
 import Primitives
 import Storage

@@ -1,4 +1,3 @@
-import NodeCore
 import Synchronization
 
 /// Counts the connections and in-flight request bytes of all clients on all shards, to enforce the node's limits.

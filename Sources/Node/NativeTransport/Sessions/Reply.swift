@@ -1,5 +1,4 @@
 import CQL
-import NodeCore
 import Primitives
 import Query
 

@@ -1,9 +1,6 @@
 import CQL
 import Cluster
-import Coordination
-import DataModel
 import Environment
-import NodeCore
 import NodeRuntime
 import Primitives
 import Query

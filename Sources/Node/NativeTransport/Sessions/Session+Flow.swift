@@ -2,7 +2,6 @@ import CQL
 import DataModel
 import Environment
 import Logging
-import NodeCore
 import Primitives
 import Query
 

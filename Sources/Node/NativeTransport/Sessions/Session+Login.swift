@@ -1,9 +1,7 @@
 import CQL
 import Coordination
-import DataModel
 import Environment
 import Logging
-import NodeCore
 import NodeRuntime
 import Query
 

@@ -1,7 +1,5 @@
 import CQL
-import Coordination
 import Environment
-import NodeCore
 import NodeRuntime
 import Query
 

@@ -1,6 +1,5 @@
 import CQL
 import DataModel
-import NodeCore
 import Primitives
 import Query
 

@@ -1,9 +1,7 @@
 import CQL
 import Coordination
-import DataModel
 package import Environment
 import Logging
-import NodeCore
 package import NodeRuntime
 import Primitives
 import Query

@@ -5,8 +5,6 @@ import Definitions
 import Environment
 import Logging
 import NodeRuntime
-import Query
-import Synchronization
 
 /// Creates the initial superuser, or resets a superuser when operators are locked out.
 ///

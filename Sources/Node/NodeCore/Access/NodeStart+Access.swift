@@ -1,8 +1,5 @@
-import Cluster
-import Environment
 import Logging
 import NodeRuntime
-import Query
 
 extension NodeStart {
     /// Creates the initial superuser if needed, and warns about ports that allow unauthenticated access.

@@ -1,4 +1,3 @@
-import AdminProtocol
 import Backup
 import CQL
 package import DataModel

@@ -3,7 +3,6 @@ import DataModel
 import Environment
 import Logging
 import NodeRuntime
-import Primitives
 import Query
 import Storage
 

@@ -1,6 +1,5 @@
 import AntiEntropy
 import Cluster
-import Coordination
 package import DataModel
 package import Primitives
 

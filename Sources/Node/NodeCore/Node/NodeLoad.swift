@@ -1,7 +1,6 @@
 import Cluster
 package import DataModel
 import Environment
-import Primitives
 import Query
 package import Storage
 

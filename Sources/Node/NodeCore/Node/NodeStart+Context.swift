@@ -1,11 +1,9 @@
 import Cluster
 import Coordination
-import DataModel
 import Definitions
 import Environment
 import Logging
 import NodeRuntime
-import Primitives
 import Query
 
 extension NodeStart {

@@ -1,10 +1,8 @@
 import AntiEntropy
 import Cluster
-import DataModel
 import Environment
 import Logging
 import NodeRuntime
-import Query
 
 /// Replacing a dead node, identified either by `replace_address_first_boot` or by having the same `node_name`.
 extension NodeStart {

@@ -1,6 +1,5 @@
 import AntiEntropy
 import Backup
-import ChangeFeeds
 import Cluster
 import Coordination
 import DataModel

@@ -1,4 +1,3 @@
-import CQL
 import Cluster
 import DataModel
 import NodeRuntime

@@ -1,6 +1,5 @@
 package import AntiEntropy
 package import Cluster
-import Coordination
 package import DataModel
 import Environment
 import Primitives

@@ -1,6 +1,5 @@
 package import AntiEntropy
 import Cluster
-import Coordination
 import DataModel
 import Environment
 import NodeRuntime

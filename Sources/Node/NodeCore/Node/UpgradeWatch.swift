@@ -2,7 +2,6 @@ package import Cluster
 import DataModel
 import Environment
 import Logging
-import Primitives
 
 /// Upgrades the cluster's format version once all nodes support it, and announces this irreversible step in advance.
 struct UpgradeWatch {

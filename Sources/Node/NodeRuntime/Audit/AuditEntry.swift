@@ -1,4 +1,3 @@
-import AdminProtocol
 import CQL
 import DataModel
 package import Environment

@@ -2,7 +2,6 @@ package import Cluster
 package import Coordination
 import DataModel
 package import Environment
-import Primitives
 
 extension HintDelivery {
     /// Delivers a node's hints, except those for tables that have been dropped or truncated.

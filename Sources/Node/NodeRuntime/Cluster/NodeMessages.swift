@@ -1,5 +1,4 @@
 package import Cluster
-import DataModel
 package import Environment
 package import Logging
 package import Primitives

@@ -1,5 +1,4 @@
 import Cluster
-import DataModel
 import Environment
 
 /// Distinguishes a peer that disconnects during every handshake, which indicates a TLS mismatch, from one that was

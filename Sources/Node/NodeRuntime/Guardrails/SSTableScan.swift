@@ -1,6 +1,5 @@
 package import DataModel
 package import Environment
-import Primitives
 package import Query
 package import Storage
 

@@ -1,7 +1,6 @@
 package import Environment
 package import Logging
 package import Primitives
-import Query
 import Synchronization
 
 /// The slow executions of one statement: their count, and a time breakdown of the slowest.

@@ -1,6 +1,5 @@
 package import CQL
 import Coordination
-import DataModel
 package import Environment
 package import Query
 

@@ -1,4 +1,3 @@
-import AdminProtocol
 import CQL
 import Cluster
 import DataModel

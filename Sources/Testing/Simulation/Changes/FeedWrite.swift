@@ -1,6 +1,5 @@
 import DataModel
 import Driver
-import Primitives
 
 /// The tables of `ChangeWorkload`.
 package enum FeedTable: String, Sendable, CaseIterable {

@@ -1,5 +1,4 @@
 import Cluster
-import Driver
 import Environment
 import SimulatedHost
 

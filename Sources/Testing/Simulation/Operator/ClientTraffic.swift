@@ -1,5 +1,4 @@
 import Primitives
-import SimulatedHost
 
 /// The clients of an operator run. The operator can pause them, and can restart a workload whose tables it has wiped.
 ///

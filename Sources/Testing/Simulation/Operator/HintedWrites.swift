@@ -1,6 +1,5 @@
 import AdminProtocol
 import DataModel
-import Primitives
 
 /// Writes at ANY whose hints stay pending while the operator performs an action.
 struct HintedWrites {

@@ -1,10 +1,8 @@
 import Cluster
 import DataModel
-import Driver
 import Environment
 import NodeCore
 import Primitives
-import SimulatedHost
 
 /// The cluster as the operator knows it, and the routines that all actions share.
 ///

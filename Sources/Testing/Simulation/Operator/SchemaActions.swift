@@ -1,4 +1,3 @@
-import DataModel
 import Driver
 import Primitives
 import SimulatedHost

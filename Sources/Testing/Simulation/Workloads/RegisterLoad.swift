@@ -1,4 +1,3 @@
-import CQL
 package import Driver
 
 /// Clients that write and read registers until they are stopped, and reconnect when their connections break.

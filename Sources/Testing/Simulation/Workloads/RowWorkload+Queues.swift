@@ -1,5 +1,4 @@
 import CQL
-import Driver
 import Primitives
 
 /// Partitions used as queues: rows are inserted and deleted by the hundred, and clients read the first live row. Most

@@ -2,7 +2,6 @@ import CQL
 import DataModel
 import Driver
 import Primitives
-import SimulatedHost
 
 /// Clients that write twice to their own row and check which write wins. Writes use correct client timestamps, node
 /// timestamps from possibly wrong clocks, or conditions. Some clients write rows with future timestamps, followed by

@@ -1,5 +1,4 @@
 import Environment
-import Primitives
 
 /// A digest of the bytes that clients received, and of their arrival times.
 ///

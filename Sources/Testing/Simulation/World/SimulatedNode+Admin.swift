@@ -1,7 +1,6 @@
 import AdminProtocol
 import DataModel
 import Environment
-import NodeCore
 import SimulatedHost
 
 /// Why a request to an admin port did not succeed.

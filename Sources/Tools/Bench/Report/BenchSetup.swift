@@ -1,4 +1,3 @@
-import CQL
 import DataModel
 
 /// What a benchmark ran against, as the servers describe it.

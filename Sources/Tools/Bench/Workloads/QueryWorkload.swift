@@ -2,7 +2,6 @@ import CQL
 import DataModel
 import Driver
 import LoadGeneration
-import Primitives
 
 /// Runs the user's statements on existing tables, with values sampled from their rows.
 struct QueryWorkload {

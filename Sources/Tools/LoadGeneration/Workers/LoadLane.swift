@@ -1,7 +1,5 @@
 package import CQL
 package import Driver
-import Environment
-import Primitives
 
 /// One pipelined connection of a worker, with the state of its in-flight requests.
 ///

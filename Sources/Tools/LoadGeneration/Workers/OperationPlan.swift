@@ -1,5 +1,4 @@
 package import CQL
-import DataModel
 
 /// One operation of a workload.
 package struct OperationPlan: Sendable {

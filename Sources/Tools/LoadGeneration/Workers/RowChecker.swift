@@ -1,6 +1,3 @@
-import CQL
-import Primitives
-
 /// The results of verifying reads against the acknowledged writes.
 package struct VerificationCounts: Sendable, Equatable {
     package var checkedCount = 0

@@ -1,5 +1,4 @@
 import DataModel
-import Primitives
 
 /// Counts the exported values that a CSV file cannot distinguish from null.
 package struct CopyLosses {

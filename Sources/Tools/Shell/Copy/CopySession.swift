@@ -1,5 +1,4 @@
 package import CQL
-import DataModel
 package import Driver
 package import Environment
 

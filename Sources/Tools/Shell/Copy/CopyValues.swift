@@ -1,5 +1,4 @@
 package import DataModel
-import Primitives
 
 /// Converts between values and CSV fields according to the options of a COPY.
 package struct CopyValues: Sendable {

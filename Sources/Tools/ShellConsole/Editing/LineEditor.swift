@@ -1,5 +1,3 @@
-import Shell
-
 /// Edits one line: consumes terminal bytes and returns actions.
 ///
 /// A pure value without access to the terminal: `LineScreen` draws the line, and `InteractiveLoop` does the I/O. The key

@@ -2,7 +2,6 @@ import CQL
 import Driver
 import Environment
 import Primitives
-import Shell
 
 /// Cancels on the server a read or a backup job that the shell no longer waits for.
 extension ShellSession {

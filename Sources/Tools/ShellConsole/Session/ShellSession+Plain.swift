@@ -1,5 +1,4 @@
 import CQL
-import DataModel
 import Driver
 import Shell
 

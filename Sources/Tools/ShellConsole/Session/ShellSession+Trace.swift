@@ -1,5 +1,3 @@
-import DataModel
-import Driver
 import Environment
 import Primitives
 import Shell

@@ -1,4 +1,3 @@
-import CQL
 import DataModel
 import Driver
 import Environment

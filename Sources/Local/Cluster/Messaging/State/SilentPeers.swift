@@ -1,5 +1,4 @@
 import Environment
-import Primitives
 
 /// The nodes that have not responded to one loop recently, and the timer that pings them.
 struct SilentPeers {

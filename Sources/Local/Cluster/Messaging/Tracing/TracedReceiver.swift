@@ -1,5 +1,4 @@
 import Environment
-import Primitives
 
 /// Wraps the receiver of a traced request, and adds the response and its events to the trace.
 ///

@@ -1,7 +1,6 @@
 import CQL
 import DataModel
 import Environment
-import NodeCore
 import NodeRuntime
 import Query
 
