@@ -90,7 +90,6 @@ package final class CompactionPass {
                 if merge.token > end {
                     pieceIndex += 1
                     guard let full = writer else { continue }
-                    writer = nil
                     #if PLANTS
                     if InjectedBug.isEnabled(.forgetRestOfMerge) {
                         isFinished = true

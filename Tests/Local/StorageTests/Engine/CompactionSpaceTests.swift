@@ -190,6 +190,25 @@ import Testing
         }
     }
 
+    @Test func aCompactionThatFailsAtAnyStepOfAPieceLeavesNoTemporaryFile() throws {
+        try onNearlyFullDisk { _, table, disk in
+            var failureCount = 0
+            (disk.faults.failingPathPart, disk.faults.failsAsFull) = (SSTableName.temporarySuffix, true)
+            for step in 0..<30 {
+                disk.faults.failingOperation = disk.operationCount + step
+                do {
+                    try await table.shard.maintenance.compactor.compact(table, .compaction) { $0 }
+                } catch {
+                    failureCount += 1
+                }
+                #expect(!disk.files().contains { $0.hasSuffix(".sst" + SSTableName.temporarySuffix) })
+                // Creating, writing, syncing and renaming have failed by now.
+                if failureCount == 6 { break }
+            }
+            #expect(failureCount >= 4)
+        }
+    }
+
     @Test func aCleanupFreesTheSpaceOfEachSSTableInTurn() throws {
         try onNearlyFullDisk { test, table, _ in
             // Leaves out a sixteenth of each 256th of the ring.
