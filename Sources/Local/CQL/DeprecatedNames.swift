@@ -1,4 +1,4 @@
-// Former names of public types, kept so that existing programs compile.
+// Former names of public declarations, kept so that existing programs compile.
 
 @available(*, deprecated, renamed: "RequestLookahead")
 public typealias RequestsAhead = RequestLookahead

@@ -3,8 +3,8 @@ extension StorageError: CustomStringConvertible {
     public var description: String {
         switch self {
         case .disk(let disk): "the disk failed (\(disk))"
-        case .corrupt(let file, 0, let reason): "file \(file) is corrupt: \(reason)"
-        case .corrupt(let file, let offset, let reason): "file \(file) is corrupt at offset \(offset): \(reason)"
+        case .damaged(let file, 0, let reason): "file \(file) is corrupt: \(reason)"
+        case .damaged(let file, let offset, let reason): "file \(file) is corrupt at offset \(offset): \(reason)"
         case .outOfSpace(let path): "no space left on \(path)"
         case .logFailed(let reason): "the commit log failed: \(reason)"
         case .tooLarge(let byteCount, let limit):

@@ -6,7 +6,7 @@ public enum StorageError: Error, Sendable, Equatable {
     /// The disk failed.
     case disk(DiskError)
     /// A file is corrupt: a checksum or the structure that it covers is wrong. It is never reported as "not found".
-    case corrupt(file: String, offset: Int, reason: String)
+    case damaged(file: String, offset: Int, reason: String)
     /// The disk that contains the given path is full.
     case outOfSpace(String)
     /// The commit log no longer accepts writes.

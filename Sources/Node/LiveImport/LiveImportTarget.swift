@@ -112,7 +112,7 @@ package final class LiveImportTarget: ImportTarget {
         let truncations: TruncationTimes = services.coordination.services.truncations
         let truncationCutoff: Int64 = found?.truncationCutoff ?? 0
         if truncations.started(table) > truncationCutoff { try TableIngest.Outcome.truncated.requireLive() }
-        return WriteTicket(.import, truncation: min(truncationCutoff, truncations.newest), createdAtMicroseconds: found?.startMicroseconds)
+        return WriteTicket(.import, truncation: min(truncationCutoff, truncations.newest), madeAt: found?.startMicroseconds)
     }
 
     package func write(_ pieces: [PartitionPiece], of table: UUID) async throws {

@@ -299,7 +299,7 @@ package final class RepairReplica: Sendable {
             try await node.run(on: index) { [self] shard in
                 let table: TableStore = try RepairReplica.table(table, shard)
                 var last: LogPosition = .start
-                let createdAtMicroseconds: Int64? = shard.hintTimeForStoredRows(in: table.id)
+                let madeAt: Int64? = shard.hintTimeForStoredRows(in: table.id)
                 for mutation in mutations {
                     if let token = Token(ofMutation: mutation.span.bytes) {
                         try requireCurrent(table.id, token, from: coordinator)
@@ -312,7 +312,7 @@ package final class RepairReplica: Sendable {
                             code: RepairReplica.failureCode,
                             reason: "The table was truncated or dropped during the repair")
                     }
-                    node.forwardToPendingOwners(mutation, on: index, createdAtMicroseconds: createdAtMicroseconds)
+                    node.forwardToPendingOwners(mutation, on: index, madeAt: madeAt)
                 }
                 try await shard.waitUntilDurable(last)
             }

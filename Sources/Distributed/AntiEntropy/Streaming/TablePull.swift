@@ -90,7 +90,7 @@ struct TablePull: Sendable {
             return StreamFailure.refused(peer: peer.name, table: peer.table, reason: reason)
         case StorageError.decoding(let reason):
             return StreamFailure.corrupt(peer: peer.name, table: peer.table, reason: "\(reason)")
-        case StorageError.corrupt(_, let offset, let reason):
+        case StorageError.damaged(_, let offset, let reason):
             return StreamFailure.corrupt(peer: peer.name, table: peer.table, reason: "at byte \(offset), \(reason)")
         case StorageError.tooLarge(let byteCount, _):
             return StreamFailure.corrupt(peer: peer.name, table: peer.table, reason: "it has \(byteCount) bytes")

@@ -268,7 +268,7 @@ package final class BatchLog: Sendable {
         let admission: WriteAdmission = node.shards[0].admission
         let ticket = WriteTicket(
             .batchLog, schemaEpoch: admission.schemaEpoch,
-            truncation: truncation(before: entry.storedAtMicroseconds, of: entry.mutations), createdAtMicroseconds: entry.storedAtMicroseconds)
+            truncation: truncation(before: entry.storedAtMicroseconds, of: entry.mutations), madeAt: entry.storedAtMicroseconds)
         guard let prepared = await preparedForFeeds(replayableWrites(entry.mutations, storedAtMicroseconds: entry.storedAtMicroseconds)) else {
             return false
         }

@@ -213,8 +213,8 @@ package final class ChangeCapture: @unchecked Sendable {
         // A hint never counts toward a quorum, and rejecting it would delay the hints of other tables.
         if level == .quorum || ticket.origin == .hint { return true }
         // An abandoned decision would block its partition at LOCAL_SERIAL for as long as another datacenter is down.
-        guard level == .localQuorum, ticket.origin == .paxos, let createdAtMicroseconds = ticket.createdAtMicroseconds else { return false }
-        return createdAtMicroseconds < stamper.wall.agreed - PaxosCoordinator.commitMicroseconds
+        guard level == .localQuorum, ticket.origin == .paxos, let madeAt = ticket.madeAt else { return false }
+        return madeAt < stamper.wall.agreed - PaxosCoordinator.commitMicroseconds
     }
 
     /// False for rows that are only being copied between replicas.

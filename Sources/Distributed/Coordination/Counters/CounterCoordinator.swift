@@ -208,7 +208,7 @@ package final class CounterCoordinator: @unchecked Sendable {
         // The mutation holds the total that is read now, so it cannot be ordered after a truncation that ends later.
         let stamp: Int64? = replica.admission.truncations?.stampOfTotals(
             in: table.id, at: host.time.monotonicNanoseconds)
-        let ticket = WriteTicket(.counter, truncation: stamp, createdAtMicroseconds: replica.hintTimeForStoredRows(in: table.id))
+        let ticket = WriteTicket(.counter, truncation: stamp, madeAt: replica.hintTimeForStoredRows(in: table.id))
         do throws(StorageError) {
             var shards: CounterShards
             if let found = try readLocalShardsFromMemory(deltas, table) {

@@ -14,11 +14,11 @@ enum CutoffExemption {
     /// Returns the bytes to store for a hint received from another node.
     ///
     /// - Parameter known: the last truncation of the table that the sender had started; it omitted older hints.
-    static func stored(_ mutation: RawSpan, createdAtMicroseconds: Int64, known: Int64?, _ times: TruncationTimes?) -> [UInt8] {
+    static func stored(_ mutation: RawSpan, madeAt: Int64, known: Int64?, _ times: TruncationTimes?) -> [UInt8] {
         var writer: ByteWriter = ByteWriter(capacity: 24 + mutation.byteCount)
         // The time is read before the stamp, so that a truncation in between is not exempted.
         if let times, let known, known > 0, let table = UUID(mutation), let cutoff = times.time(of: table),
-            createdAtMicroseconds <= cutoff, known >= times.started(table)
+            madeAt <= cutoff, known >= times.started(table)
         {
             writer.writeIdentifier(marker)
             writer.write(cutoff)

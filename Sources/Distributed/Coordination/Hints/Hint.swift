@@ -38,7 +38,7 @@ package struct Hint: Hashable, Sendable {
 
     /// The ticket that the replica checks before applying the hint.
     var ticket: WriteTicket {
-        WriteTicket(.hint, schemaEpoch: sent?.schemaEpoch, truncation: sent?.truncation, createdAtMicroseconds: createdMicroseconds)
+        WriteTicket(.hint, schemaEpoch: sent?.schemaEpoch, truncation: sent?.truncation, madeAt: createdMicroseconds)
     }
 
     var hasRepairedRows: Bool { graceSeconds == Hint.repairedRows }

@@ -49,7 +49,7 @@ package struct HintTransfer: Sendable {
         if try await node.shards[0].isForFormerTable(hint) { return }
         try node.shards[0].admission.checkBeforeForwarding(hint)
         let stored: [UInt8] = CutoffExemption.stored(
-            hint.mutation.span.bytes, createdAtMicroseconds: hint.createdMicroseconds, known: hint.sent?.truncation, node.truncations)
+            hint.mutation.span.bytes, madeAt: hint.createdMicroseconds, known: hint.sent?.truncation, node.truncations)
         do throws(HintRejection) {
             try await store.appendDurably(
                 for: target, created: hint.createdMicroseconds, grace: hint.graceSeconds, mutation: stored,

@@ -18,27 +18,27 @@ final class ShardHintWriter: HintSink {
         self.missed = missed
     }
 
-    func keep(_ mutation: RawSpan, for node: NodeID, createdAtMicroseconds: Int64) {
-        keep(mutation, for: node, createdAtMicroseconds: createdAtMicroseconds, graceSeconds: .max)
+    func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64) {
+        keep(mutation, for: node, madeAt: madeAt, graceSeconds: .max)
     }
 
-    func keep(_ mutation: RawSpan, for node: NodeID, createdAtMicroseconds: Int64, graceSeconds: UInt32) {
+    func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64, graceSeconds: UInt32) {
         let grace: UInt32 = grace(of: mutation, atMost: graceSeconds)
         do throws(HintRejection) {
-            try store.append(for: node, created: createdAtMicroseconds, grace: grace, mutation: mutation, on: replica.store.loop.index)
+            try store.append(for: node, created: madeAt, grace: grace, mutation: mutation, on: replica.store.loop.index)
         } catch {
             // The store counts rejected hints. The replica needs a repair of this range.
             missed?.note(mutation)
         }
     }
 
-    func forward(_ mutation: RawSpan, to node: NodeID, createdAtMicroseconds: Int64, graceSeconds: UInt32, sent: WriteTicket?) {
+    func forward(_ mutation: RawSpan, to node: NodeID, madeAt: Int64, graceSeconds: UInt32, sent: WriteTicket?) {
         let stored: [UInt8] = CutoffExemption.stored(
-            mutation, createdAtMicroseconds: createdAtMicroseconds, known: sent?.truncation, replica.admission.truncations)
+            mutation, madeAt: madeAt, known: sent?.truncation, replica.admission.truncations)
         store.forwardedCount.add(1, ordering: .relaxed)
         do throws(HintRejection) {
             try store.append(
-                for: node, created: createdAtMicroseconds, grace: grace(of: mutation, atMost: graceSeconds),
+                for: node, created: madeAt, grace: grace(of: mutation, atMost: graceSeconds),
                 mutation: stored.span.bytes, on: replica.store.loop.index, isInherited: true)
         } catch {
             switch error {
@@ -49,7 +49,7 @@ final class ShardHintWriter: HintSink {
     }
 
     func keepDurably(
-        _ mutation: RawSpan, for node: NodeID, createdAtMicroseconds: Int64, _ stored: @escaping @Sendable () -> Void
+        _ mutation: RawSpan, for node: NodeID, madeAt: Int64, _ stored: @escaping @Sendable () -> Void
     ) {
         let bytes = [UInt8](copying: mutation)
         let grace: UInt32 = grace(of: mutation)
@@ -59,7 +59,7 @@ final class ShardHintWriter: HintSink {
         replica.host.background.run("durable hint", on: loop) {
             do throws(HintRejection) {
                 try await store.appendDurably(
-                    for: node, created: createdAtMicroseconds, grace: grace, mutation: bytes, on: loop.index)
+                    for: node, created: madeAt, grace: grace, mutation: bytes, on: loop.index)
                 stored()
             } catch {
                 // The write then times out.
@@ -68,7 +68,7 @@ final class ShardHintWriter: HintSink {
         }
     }
 
-    func noteLocalMiss(_ mutation: RawSpan) { missed?.note(mutation) }
+    func missedHere(_ mutation: RawSpan) { missed?.note(mutation) }
 
     private func grace(of mutation: RawSpan, atMost seconds: UInt32) -> UInt32 {
         seconds == Hint.repairedRows ? seconds : min(seconds, grace(of: mutation))

@@ -18,7 +18,7 @@ extension IndexResponse {
             case .tooMany, .notReady:
                 self = response
                 return
-            case .rowKeys(let found, let isComplete, let responseHorizon):
+            case .places(let found, let isComplete, let responseHorizon):
                 rowKeys.formUnion(found)
                 (areAllComplete, horizon) = (areAllComplete && isComplete, min(horizon, responseHorizon))
             case .ranked(let found): ranked = (ranked ?? []) + found
@@ -29,6 +29,6 @@ extension IndexResponse {
             .sorted { ByteOrder.precedes($0.bytes, $1.bytes) }
         self =
             statistics.map(IndexResponse.statistics) ?? ranked.map(IndexResponse.ranked)
-            ?? .rowKeys(ordered.map(\.rowKey), isComplete: areAllComplete, horizon: horizon)
+            ?? .places(ordered.map(\.rowKey), isComplete: areAllComplete, horizon: horizon)
     }
 }

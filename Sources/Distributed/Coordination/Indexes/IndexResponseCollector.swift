@@ -104,7 +104,7 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
         var horizon: Float = .infinity
         if case .ranked? = responses.first { return IndexResponse(joining: responses) }
         for response in responses {
-            guard case .rowKeys(let rowKeys, let isComplete, let responseHorizon) = response else { return .tooMany }
+            guard case .places(let rowKeys, let isComplete, let responseHorizon) = response else { return .tooMany }
             found += rowKeys.map { ($0.bytes, $0) }
             areAllComplete = areAllComplete && isComplete
             horizon = min(horizon, responseHorizon)
@@ -119,6 +119,6 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
             if let end, ByteOrder.precedes(end, bytes) { break }
             rowKeys.append(rowKey)
         }
-        return .rowKeys(rowKeys, isComplete: isInOrder ? end == nil : areAllComplete, horizon: horizon)
+        return .places(rowKeys, isComplete: isInOrder ? end == nil : areAllComplete, horizon: horizon)
     }
 }

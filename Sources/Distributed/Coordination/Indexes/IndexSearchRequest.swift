@@ -22,7 +22,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
     package func write(to writer: inout ByteWriter) {
         writer.writeIdentifier(table)
         writer.write(command.index)
-        writer.write(UInt32(clamping: command.rowKeyLimit))
+        writer.write(UInt32(clamping: command.placeLimit))
         writer.write(UInt32(clamping: command.entryLimit))
         var flags: UInt8 = command.after == nil ? 0 : 2
         if case .one = command.partitions { flags |= 1 }
@@ -41,7 +41,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         var reader = ByteReader(bytes)
         self.table = try reader.readIdentifier()
         let index = try reader.readUInt64()
-        let rowKeyLimit = Int(try reader.readUInt32())
+        let placeLimit = Int(try reader.readUInt32())
         let entryLimit = Int(try reader.readUInt32())
         let flags = try reader.readUInt8()
         guard flags & ~15 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a search") }
@@ -57,7 +57,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         let text: TextSearch? = flags & 8 == 0 ? nil : try IndexSearchRequest.readText(&reader)
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after a search") }
         self.command = IndexCommand(
-            index: index, terms: terms, partitions: partitions, after: after, rowKeyLimit: rowKeyLimit,
+            index: index, terms: terms, partitions: partitions, after: after, placeLimit: placeLimit,
             entryLimit: entryLimit)
         self.command.nearestTo = vector
         self.command.text = text
@@ -100,7 +100,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
     static func write(_ response: IndexResponse, to writer: inout ByteWriter) {
         if case .ranked(let rowKeys) = response { return write(ranked: rowKeys, to: &writer) }
         if case .statistics(let statistics) = response { return write(statistics, to: &writer) }
-        guard case .rowKeys(let rowKeys, let isComplete, let horizon) = response else {
+        guard case .places(let rowKeys, let isComplete, let horizon) = response else {
             writer.write(UInt8(0))
             if response == .notReady { writer.write(UInt8(1)) }
             return
@@ -125,6 +125,6 @@ package struct IndexSearchRequest: Sendable, Hashable {
         }
         let horizon: Float = reader.isAtEnd ? .infinity : Float(bitPattern: try reader.readUInt32())
         guard !horizon.isNaN else { throw .invalid(offset: reader.offset, what: "a horizon that is not a number") }
-        return .rowKeys(rowKeys, isComplete: kind == 2, horizon: horizon)
+        return .places(rowKeys, isComplete: kind == 2, horizon: horizon)
     }
 }

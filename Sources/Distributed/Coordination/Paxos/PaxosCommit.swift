@@ -134,11 +134,11 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
     private func hint(_ node: NodeID, _ bytes: [UInt8]) {
         // A participant that a transaction only reads has no rows to deliver.
         if bytes.isEmpty { return }
-        guard node != local else { return hints.noteLocalMiss(bytes.span.bytes) }
-        let createdAtMicroseconds: Int64 = message.decision.origin.microseconds
+        guard node != local else { return hints.missedHere(bytes.span.bytes) }
+        let madeAt: Int64 = message.decision.origin.microseconds
         if let trace, let messages { trace.add("Writing hint for \(messages.traceText(of: node))") }
-        guard level == .any else { return hints.keep(bytes.span.bytes, for: node, createdAtMicroseconds: createdAtMicroseconds) }
-        hints.keepDurably(bytes.span.bytes, for: node, createdAtMicroseconds: createdAtMicroseconds) { [self] in settle(quorum.hintStored()) }
+        guard level == .any else { return hints.keep(bytes.span.bytes, for: node, madeAt: madeAt) }
+        hints.keepDurably(bytes.span.bytes, for: node, madeAt: madeAt) { [self] in settle(quorum.hintStored()) }
     }
 
     private func settle(_ change: WriteQuorum.Outcome) {

@@ -4,7 +4,7 @@ package import Primitives
 ///
 /// An unfinished value is proposed again with a higher ballot but the same bytes, so that applying it is idempotent.
 /// `origin` identifies the value. `ancestors` lists the values decided before it, which lets a proposer determine the
-/// outcome of a proposal whose outcome it missed.
+/// outcome of a proposal whose responses it missed.
 package struct PaxosProposal: Hashable, Sendable {
     package var ballot: Ballot
     /// The ballot with which the value was proposed first.

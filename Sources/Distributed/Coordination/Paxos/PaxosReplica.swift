@@ -227,7 +227,7 @@ package final class PaxosReplica: @unchecked Sendable {
         -> Bool
     {
         var ticket: WriteTicket = ticket
-        ticket.createdAtMicroseconds = decision.origin.microseconds
+        ticket.madeAt = decision.origin.microseconds
         do throws(ReplicaError) {
             _ = try await shard.applyWhenAdmitted(decision.mutation, to: target, ticket)
             return true
@@ -247,20 +247,20 @@ package final class PaxosReplica: @unchecked Sendable {
     {
         // The other participants may have applied their parts.
         if decision.transaction != nil, !isCatchUp { return false }
-        let createdAtMicroseconds: Int64 = decision.origin.microseconds
+        let madeAt: Int64 = decision.origin.microseconds
         let margin: Int64 = isAcceptor ? PaxosReplica.requestMicroseconds : PaxosReplica.catchUpMicroseconds
-        let age: Int64 = shard.trustedMicroseconds &- createdAtMicroseconds
+        let age: Int64 = shard.trustedMicroseconds &- madeAt
         // The commit of a value that was proposed only once, or just now, is a new write.
         guard isCatchUp || decision.ballot != decision.origin,
             age > PaxosCoordinator.commitMicroseconds,
-            shard.admission.mayHavePurged(target, since: createdAtMicroseconds),
+            shard.admission.mayHavePurged(target, since: madeAt),
             let token = Token(ofMutation: decision.mutation.span.bytes)
         else { return false }
         // The catch-up's coordinator has not copied the rows; release 1.5 coordinators never do.
         if isCatchUp { return age > margin }
         // A value that is being finished: no promiser has applied it. If another replica has, a repair has spread its rows.
         let watermark: Int64 = shard.repairWatermark(target.id, token)
-        guard createdAtMicroseconds / 1_000_000 < watermark, watermark <= shard.trustedSeconds else { return false }
+        guard madeAt / 1_000_000 < watermark, watermark <= shard.trustedSeconds else { return false }
         guard age > margin else { throw .storage(.overloaded) }
         return true
     }
@@ -328,13 +328,13 @@ package final class PaxosReplica: @unchecked Sendable {
             stored.withholdsIntent = decision.transaction != nil
             return stored
         }
-        let createdAtMicroseconds: Int64 = decision.origin.microseconds
+        let madeAt: Int64 = decision.origin.microseconds
         // A truncation reaches the nodes at different times, and may have removed the rows on the other one.
         let truncatedAt: Int64 = shard.admission.truncations?.started(table) ?? 0
         var ticket: WriteTicket = WriteTicket(.paxos)
         ticket.isReapplied = true
-        guard !shard.admission.mayHavePurged(target, since: createdAtMicroseconds),
-            createdAtMicroseconds > truncatedAt &+ WriteAdmission.truncationMicroseconds,
+        guard !shard.admission.mayHavePurged(target, since: madeAt),
+            madeAt > truncatedAt &+ WriteAdmission.truncationMicroseconds,
             try await applyRows(of: decision, to: target, ticket)
         else { return stored }
         _ = try await write(stored.state, over: stored, table, key, renewsReceipt: true)

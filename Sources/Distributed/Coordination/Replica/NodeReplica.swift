@@ -89,8 +89,8 @@ package final class NodeReplica: Sendable {
     }
 
     /// Forwards rows that a repair applied here to the partition's pending owners. On the shard's loop.
-    package func forwardToPendingOwners(_ mutation: [UInt8], on shard: Int, createdAtMicroseconds: Int64? = nil) {
-        if !handover.isEmpty { handover[shard].forwardToPendingOwners(mutation, createdAtMicroseconds: createdAtMicroseconds) }
+    package func forwardToPendingOwners(_ mutation: [UInt8], on shard: Int, madeAt: Int64? = nil) {
+        if !handover.isEmpty { handover[shard].forwardToPendingOwners(mutation, madeAt: madeAt) }
     }
 
     /// Searches an index on all relevant shards.
@@ -107,15 +107,15 @@ package final class NodeReplica: Sendable {
                     return try await replica.store.table(id)?.searchIndex(shardCommand) ?? .tooMany
                 } catch { throw ReplicaError.storage(error) }
             }
-            guard case .rowKeys(let rowKeys, let isComplete, _) = response else { return response }
+            guard case .places(let rowKeys, let isComplete, _) = response else { return response }
             found += rowKeys
-            guard isComplete else { return .rowKeys(found, isComplete: false) }
-            command.rowKeyLimit -= rowKeys.count
-            if command.rowKeyLimit <= 0, shard < command.partitions.shards(slices).upperBound {
-                return .rowKeys(found, isComplete: false)
+            guard isComplete else { return .places(found, isComplete: false) }
+            command.placeLimit -= rowKeys.count
+            if command.placeLimit <= 0, shard < command.partitions.shards(slices).upperBound {
+                return .places(found, isComplete: false)
             }
         }
-        return .rowKeys(found, isComplete: true)
+        return .places(found, isComplete: true)
     }
 
     /// Searches all shards concurrently, for queries whose best matches may be on any shard.
@@ -133,7 +133,7 @@ package final class NodeReplica: Sendable {
         for work in tasks { responses.append(try await work.value()) }
         let response: IndexResponse = IndexResponse(joining: responses)
         guard case .ranked(let rowKeys) = response else { return response }
-        return .ranked(RankedRowKey.best(rowKeys, limit: command.rowKeyLimit))
+        return .ranked(RankedRowKey.best(rowKeys, limit: command.placeLimit))
     }
 
     /// Reads a page from all relevant shards.

@@ -83,7 +83,7 @@ final class WriteAdmission {
         if epoch == schemaEpoch { return }
         let definition: TableDefinition = table.definition
         // A stored mutation has already been acknowledged or has timed out, so its other columns must still be applied.
-        guard ticket.createdAtMicroseconds == nil, !definition.droppedColumns.isEmpty else { return }
+        guard ticket.madeAt == nil, !definition.droppedColumns.isEmpty else { return }
         var columns: Set<UInt16> = Set((definition.statics + definition.regulars).map(\.id))
         columns.insert(HiddenColumn.writtenValues)
         let isCurrent: Bool
@@ -153,13 +153,13 @@ final class WriteAdmission {
     /// Checks a mutation that was stored for a while.
     @inline(never)
     private func checkAge(_ table: TableStore, _ ticket: WriteTicket) throws(ReplicaError) {
-        guard let createdAtMicroseconds = ticket.createdAtMicroseconds else { return }
+        guard let madeAt = ticket.madeAt else { return }
         if ticket.origin == .paxos {
-            if let cutoff = truncations?.paxosCutoff(of: table.definition), createdAtMicroseconds <= cutoff { throw .obsolete }
+            if let cutoff = truncations?.paxosCutoff(of: table.definition), madeAt <= cutoff { throw .obsolete }
             if isPaxosValueOvertaken(ticket.truncation, in: table) { throw .obsolete }
             return
         }
-        guard createdAtMicroseconds >= graceStart(of: table) else { throw .obsolete }
+        guard madeAt >= graceStart(of: table) else { throw .obsolete }
         #if PLANTS
         if InjectedBug.isEnabled(.hintOutlivesTruncation) { return }
         #endif
@@ -167,7 +167,7 @@ final class WriteAdmission {
         guard let truncations, case let stamp = truncations.started(table.id), stamp > ticket.truncation ?? 0 else {
             return
         }
-        guard createdAtMicroseconds > stamp else { throw .obsolete }
+        guard madeAt > stamp else { throw .obsolete }
         // The sender's clock may be ahead. Give it time to do its part of the truncation, after which it filters its
         // own hints.
         if ticket.truncation != nil, let began = truncations.time(of: table.id),

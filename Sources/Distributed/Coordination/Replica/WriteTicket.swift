@@ -33,7 +33,7 @@ public struct WriteTicket: Hashable, Sendable {
     /// created.
     public var truncation: Int64?
     /// The creation time of a mutation that was stored before delivery, in microseconds since 1970.
-    public var createdAtMicroseconds: Int64?
+    public var madeAt: Int64?
     /// Whether the coordinator assumed that this node is the only replica, so that no other node gets the mutation.
     public var isSoleReplica = false
     /// Whether the mutation reapplies an earlier write. Change feeds must not record it.
@@ -47,13 +47,13 @@ public struct WriteTicket: Hashable, Sendable {
     @inlinable
     public init(
         _ origin: WriteOrigin, schemaEpoch: UInt64? = nil, placementEpoch: UInt64? = nil, truncation: Int64? = nil,
-        createdAtMicroseconds: Int64? = nil
+        madeAt: Int64? = nil
     ) {
         self.origin = origin
         self.schemaEpoch = schemaEpoch
         self.placementEpoch = placementEpoch
         self.truncation = truncation
-        self.createdAtMicroseconds = createdAtMicroseconds
+        self.madeAt = madeAt
     }
 
     /// Hot: once per mutation that is sent.

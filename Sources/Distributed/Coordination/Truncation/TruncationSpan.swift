@@ -93,14 +93,14 @@ extension NodeReplica {
         }
         let index: Int = slices.shard(of: token)
         return try await run(on: index) { [self] shard in
-            let createdAtMicroseconds: Int64? = shard.hintTimeForStoredRows(in: table)
+            let madeAt: Int64? = shard.hintTimeForStoredRows(in: table)
             do throws(ReplicaError) {
                 try await shard.apply(bytes, WriteTicket(.readRepair, truncation: span.oldest), trace)
             } catch {
                 guard case .truncated = error else { throw error }
                 return false
             }
-            forwardToPendingOwners(bytes, on: index, createdAtMicroseconds: createdAtMicroseconds)
+            forwardToPendingOwners(bytes, on: index, madeAt: madeAt)
             return true
         }
     }

@@ -32,7 +32,7 @@ package final class HandoverWrites: @unchecked Sendable {
         guard let set = replicas(of: hint.mutation), set.position(of: view.local) == nil else { return true }
         for node in set.natural {
             hints.forward(
-                hint.mutation.span.bytes, to: node, createdAtMicroseconds: hint.createdMicroseconds, graceSeconds: hint.graceSeconds,
+                hint.mutation.span.bytes, to: node, madeAt: hint.createdMicroseconds, graceSeconds: hint.graceSeconds,
                 sent: hint.sent)
         }
         return false
@@ -43,16 +43,16 @@ package final class HandoverWrites: @unchecked Sendable {
     func forwardToPendingOwners(_ hint: Hint) {
         for node in gainers(of: hint.mutation) {
             hints.forward(
-                hint.mutation.span.bytes, to: node, createdAtMicroseconds: hint.createdMicroseconds, graceSeconds: hint.graceSeconds,
+                hint.mutation.span.bytes, to: node, madeAt: hint.createdMicroseconds, graceSeconds: hint.graceSeconds,
                 sent: hint.sent)
         }
     }
 
     /// Forwards repaired rows, as hints, to the nodes that are gaining their partition.
-    func forwardToPendingOwners(_ mutation: [UInt8], createdAtMicroseconds: Int64? = nil) {
+    func forwardToPendingOwners(_ mutation: [UInt8], madeAt: Int64? = nil) {
         for node in gainers(of: mutation) {
             hints.keep(
-                mutation.span.bytes, for: node, createdAtMicroseconds: createdAtMicroseconds ?? view.clock.date, graceSeconds: Hint.repairedRows)
+                mutation.span.bytes, for: node, madeAt: madeAt ?? view.clock.date, graceSeconds: Hint.repairedRows)
         }
     }
 

@@ -8,29 +8,29 @@ public import Storage
 public protocol HintSink: AnyObject {
     /// Stores a hint for a node. Never waits; the sink counts the hints that it cannot store.
     ///
-    /// - Parameter createdAtMicroseconds: when the write started, in microseconds of this node's clock. It keeps the hint from undoing
+    /// - Parameter madeAt: when the write started, in microseconds of this node's clock. It keeps the hint from undoing
     ///   a later truncation.
-    func keep(_ mutation: RawSpan, for node: NodeID, createdAtMicroseconds: Int64)
+    func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64)
     /// Like `keep`, but calls `stored` on the loop once the hint is as durable as an acknowledged write.
     func keepDurably(
-        _ mutation: RawSpan, for node: NodeID, createdAtMicroseconds: Int64, _ stored: @escaping @Sendable () -> Void)
+        _ mutation: RawSpan, for node: NodeID, madeAt: Int64, _ stored: @escaping @Sendable () -> Void)
     /// Records that this node, as a replica, failed to apply a mutation. It must get the data from its peers.
-    func noteLocalMiss(_ mutation: RawSpan)
+    func missedHere(_ mutation: RawSpan)
     /// Like `keep`, for a hint received from another node, whose sender must be notified of a failure.
-    func forward(_ mutation: RawSpan, to node: NodeID, createdAtMicroseconds: Int64, graceSeconds: UInt32, sent: WriteTicket?)
+    func forward(_ mutation: RawSpan, to node: NodeID, madeAt: Int64, graceSeconds: UInt32, sent: WriteTicket?)
     /// Like `keep`, for a hint that must expire before its table's grace period.
-    func keep(_ mutation: RawSpan, for node: NodeID, createdAtMicroseconds: Int64, graceSeconds: UInt32)
+    func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64, graceSeconds: UInt32)
 }
 
 extension HintSink {
     /// By default, stores an ordinary hint.
-    public func keep(_ mutation: RawSpan, for node: NodeID, createdAtMicroseconds: Int64, graceSeconds: UInt32) {
-        keep(mutation, for: node, createdAtMicroseconds: createdAtMicroseconds)
+    public func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64, graceSeconds: UInt32) {
+        keep(mutation, for: node, madeAt: madeAt)
     }
 
     /// By default, stores an ordinary hint.
-    public func forward(_ mutation: RawSpan, to node: NodeID, createdAtMicroseconds: Int64, graceSeconds: UInt32, sent: WriteTicket?) {
-        keep(mutation, for: node, createdAtMicroseconds: createdAtMicroseconds)
+    public func forward(_ mutation: RawSpan, to node: NodeID, madeAt: Int64, graceSeconds: UInt32, sent: WriteTicket?) {
+        keep(mutation, for: node, madeAt: madeAt)
     }
 }
 
@@ -201,7 +201,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         operation.ticket = WriteTicket(
             ticket.origin, schemaEpoch: ticket.schemaEpoch ?? replica.admission.schemaEpoch,
             placementEpoch: plan.placement == 0 ? nil : plan.placement,
-            truncation: ticket.truncation ?? replica.admission.newestTruncation, createdAtMicroseconds: ticket.createdAtMicroseconds)
+            truncation: ticket.truncation ?? replica.admission.newestTruncation, madeAt: ticket.madeAt)
         observer.holds(byteCount: mutation.byteCount)
         return operation
     }
@@ -376,7 +376,7 @@ public final class WriteCoordinator: @unchecked Sendable {
 
     func hint(_ node: NodeID, _ operation: WriteOperation) {
         guard node != view.local else {
-            return operation.mutation.withUnsafeBytes { hints.noteLocalMiss(unsafe RawSpan(_unsafeBytes: $0)) }
+            return operation.mutation.withUnsafeBytes { hints.missedHere(unsafe RawSpan(_unsafeBytes: $0)) }
         }
         if let change = operation.change, operation.level != .any { return change.missingReplicas.append(node) }
         operation.trace?.add("Writing hint for \(view.messages.traceText(of: node))")
@@ -384,20 +384,20 @@ public final class WriteCoordinator: @unchecked Sendable {
         if InjectedBug.isEnabled(.forgetHint) { return }
         #endif
         let age: UInt64 = (replica.host.time.monotonicNanoseconds &- operation.startNanoseconds) / 1_000
-        let createdAtMicroseconds: Int64 = operation.ticket.createdAtMicroseconds ?? view.clock.date &- Int64(clamping: age)
+        let madeAt: Int64 = operation.ticket.madeAt ?? view.clock.date &- Int64(clamping: age)
         if operation.ticket.origin == .import {
-            return hintTombstones(of: operation.mutation.array(), for: node, createdAtMicroseconds: createdAtMicroseconds)
+            return hintTombstones(of: operation.mutation.array(), for: node, madeAt: madeAt)
         }
         guard operation.level == .any else {
             operation.mutation.withUnsafeBytes {
-                hints.keep(unsafe RawSpan(_unsafeBytes: $0), for: node, createdAtMicroseconds: createdAtMicroseconds)
+                hints.keep(unsafe RawSpan(_unsafeBytes: $0), for: node, madeAt: madeAt)
             }
             return
         }
         let generation: UInt64 = operation.generation
         let box = OperationBox(operation)
         operation.mutation.withUnsafeBytes { bytes in
-            hints.keepDurably(unsafe RawSpan(_unsafeBytes: bytes), for: node, createdAtMicroseconds: createdAtMicroseconds) {
+            hints.keepDurably(unsafe RawSpan(_unsafeBytes: bytes), for: node, madeAt: madeAt) {
                 guard box.operation.generation == generation else { return }
                 box.operation.hintIsStored()
             }
@@ -406,11 +406,11 @@ public final class WriteCoordinator: @unchecked Sendable {
 
     /// Hints only the tombstones of an import, and leaves its rows to repair. The rows are older than their hint would
     /// be, so the hint could outlive the tombstones that shadow them.
-    private func hintTombstones(of mutation: [UInt8], for node: NodeID, createdAtMicroseconds: Int64) {
+    private func hintTombstones(of mutation: [UInt8], for node: NodeID, madeAt: Int64) {
         replica.missed?.note(mutation.span.bytes)
         // No replica accepts a mutation that cannot be decoded.
         guard let deletions = (try? DecisionOutline(mutation))?.deletions else { return }
-        hints.keep(deletions.span.bytes, for: node, createdAtMicroseconds: createdAtMicroseconds)
+        hints.keep(deletions.span.bytes, for: node, madeAt: madeAt)
     }
 
     // MARK: Operation pool

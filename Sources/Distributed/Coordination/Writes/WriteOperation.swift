@@ -118,7 +118,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
             _ = truncations.hasMissed(stamp, of: table, at: coordinator.replica.host.time.monotonicNanoseconds)
             return coordinator.adopt(stamp, of: table, in: truncations, for: self, position)
         }
-        guard observer != nil, ticket.createdAtMicroseconds == nil else { return recordFailure(position, node, .timedOut) }
+        guard observer != nil, ticket.madeAt == nil else { return recordFailure(position, node, .timedOut) }
         sendAgain(after: stamp, position, node)
     }
 

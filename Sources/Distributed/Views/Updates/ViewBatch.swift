@@ -21,7 +21,7 @@ struct ViewBatch: Equatable, Sendable {
         writer.write(baseToken.value)
         writer.write(ticket.schemaEpoch ?? 0)
         writer.write(ticket.truncation ?? 0)
-        writer.write(ticket.createdAtMicroseconds ?? 0)
+        writer.write(ticket.madeAt ?? 0)
         for mutation in mutations {
             writer.writeLength(mutation.count)
             writer.write(mutation)
@@ -37,7 +37,7 @@ extension ViewBatch {
         baseToken = Token(try reader.readInt64())
         ticket = WriteTicket(
             .client, schemaEpoch: try reader.readUInt64(), truncation: try reader.readInt64(),
-            createdAtMicroseconds: try reader.readInt64())
+            madeAt: try reader.readInt64())
         while !reader.isAtEnd { mutations.append(try reader.readArray(try reader.readLength())) }
     }
 }

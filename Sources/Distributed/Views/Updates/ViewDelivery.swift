@@ -103,13 +103,13 @@ final class ViewDelivery: @unchecked Sendable {
 
     /// Removes the mutations that could undo a truncation, or a deletion whose tombstone has been purged.
     private func withoutObsolete(_ batch: ViewBatch) -> ViewBatch {
-        let (node, createdAtMicroseconds): (NodeCoordination, Int64) = (sender.node, batch.ticket.createdAtMicroseconds ?? .min)
+        let (node, madeAt): (NodeCoordination, Int64) = (sender.node, batch.ticket.madeAt ?? .min)
         var rest: ViewBatch = batch
         rest.mutations.removeAll { mutation in
             guard let id = UUID(mutation.span.bytes), let view = node.tables.find(id) else { return true }
             let graceStart: Int64 = GracePeriod(seconds: Int64(view.graceSeconds), floorMicroseconds: view.graceFloor)
                 .flooredStart(atMicroseconds: replica.trustedMicroseconds, ignoringFutureFloor: false)
-            return createdAtMicroseconds <= max(graceStart, node.services.truncations.time(of: batch.base) ?? .min)
+            return madeAt <= max(graceStart, node.services.truncations.time(of: batch.base) ?? .min)
         }
         return rest
     }

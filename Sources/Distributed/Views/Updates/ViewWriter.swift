@@ -81,7 +81,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
     func ticket(for base: UUID) -> WriteTicket {
         WriteTicket(
             .client, schemaEpoch: schemaEpoch, truncation: delivery.sender.node.services.truncations.newest,
-            createdAtMicroseconds: replica.hintTimeForStoredRows(in: base))
+            madeAt: replica.hintTimeForStoredRows(in: base))
     }
 
     func apply(_ mutation: [UInt8], to table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError)

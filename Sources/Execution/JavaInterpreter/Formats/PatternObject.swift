@@ -35,6 +35,7 @@ final class PatternObject: JavaObject {
         var result: SearchPattern.Result = pattern.search(
             subject, from: start, isWhole: isWhole, stepLimit: stepLimit, byteLimit: limits.byteCount)
         if result.isOutOfMemory {
+            // The first attempt is not charged, so that the step count does not depend on PCRE2's memory use.
             result = PatternObject.largeSearch.withLock { _ in
                 pattern.search(subject, from: start, isWhole: isWhole, stepLimit: stepLimit, byteLimit: byteLimit)
             }

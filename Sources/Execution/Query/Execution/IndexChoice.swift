@@ -14,10 +14,10 @@ struct IndexChoice {
     var matchesNothing: Bool { clauses?.contains(where: \.isEmpty) ?? terms.isEmpty }
 
     func command(
-        _ partitions: PartitionRange, after: IndexedRowKey? = nil, rowKeyLimit: Int, entryLimit: Int = 200_000
+        _ partitions: PartitionRange, after: IndexedRowKey? = nil, placeLimit: Int, entryLimit: Int = 200_000
     ) -> IndexCommand {
         var command: IndexCommand = IndexCommand(
-            index: use.index.target.id, terms: terms, partitions: partitions, after: after, rowKeyLimit: rowKeyLimit,
+            index: use.index.target.id, terms: terms, partitions: partitions, after: after, placeLimit: placeLimit,
             entryLimit: entryLimit)
         command.text = clauses.map { TextSearch(.matches, clauses: $0) }
         return command
@@ -61,10 +61,10 @@ extension ShardReader {
         else { return choices }
         for position in choices.indices.prefix(ShardReader.countedConditionLimit) {
             var search: IndexCommand = choices[position].command(
-                partitions, rowKeyLimit: ShardReader.countLimit, entryLimit: ShardReader.countLimit)
+                partitions, placeLimit: ShardReader.countLimit, entryLimit: ShardReader.countLimit)
             search.deadlineNanoseconds = host.time.monotonicNanoseconds &+ ShardReader.countTimeoutNanoseconds
             // Only an estimate: if the local data is corrupt, other replicas can still answer.
-            if case .rowKeys(let rowKeys, isComplete: true, _)? = try? await table.searchIndex(search) {
+            if case .places(let rowKeys, isComplete: true, _)? = try? await table.searchIndex(search) {
                 choices[position].rowCount = rowKeys.count
             }
         }

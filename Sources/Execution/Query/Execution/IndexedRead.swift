@@ -71,7 +71,7 @@ final class IndexedRead: @unchecked Sendable {
     private func readConcurrently(_ parts: ArraySlice<PlacedRead>) async throws -> Bool {
         let limit: Int = matchLimit(read.run.rowCountToFetch / parts.count)
         let searches: [LoopWork<IndexResponse, any Error>] = parts.map { part in
-            let search: IndexCommand = choice.command(part.command.partitions, rowKeyLimit: limit)
+            let search: IndexCommand = choice.command(part.command.partitions, placeLimit: limit)
             return LoopWork("search an index", on: reader.loop, of: reader.host) { [self] in
                 try await searchIndex(search, in: part)
             }
@@ -80,7 +80,7 @@ final class IndexedRead: @unchecked Sendable {
         for (part, search) in zip(parts, searches) {
             var failure: (any Error)?
             do {
-                if case .rowKeys(let rowKeys, true, _) = try await search.value() {
+                if case .places(let rowKeys, true, _) = try await search.value() {
                     context.trace?.add("The index matched \(rowKeys.count) rows")
                     rowReads += part.command.rows(at: rowKeys, namesPartitions: namesPartitions)
                     continue
@@ -139,7 +139,7 @@ final class IndexedRead: @unchecked Sendable {
         var after: IndexedRowKey? = lastMatch
         while true {
             let limit: Int = matchLimit(read.run.rowCountToFetch)
-            let search: IndexCommand = choice.command(command.partitions, after: after ?? start, rowKeyLimit: limit)
+            let search: IndexCommand = choice.command(command.partitions, after: after ?? start, placeLimit: limit)
             let response: IndexResponse
             do {
                 response = try await searchIndex(search, in: part)
@@ -147,7 +147,7 @@ final class IndexedRead: @unchecked Sendable {
                 if let part, !part.separate.isEmpty { return try await readMatches(part.separate, after: after) }
                 return try await scan(command, after: after)
             }
-            guard case .rowKeys(let rowKeys, let isComplete, _) = response else {
+            guard case .places(let rowKeys, let isComplete, _) = response else {
                 context.trace?.add("The index matched too many rows: scanning the table")
                 return try await scan(command, after: after)
             }

@@ -75,10 +75,10 @@ final class VectorSearchRead: @unchecked Sendable {
             var horizon: Float = .infinity
             for command in scanCommands {
                 var indexCommand: IndexCommand = IndexCommand(
-                    index: target.id, terms: [], partitions: command.partitions, rowKeyLimit: count)
+                    index: target.id, terms: [], partitions: command.partitions, placeLimit: count)
                 indexCommand.nearestTo = vector
                 for response in try await search.responses(to: indexCommand, command) {
-                    guard case .rowKeys(let rowKeys, let isExhaustive, let responseHorizon) = response else { return false }
+                    guard case .places(let rowKeys, let isExhaustive, let responseHorizon) = response else { return false }
                     isComplete = isComplete && isExhaustive
                     horizon = min(horizon, responseHorizon)
                     let new: [IndexedRowKey] = rowKeys.filter { seen.insert($0).inserted }

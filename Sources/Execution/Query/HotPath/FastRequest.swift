@@ -42,9 +42,9 @@ public enum FastOutcome {
     /// The request waits for replicas, or for the data read to become durable. The observer is or has been notified.
     case pending
     /// Another shard owns the partition.
-    case otherShard(Int)
+    case elsewhere(Int)
     /// The store is applying backpressure, so the write must wait. Nothing was done.
-    case backpressured
+    case noRoom
     /// The request needs the general path. Nothing was done.
     case notFast
 }

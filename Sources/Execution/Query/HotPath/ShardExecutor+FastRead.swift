@@ -23,7 +23,7 @@ extension ShardExecutor {
         guard try buffers.encodeKeys(of: statement) else { return .notFast }
         let token = buffers.token
         let shard: Int = slices.shard(of: token)
-        if shard != index { return .otherShard(shard) }
+        if shard != index { return .elsewhere(shard) }
         let plan: ReplicaPlan = statement.ring.plan(of: token)
         guard plan.canReadLocally(at: level) else { return try readWithPeers(statement, request, plan, token, observer) }
         let result: SingleRowResult = try readRow(statement, token)

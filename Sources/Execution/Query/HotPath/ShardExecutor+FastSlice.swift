@@ -38,7 +38,7 @@ extension ShardExecutor {
         let plan: ReplicaPlan = statement.ring.plan(of: token)
         let isLocalRead: Bool = plan.canReadLocally(at: level)
         guard isLocalRead || plan.canCompareLocally(at: level) || plan.isFetched(at: level) else { return .notFast }
-        if slices.shard(of: token) != index { return .otherShard(slices.shard(of: token)) }
+        if slices.shard(of: token) != index { return .elsewhere(slices.shard(of: token)) }
         guard statement.pages.isWorthTrying() else { return .notFast }
         turnStepCount &+= 16
         guard let slice = slice(of: read, statement.table), let limit = limit(of: read) else { return .notFast }

@@ -24,7 +24,7 @@ extension ShardExecutor {
         guard try buffers.encodeKeys(of: statement) else { return .notFast }
         let token = buffers.token
         let shard: Int = slices.shard(of: token)
-        if shard != index { return .otherShard(shard) }
+        if shard != index { return .elsewhere(shard) }
         if statement.store.writeStages.contains(.feed), isTruncating(statement) { return .notFast }
         let plan: ReplicaPlan = statement.ring.plan(of: token)
         guard let times = try times(statement, token, request.parameters.timestamp),
@@ -43,7 +43,7 @@ extension ShardExecutor {
             }
             return .written(position)
         } catch {
-            if case .storage(.overloaded) = error { return .backpressured }
+            if case .storage(.overloaded) = error { return .noRoom }
             throw coordination.view.rejectionError(error, statement.table, .simple, level)
         }
     }

@@ -31,12 +31,12 @@ struct CandidateSearch: @unchecked Sendable {
             remaining = remaining.dropFirst(nextParts.count)
             let searches: [LoopWork<IndexResponse, any Error>] = nextParts.map { (part: Part) in
                 let search: IndexCommand = choice.command(
-                    part.command.partitions, rowKeyLimit: CandidateSearch.exactSearchRowLimit,
+                    part.command.partitions, placeLimit: CandidateSearch.exactSearchRowLimit,
                     entryLimit: 4 * CandidateSearch.exactSearchRowLimit)
                 return reader.proxy.startSearch(search, part.replicas, plan.table, read, context)
             }
             for (part, search) in zip(nextParts, searches) {
-                guard case .rowKeys(let rowKeys, isComplete: true, _) = try await search.value() else { return false }
+                guard case .places(let rowKeys, isComplete: true, _) = try await search.value() else { return false }
                 count += rowKeys.count
                 if count > CandidateSearch.exactSearchRowLimit { return false }
                 commands += part.command.rows(at: rowKeys, namesPartitions: choice.use.index.target.namesPartitions)

@@ -81,7 +81,7 @@ struct RankedTextRead {
 
     private func entries(of scanCommand: ReadCommand, _ clauses: [TextClause], _ count: Int) async throws -> [RankedRowKey]? {
         var command: IndexCommand = IndexCommand(
-            index: target.id, terms: [], partitions: scanCommand.partitions, rowKeyLimit: count)
+            index: target.id, terms: [], partitions: scanCommand.partitions, placeLimit: count)
         command.text = TextSearch(.best(scorer.scoring), clauses: clauses)
         var entries: [RankedRowKey] = []
         for response in try await search.responses(to: command, scanCommand) {

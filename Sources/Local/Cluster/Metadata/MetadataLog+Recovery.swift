@@ -20,8 +20,8 @@ package enum VoterRecoveryRefused: Error, Equatable, Sendable, CustomStringConve
 
 /// Recovery from the permanent loss of a majority of the voters.
 extension MetadataLog {
-    /// Exceeds the number of epochs that lost voters can have decided, so that a voter that returns adopts the
-    /// survivors' metadata.
+    /// Exceeds the number of epochs that lost voters can have decided without the survivors' knowledge, so that a
+    /// voter that returns adopts the survivors' metadata.
     private static let recoveryEpochGap: UInt64 = 1_000_000
     /// Outranks every ballot of an ordinary proposer.
     private static let recoveryRound: UInt64 = 1 << 48

@@ -50,12 +50,12 @@ package struct LogLocation: Equatable, Sendable {
         if let oldest = present.first, oldest > lastSegment &+ 1 { return nil }
         let range: ClosedRange<UInt64> = firstSegment...lastSegment
         if directory != self.directory, !present.contains(where: { range.contains($0) }) {
-            return .corrupt(
+            return .damaged(
                 file: self.directory + "/" + LogFormat.segmentName(firstSegment), offset: 0,
                 reason: "the node stopped without closing its commit log, which is not in \(directory)")
         }
         guard let missing = range.first(where: { !present.contains($0) }) else { return nil }
-        return .corrupt(
+        return .damaged(
             file: directory + "/" + LogFormat.segmentName(missing), offset: 0, reason: "the segment is missing")
     }
 }
@@ -74,7 +74,7 @@ package struct LogLocationFile: Sendable {
 
     /// Returns nil if no location is recorded.
     ///
-    /// - Throws: `.corrupt` if the file is corrupt.
+    /// - Throws: `.damaged` if the file is corrupt.
     func read() async throws(StorageError) -> LogLocation? {
         guard let bytes = try await file.read() else { return nil }
         do throws(DecodingError) {

@@ -49,7 +49,7 @@ package struct LogReplay: ~Copyable {
         /// A message for each corruption.
         package var warnings: [String] {
             corruptions.map { corruption in
-                guard case .corrupt(let file, let offset, let reason) = corruption else { return "\(corruption)" }
+                guard case .damaged(let file, let offset, let reason) = corruption else { return "\(corruption)" }
                 return "\(file) is corrupt at offset \(offset): \(reason)"
             }
         }
@@ -89,7 +89,7 @@ package struct LogReplay: ~Copyable {
     /// - Parameters:
     ///   - known: the location recorded when the commit log was last open.
     ///   - deliver: receives the mutations chunk by chunk, each shard's in ascending order of position.
-    /// - Throws: `.corrupt` if durable data is unreadable and the failure policy is not `ignore`; any error from
+    /// - Throws: `.damaged` if durable data is unreadable and the failure policy is not `ignore`; any error from
     ///   `deliver`.
     package static func run(
         _ options: CommitLogOptions, host: Host, known: LogLocation? = nil,
@@ -279,7 +279,7 @@ package struct LogReplay: ~Copyable {
         for finding in lengths.findings(evidence, known) {
             let path: String = directory + "/" + LogFormat.segmentName(finding.segment)
             if finding.isLoss {
-                losses.append(.corrupt(file: path, offset: finding.offset, reason: finding.reason))
+                losses.append(.damaged(file: path, offset: finding.offset, reason: finding.reason))
             } else {
                 outcome.notices.append("\(path): \(finding.reason)")
             }
@@ -289,7 +289,7 @@ package struct LogReplay: ~Copyable {
     private mutating func classifyUnreadableRegions(_ policy: CommitLogOptions.FailurePolicy) throws(StorageError) {
         for region in unreadableRegions where evidence.wasDurable(region) {
             let path: String = directory + "/" + LogFormat.segmentName(region.location.segment)
-            losses.append(.corrupt(file: path, offset: region.location.offset, reason: region.reason))
+            losses.append(.damaged(file: path, offset: region.location.offset, reason: region.reason))
         }
         if policy != .ignore, let first = losses.first { throw first }
         outcome.corruptions = losses

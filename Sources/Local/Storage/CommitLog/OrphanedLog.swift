@@ -52,7 +52,7 @@ struct OrphanedLog {
         let unknown: [String] = folders.sorted().filter { !names.contains($0[...]) }
         guard let first = unknown.first else { return }
         let others: String = unknown.dropFirst().joined(separator: ", ")
-        throw .corrupt(
+        throw .damaged(
             file: directory + "/" + first, offset: 0,
             reason: "a start with another data directory moved this one's commit log there. Replace the segments in "
                 + "\(directory) with those in that directory, and remove the directory"

@@ -148,7 +148,7 @@ package final class CompactionScheduler: @unchecked Sendable {
         } catch .cancelled {
             // Cancellation is deliberate, so there is nothing to report.
         } catch {
-            if case .corrupt(let path, _, _) = error, table.sstables.contains(where: { $0.table.path == path }) {
+            if case .damaged(let path, _, _) = error, table.sstables.contains(where: { $0.table.path == path }) {
                 // Quarantine the corrupt SSTable. The others are compacted without it.
                 return shard.maintenance.corruption.recordCorruption(of: path, in: table, error)
             }

@@ -48,7 +48,7 @@ final class Compactor: @unchecked Sendable {
             table.compactionLock.unlockShared()
             if let failure {
                 // Retry without the corrupt SSTable.
-                guard case .corrupt(let path, _, _) = failure, paths.contains(path) else {
+                guard case .damaged(let path, _, _) = failure, paths.contains(path) else {
                     throw failure
                 }
                 shard.maintenance.corruption.recordCorruption(of: path, in: table, failure)

@@ -160,7 +160,7 @@ final class BackgroundScrubber: @unchecked Sendable {
         while let part = try await scanner.next() {
             if case .corrupt(let location) = part {
                 let reason = "the checksum of a block has changed since it was written"
-                return (nil, .corrupt(file: path, offset: location.offset, reason: reason))
+                return (nil, .damaged(file: path, offset: location.offset, reason: reason))
             }
             if scanner.offset - start >= BackgroundScrubber.stepByteCount { return (scanner.offset, nil) }
             await Task.yield()
@@ -170,7 +170,7 @@ final class BackgroundScrubber: @unchecked Sendable {
             _ = try SSTableFooter(footer, endingAt: scanner.end + footer.count)
             return (nil, nil)
         } catch {
-            return (nil, .corrupt(file: path, offset: max(0, error.offset), reason: error.reason))
+            return (nil, .damaged(file: path, offset: max(0, error.offset), reason: error.reason))
         }
     }
 

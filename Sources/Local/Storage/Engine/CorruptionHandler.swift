@@ -90,7 +90,7 @@ final class CorruptionHandler: @unchecked Sendable {
         }
         for (table, file) in entries where !table.isDropped {
             let path: String = shard.directory.folder + "/" + SSTableName.file(file.generation)
-            quarantine(file, of: table, .corrupt(file: path, offset: 0, reason: reason))
+            quarantine(file, of: table, .damaged(file: path, offset: 0, reason: reason))
             scheduleExamination(at: [file.generation], of: table)
         }
     }
@@ -137,7 +137,7 @@ final class CorruptionHandler: @unchecked Sendable {
         for file in table.sstables where file.entry.deletions == .tainted {
             corruptionFound(
                 in: file.generation, of: table,
-                .corrupt(file: file.table.path, offset: 0, reason: "its healing was interrupted"))
+                .damaged(file: file.table.path, offset: 0, reason: "its healing was interrupted"))
             table.rangeState.corruptSSTables[file.generation]?.isTainted = true
         }
     }
@@ -222,7 +222,7 @@ final class CorruptionHandler: @unchecked Sendable {
                 corruptSSTable.entry, folder: shard.directory.folder, disk: shard.host.disk, of: table.id)
             await file.table.close()
         } catch {
-            guard case .corrupt = error else { throw error }
+            guard case .damaged = error else { throw error }
             return
         }
         table.rangeState.corruptSSTables[generation]?.lost = nil
@@ -244,7 +244,7 @@ final class CorruptionHandler: @unchecked Sendable {
                 corruptSSTable.entry, folder: shard.directory.folder, disk: shard.host.disk, of: table.id)
             lost = TokenRanges.none
         } catch {
-            guard case .corrupt = error else { throw error }
+            guard case .damaged = error else { throw error }
             do throws(StorageError) {
                 let found: SalvagedTable? = try await SSTable.salvage(
                     path: corruptSSTable.path, disk: shard.host.disk, clip: corruptSSTable.entry.tokens, of: table.id)

@@ -62,7 +62,7 @@ struct LiveSSTable: Sendable {
     /// Opens an SSTable listed in a manifest.
     ///
     /// - Parameter owner: the table's ID. If given, the SSTable opens even when nonessential parts are corrupt.
-    /// - Throws: `.corrupt` if the file is missing, has the wrong size, or is corrupt.
+    /// - Throws: `.damaged` if the file is missing, has the wrong size, or is corrupt.
     static func open(
         _ entry: ShardManifest.File, folder: String, disk: any Disk, of owner: UUID? = nil
     ) async throws(StorageError) -> LiveSSTable {
@@ -76,14 +76,14 @@ struct LiveSSTable: Sendable {
                 entry.byteCount == 0
                 ? "it is a placeholder for data lost with a commit log segment or a shard directory, or for a range that was not streamed"
                 : "the manifest lists it, and it is missing"
-            throw .corrupt(file: path, offset: 0, reason: reason)
+            throw .damaged(file: path, offset: 0, reason: reason)
         } catch .disk(let error) where error.isUnreadable {
-            throw .corrupt(file: path, offset: 0, reason: "the disk cannot read it (\(error))")
+            throw .damaged(file: path, offset: 0, reason: "the disk cannot read it (\(error))")
         }
         guard table.byteCount == Int(clamping: entry.byteCount) else {
             let reason = "it has \(table.byteCount) bytes where the manifest says \(entry.byteCount)"
             await table.close()
-            throw .corrupt(file: path, offset: table.byteCount, reason: reason)
+            throw .damaged(file: path, offset: table.byteCount, reason: reason)
         }
         return LiveSSTable(table, entry: entry)
     }

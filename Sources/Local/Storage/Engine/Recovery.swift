@@ -46,13 +46,13 @@ final class Recovery: @unchecked Sendable {
                             entry, folder: shard.directory.folder, disk: host.disk, of: table.id)
                         guard entry.discarded.isEmpty else {
                             await opened.table.close()
-                            throw .corrupt(
+                            throw .damaged(
                                 file: opened.table.path, offset: 0,
                                 reason: "the SSTable missed a cleanup, which will run now")
                         }
                         sstables.append(opened)
                     } catch {
-                        guard case .corrupt = error else { throw error }
+                        guard case .damaged = error else { throw error }
                         shard.maintenance.corruption.quarantine(entry, of: store, error)
                     }
                 }

@@ -71,7 +71,7 @@ struct ShardFolders {
         for name in try await layoutFolders() {
             let folder: String = dataDirectory + "/" + name
             if try await containsSSTables(folder) {
-                throw .corrupt(
+                throw .damaged(
                     file: layoutFile.path, offset: 0, reason: "it is missing, and there are SSTables below \(folder)")
             }
             try await removeTree(folder)
@@ -112,7 +112,7 @@ struct ShardFolders {
         }
         guard let manifest = try await readManifest(folder) else {
             if try await containsSSTables(folder) {
-                throw .corrupt(
+                throw .damaged(
                     file: folder + "/manifest", offset: 0, reason: "it is missing, and there are SSTables beside it")
             }
             guard isMissing || origin != nil else { return ShardManifest(shard: shard) }
@@ -241,7 +241,7 @@ struct ShardFolders {
             let opened: LiveSSTable = try await LiveSSTable.open(file, folder: folder, disk: disk, of: table)
             await opened.table.close()
             return opened.table.tokens
-        } catch .corrupt {
+        } catch .damaged {
             return file.tokens
         }
     }

@@ -49,7 +49,7 @@ struct ShardLoss {
                 newestSeconds = max(newestSeconds, opened.table.statistics.createdSeconds, file.firstWriteSeconds)
                 await opened.table.close()
             } catch {
-                guard case .corrupt = error else { throw error }
+                guard case .damaged = error else { throw error }
             }
         }
         guard isPredecessor || !copies.isEmpty && newestSeconds < truncatedSeconds ?? .min else { return }

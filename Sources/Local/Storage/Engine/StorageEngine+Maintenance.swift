@@ -125,14 +125,14 @@ extension StorageEngine {
                     outcomes.append(nil)
                 } catch .disk(.notFound(let path)) {
                     outcomes.append(
-                        .corrupt(
+                        .damaged(
                             file: path, offset: 0,
                             reason:
                                 "it is missing, and readable only until this process exits: rewrite it with nodetool compact"
                         )
                     )
                 } catch {
-                    if case .corrupt = error, let table = shard.table(id) {
+                    if case .damaged = error, let table = shard.table(id) {
                         shard.maintenance.corruption.corruptionFound(in: file.generation, of: table, error)
                     }
                     outcomes.append(error)
@@ -191,7 +191,7 @@ extension StorageEngine {
     ///   - tokens: the token range to import from each file. By default it is derived from the file name.
     ///   - verifies: whether to verify each file in full first.
     /// - Returns: `.live`, or why the files were rejected: the table was truncated or dropped during the import.
-    /// - Throws: `.corrupt` if a file is corrupt or belongs to another table. Nothing is imported in that case.
+    /// - Throws: `.damaged` if a file is corrupt or belongs to another table. Nothing is imported in that case.
     @discardableResult
     package func importFiles(
         _ paths: [String], tokens: [ClosedRange<Token>]? = nil, into id: UUID, verifies: Bool
@@ -220,7 +220,7 @@ extension StorageEngine {
         let file: SSTable = try await SSTable.open(path: path, disk: host.disk)
         var failure: StorageError?
         if file.statistics.tableID != id {
-            failure = .corrupt(
+            failure = .damaged(
                 file: path, offset: 0,
                 reason:
                     "it belongs to table id \(file.statistics.tableID), not \(id). A recreated table has a new id: "

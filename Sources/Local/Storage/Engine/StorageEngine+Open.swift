@@ -12,7 +12,7 @@ extension StorageEngine {
     ///     be lost permanently.
     ///   - isLocked: whether the caller has locked the data directory and will unlock it.
     ///   - events: receives background events from now on, on any thread.
-    /// - Throws: `.corrupt` with the file's path if the commit log, a manifest or the layout is corrupt;
+    /// - Throws: `.damaged` with the file's path if the commit log, a manifest or the layout is corrupt;
     ///   `.disk(.locked)` if another process has locked the directory. Corrupt SSTables are quarantined instead
     ///   (`QuarantinedSSTable`).
     package static func open(

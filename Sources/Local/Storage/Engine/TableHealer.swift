@@ -130,7 +130,7 @@ struct TableHealer {
             }
         } catch {
             await shard.directory.discard(rewritten, of: table)
-            if case .corrupt = error { shard.maintenance.corruption.examineAgain(table) }
+            if case .damaged = error { shard.maintenance.corruption.examineAgain(table) }
             throw error
         }
         // A truncation holds this gate while it reads the list of SSTables.
@@ -175,7 +175,7 @@ struct TableHealer {
             return try await rewrite(generation, without: lost)
         } catch {
             // More data has become unreadable since the SSTable was examined, so it must be examined again.
-            if case .corrupt = error { table.rangeState.corruptSSTables[generation]?.lost = nil }
+            if case .damaged = error { table.rangeState.corruptSSTables[generation]?.lost = nil }
             throw error
         }
     }
@@ -229,7 +229,7 @@ struct TableHealer {
                     break
                 } catch {
                     // Retry, to handle corruption that appeared during the rewrite.
-                    guard case .corrupt = error, attempt < TableHealer.attemptLimit else { throw error }
+                    guard case .damaged = error, attempt < TableHealer.attemptLimit else { throw error }
                     attempt += 1
                 }
             }
@@ -277,7 +277,7 @@ struct TableHealer {
         guard !lost.isEmpty else { return }
         shard.maintenance.corruption.corruptionFound(
             in: generation, of: table,
-            .corrupt(file: file.table.path, offset: 0, reason: "some of its blocks cannot be read"))
+            .damaged(file: file.table.path, offset: 0, reason: "some of its blocks cannot be read"))
     }
 
     /// Whether other SSTables have rows in the lost tokens that this SSTable's tombstones may have shadowed.

@@ -57,7 +57,7 @@ extension TableStore {
             return try readSampled(target, weight, shard, &scratch)
         } catch {
             // Fall back to the general read path, which can query another replica.
-            guard case .corrupt = error else { throw error }
+            guard case .damaged = error else { throw error }
             return needsCursor()
         }
     }

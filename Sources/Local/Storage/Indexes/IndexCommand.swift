@@ -89,7 +89,7 @@ public struct IndexCommand: Hashable, Sendable {
     /// The exclusive lower bound of the row keys to return.
     public var after: IndexedRowKey?
     /// The maximum number of row keys in one response.
-    public var rowKeyLimit: Int
+    public var placeLimit: Int
     /// The query vector of a nearest-neighbor search. If it is set, `terms` and `after` are ignored.
     public var nearestTo: [UInt8]?
     /// Set for a search of a full-text index, instead of `terms`.
@@ -100,14 +100,14 @@ public struct IndexCommand: Hashable, Sendable {
     public var deadlineNanoseconds: UInt64 = .max
 
     public init(
-        index: UInt64, terms: [IndexTerms], partitions: PartitionRange, after: IndexedRowKey? = nil, rowKeyLimit: Int,
+        index: UInt64, terms: [IndexTerms], partitions: PartitionRange, after: IndexedRowKey? = nil, placeLimit: Int,
         entryLimit: Int = 200_000
     ) {
         self.index = index
         self.terms = terms
         self.partitions = partitions
         self.after = after
-        self.rowKeyLimit = rowKeyLimit
+        self.placeLimit = placeLimit
         self.entryLimit = internalLimit(entryLimit, small: 25)
     }
 
@@ -138,7 +138,7 @@ public enum IndexResponse: Hashable, Sendable {
     /// - isComplete: whether there are no further matches.
     /// - horizon: for a nearest-neighbor search, the distance (as `NearVector` measures it) up to which no row was
     ///   omitted.
-    case rowKeys([IndexedRowKey], isComplete: Bool, horizon: Float = .infinity)
+    case places([IndexedRowKey], isComplete: Bool, horizon: Float = .infinity)
     /// For `TextSearch.Goal.best`: the best-ranked rows of each searched source (`RankedRowKey.best`).
     case ranked([RankedRowKey])
     case statistics(TextStatistics)

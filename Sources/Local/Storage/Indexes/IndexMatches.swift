@@ -42,6 +42,6 @@ struct IndexMatches {
         sort()
         var found: [IndexedRowKey] = []
         for rowKey in rowKeys { found.append(try IndexedRowKey(rowKey.span.bytes)) }
-        return .rowKeys(found, isComplete: end == nil)
+        return .places(found, isComplete: end == nil)
     }
 }

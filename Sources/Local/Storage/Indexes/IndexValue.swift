@@ -21,8 +21,8 @@ enum IndexValue {
                 return UnsafeRawBufferPointer(
                     rebasing: row[cell.valueOffset..<(cell.valueOffset &+ cell.valueByteCount)])
             }
-        } catch { throw .corrupt(file: file.path, offset: 0, reason: "a row of an index is malformed: \(error)") }
-        throw .corrupt(file: file.path, offset: 0, reason: "a row of an index has no value")
+        } catch { throw .damaged(file: file.path, offset: 0, reason: "a row of an index is malformed: \(error)") }
+        throw .damaged(file: file.path, offset: 0, reason: "a row of an index has no value")
     }
 }
 

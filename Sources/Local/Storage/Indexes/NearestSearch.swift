@@ -61,7 +61,7 @@ struct NearestSearch {
             start: IndexedRowKey.bound(command.partitions.start), end: IndexedRowKey.bound(command.partitions.end))
         // A row appears at most once per file.
         let hasDuplicates: Bool = !view.vectors.isEmpty || view.files.count > 1 || !view.rows.isEmpty
-        self.resultLimit = max(1, min(command.rowKeyLimit, NearestSearch.maximumCandidateCount))
+        self.resultLimit = max(1, min(command.placeLimit, NearestSearch.maximumCandidateCount))
         let keptCount: Int = resultLimit + (hasDuplicates ? resultLimit / 4 : 0)
         self.neighbors = NearestNeighbors(
             limit: max(NearestSearch.minimumCandidateCount, keptCount), in: slice, hasDuplicates: hasDuplicates)
@@ -74,9 +74,9 @@ struct NearestSearch {
     ) async throws(StorageError) -> IndexResponse {
         var wider: IndexCommand = command
         while var search = NearestSearch(wider, vector, index, table) {
-            if let answer = try await search.run(resultCount: max(1, command.rowKeyLimit)) { return answer }
+            if let answer = try await search.run(resultCount: max(1, command.placeLimit)) { return answer }
             guard search.resultLimit < maximumCandidateCount else { break }
-            wider.rowKeyLimit = 4 * search.neighbors.limit
+            wider.placeLimit = 4 * search.neighbors.limit
         }
         return .tooMany
     }
@@ -115,7 +115,7 @@ struct NearestSearch {
     private func answer(_ nearest: [NeighborCandidate], _ count: Int, isTruncated: Bool) -> IndexResponse {
         let rowKeys: [(bytes: [UInt8], rowKey: IndexedRowKey)] = nearest.prefix(count).map { ($0.rowKey.bytes, $0.rowKey) }
         let isComplete: Bool = !isTruncated && nearest.count <= count
-        return .rowKeys(
+        return .places(
             rowKeys.sorted { ByteOrder.precedes($0.bytes, $1.bytes) }.map(\.rowKey),
             isComplete: isComplete, horizon: isComplete ? .infinity : horizon(at: nearest.prefix(count).last?.distance))
     }
@@ -258,7 +258,7 @@ struct NearestSearch {
                 }
                 let value: UnsafeRawBufferPointer = try IndexValue.value(of: cursor.row, in: entries)
                 guard let group = VectorGroup(value), group.dimension == queryVector.numbers.count else {
-                    throw .corrupt(file: entries.path, offset: 0, reason: "a group of vectors is malformed")
+                    throw .damaged(file: entries.path, offset: 0, reason: "a group of vectors is malformed")
                 }
                 if search(group, residual) { isNearer = true }
                 await count(group.count)

@@ -86,7 +86,7 @@ extension TableStore {
 
     /// Schedules a corrupt index file for rebuilding, so that a search can retry without it. Rethrows any other error.
     func discardFile(of index: TableIndex, after error: StorageError) throws(StorageError) {
-        guard case .corrupt(let path, _, _) = error, IndexFileName.isFile(path) else { throw error }
+        guard case .damaged(let path, _, _) = error, IndexFileName.isFile(path) else { throw error }
         // Another search may have found it first.
         guard let corruptFile = index.files.first(where: { $0.value.path == path }) else { return }
         shard.health.report(.indexFailed(table: displayName, index: index.definition.name, error))
@@ -124,12 +124,12 @@ struct IndexTermSearch {
         self.cache = table.shard.cache
         self.time = table.shard.host.time
         self.view = table.indexView(index, command.rows(of: index.target))
-        self.found = IndexMatches(limit: max(1, command.rowKeyLimit))
+        self.found = IndexMatches(limit: max(1, command.placeLimit))
         self.slice = command.rowKeySlice
     }
 
     mutating func run() async throws(StorageError) -> IndexResponse {
-        guard ByteOrder.precedes(slice.start, slice.end) else { return .rowKeys([], isComplete: true) }
+        guard ByteOrder.precedes(slice.start, slice.end) else { return .places([], isComplete: true) }
         for (number, terms) in command.terms.enumerated() {
             guard !isOverdue, try await searchEntries(terms) else { return .tooMany }
             // A pattern is compared with every term of the index.

@@ -33,7 +33,7 @@ struct DataOrigin: Equatable, Sendable {
         do throws(StorageError) {
             bytes = try await file(in: directory, disk).read()
         } catch {
-            guard case .corrupt = error else { throw error }
+            guard case .damaged = error else { throw error }
             return nil
         }
         return bytes.flatMap { try? DataOrigin(decoding: $0) }

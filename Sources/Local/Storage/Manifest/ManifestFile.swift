@@ -39,7 +39,7 @@ package struct ManifestFile: Sendable {
     /// Returns the body, or nil if the file does not exist.
     ///
     /// - Parameter observer: called with the primary's error if it was restored from the copy.
-    /// - Throws: `.corrupt` if the file is corrupt and there is no intact copy.
+    /// - Throws: `.damaged` if the file is corrupt and there is no intact copy.
     package func read(_ observer: (StorageError) -> Void = { _ in }) async throws(StorageError) -> [UInt8]? {
         var corruption: StorageError?
         do throws(StorageError) {
@@ -50,7 +50,7 @@ package struct ManifestFile: Sendable {
                 return body
             }
         } catch {
-            guard hasCopy, case .corrupt = error else { throw error }
+            guard hasCopy, case .damaged = error else { throw error }
             corruption = error
         }
         let body: [UInt8]?
@@ -60,7 +60,7 @@ package struct ManifestFile: Sendable {
             return nil
         }
         try await write(body)
-        observer(corruption ?? .corrupt(file: path, offset: 0, reason: "it is missing"))
+        observer(corruption ?? .damaged(file: path, offset: 0, reason: "it is missing"))
         return body
     }
 
@@ -85,9 +85,9 @@ package struct ManifestFile: Sendable {
             if !isTooLarge { bytes = try await disk.contents(of: path, byteCount) }
         } catch {
             guard error.isUnreadable else { throw StorageError(error) }
-            throw .corrupt(file: path, offset: 0, reason: "the disk cannot read it (\(error))")
+            throw .damaged(file: path, offset: 0, reason: "the disk cannot read it (\(error))")
         }
-        if isTooLarge { throw .corrupt(file: path, offset: 0, reason: "it is too large to be a manifest") }
+        if isTooLarge { throw .damaged(file: path, offset: 0, reason: "it is too large to be a manifest") }
         return try body(of: bytes, at: path)
     }
 
@@ -173,11 +173,11 @@ extension StorageError {
     /// Converts an error from decoding a manifest into a corruption error.
     static func corrupt(manifest path: String, _ error: DecodingError) -> StorageError {
         switch error {
-        case .truncated(let offset, _): .corrupt(file: path, offset: offset, reason: "the file ends too early")
+        case .truncated(let offset, _): .damaged(file: path, offset: offset, reason: "the file ends too early")
         case .checksumMismatch(let offset, _, _):
-            .corrupt(file: path, offset: offset, reason: "the checksum does not match")
-        case .invalid(let offset, let what): .corrupt(file: path, offset: offset, reason: what.description)
-        case .newer: .corrupt(file: path, offset: 0, reason: "\(error)")
+            .damaged(file: path, offset: offset, reason: "the checksum does not match")
+        case .invalid(let offset, let what): .damaged(file: path, offset: offset, reason: what.description)
+        case .newer: .damaged(file: path, offset: 0, reason: "\(error)")
         }
     }
 }

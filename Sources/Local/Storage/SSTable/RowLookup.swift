@@ -81,11 +81,11 @@ extension SSTable {
         _ lookup: inout RowLookup
     ) throws(StorageError) -> RowLookup.Outcome {
         guard let deletions else {
-            throw .corrupt(file: path, offset: byteCount, reason: "the deletions of a partition are missing")
+            throw .damaged(file: path, offset: byteCount, reason: "the deletions of a partition are missing")
         }
         guard let block = try leaf(of: deletions, ordinal, key, clustering, cache) else { return .blocked }
         guard let index = block.find(ordinal, key) else {
-            throw .corrupt(file: path, offset: byteCount, reason: "the deletions of a partition are missing")
+            throw .damaged(file: path, offset: byteCount, reason: "the deletions of a partition are missing")
         }
         let segment: BlockSegment = block.segment(index)
         lookup.partitionDeletion = segment.deletion
@@ -107,7 +107,7 @@ extension SSTable {
             location = only
         } else {
             guard let position = tree.root.floor(ordinal, key, clustering) ?? tree.root.firstPosition else {
-                throw .corrupt(file: path, offset: byteCount, reason: "an index is empty")
+                throw .damaged(file: path, offset: byteCount, reason: "an index is empty")
             }
             location = BlockLocation(position.body)
         }
@@ -115,7 +115,7 @@ extension SSTable {
         while level > 1 {
             guard let index = try block(location, cache) else { return nil }
             guard let position = index.floor(ordinal, key, clustering) ?? index.firstPosition else {
-                throw .corrupt(file: path, offset: location.offset, reason: "an index block is empty")
+                throw .damaged(file: path, offset: location.offset, reason: "an index block is empty")
             }
             location = BlockLocation(position.body)
             level &-= 1
@@ -133,7 +133,7 @@ struct StoredRange {
         guard let start = body.baseAddress, let (count, bytes) = loadCheckedVint(start, end: start + body.count),
             start + body.count - bytes >= Deletion.byteCount, start + body.count - bytes - Deletion.byteCount == count
         else {
-            throw .corrupt(file: table.path, offset: 0, reason: "a range tombstone is invalid")
+            throw .damaged(file: table.path, offset: 0, reason: "a range tombstone is invalid")
         }
         self.end = UnsafeRawBufferPointer(start: bytes, count: count)
         let timestamp = Int64(bigEndian: (bytes + count).loadUnaligned(as: Int64.self))

@@ -12,7 +12,7 @@ extension SSTable {
     /// - Parameters:
     ///   - clip: the tokens to expose.
     ///   - table: the owning table. If given, a corrupt Bloom filter or corrupt statistics are tolerated (`toleratedCorruption`).
-    /// - Throws: `.corrupt` if any of those parts is corrupt.
+    /// - Throws: `.damaged` if any of those parts is corrupt.
     package static func open(
         path: String, disk: any Disk, clip: ClosedRange<Token> = Token.minimum...Token.maximum, of table: UUID? = nil
     ) async throws(StorageError) -> SSTable {
@@ -42,7 +42,7 @@ extension SSTable {
         do throws(StorageError) {
             statistics = try await metadata.readStatistics()
         } catch {
-            guard case .corrupt = error, let table else { throw error }
+            guard case .damaged = error, let table else { throw error }
             toleratedCorruption = error
             statistics = SSTableStatistics(unknownOf: table, byteCount: file.byteCount)
         }
@@ -50,7 +50,7 @@ extension SSTable {
         do throws(StorageError) {
             filter = try await metadata.readFilter()
         } catch {
-            guard case .corrupt = error, table != nil else { throw error }
+            guard case .damaged = error, table != nil else { throw error }
             toleratedCorruption = error
         }
         let rows = BlockTree(root: try await metadata.readBlock(footer.dataRoot), height: footer.dataHeight)
@@ -109,7 +109,7 @@ private struct SSTableMetadataReader {
             }
             footer = try SSTableFooter([UInt8](tail.suffix(SSTableFooter.largestByteCount)), endingAt: size)
         } catch {
-            throw .corrupt(file: path, offset: max(0, error.offset), reason: error.reason)
+            throw .damaged(file: path, offset: max(0, error.offset), reason: error.reason)
         }
     }
 
@@ -118,7 +118,7 @@ private struct SSTableMetadataReader {
         do throws(DecodingError) {
             return try SSTableStatistics(bytes.span.bytes)
         } catch {
-            throw .corrupt(file: path, offset: footer.statistics.offset, reason: "the statistics are invalid")
+            throw .damaged(file: path, offset: footer.statistics.offset, reason: "the statistics are invalid")
         }
     }
 
@@ -127,12 +127,12 @@ private struct SSTableMetadataReader {
         let bytes: [UInt8] = try await read(location)
         if footer.format != .first, bytes.first == 0 {
             guard let parts = FilterParts(bytes.span.bytes, fileByteCount: file.byteCount) else {
-                throw .corrupt(file: path, offset: location.offset, reason: "the parts of the filter are invalid")
+                throw .damaged(file: path, offset: location.offset, reason: "the parts of the filter are invalid")
             }
             return .parts(parts)
         }
         guard let filter = bytes.withUnsafeBytes({ PartitionFilter($0) }) else {
-            throw .corrupt(file: path, offset: location.offset, reason: "the filter is invalid")
+            throw .damaged(file: path, offset: location.offset, reason: "the filter is invalid")
         }
         return .unpartitioned(filter)
     }
@@ -141,7 +141,7 @@ private struct SSTableMetadataReader {
     func readDictionary() async throws(StorageError) -> BlockDictionary? {
         guard let location = footer.dictionary else { return nil }
         guard let dictionary = try await read(location).withUnsafeBytes({ BlockDictionary($0) }) else {
-            throw .corrupt(file: path, offset: location.offset, reason: "the dictionary is invalid")
+            throw .damaged(file: path, offset: location.offset, reason: "the dictionary is invalid")
         }
         return dictionary
     }
@@ -161,14 +161,14 @@ private struct SSTableMetadataReader {
                 try BlockEnvelope.openBlock(bytes, at: location.offset, decompressor: decompressor)
             }
         } catch {
-            throw .corrupt(file: path, offset: error.offset, reason: error.reason)
+            throw .damaged(file: path, offset: error.offset, reason: error.reason)
         }
     }
 
     private func readStored(_ location: BlockLocation) async throws(StorageError) -> [UInt8] {
         let end: Int = file.byteCount - footer.byteCount
         guard location.storedByteCount <= end, location.offset <= end - location.storedByteCount else {
-            throw .corrupt(file: path, offset: location.offset, reason: "the footer points outside the file")
+            throw .damaged(file: path, offset: location.offset, reason: "the footer points outside the file")
         }
         if location.offset >= tailOffset {
             let start: Int = location.offset - tailOffset
@@ -178,7 +178,7 @@ private struct SSTableMetadataReader {
             return try await file.read(location.storedByteCount, at: location.offset)
         } catch {
             guard error.isUnreadable else { throw StorageError(error) }
-            throw .corrupt(file: path, offset: location.offset, reason: "the disk cannot read it (\(error))")
+            throw .damaged(file: path, offset: location.offset, reason: "the disk cannot read it (\(error))")
         }
     }
 
@@ -190,7 +190,7 @@ private struct SSTableMetadataReader {
                 try BlockEnvelope.open(bytes, at: location.offset, decompressor: decompressor)
             }
         } catch {
-            throw .corrupt(file: path, offset: error.offset, reason: error.reason)
+            throw .damaged(file: path, offset: error.offset, reason: error.reason)
         }
     }
 }

@@ -16,7 +16,7 @@ extension SSTable {
             failure = StorageError(error)
         } catch {
             let corruption: BlockCorruption? = error as? BlockCorruption
-            failure = .corrupt(file: path, offset: corruption?.offset ?? 0, reason: corruption?.reason ?? "\(error)")
+            failure = .damaged(file: path, offset: corruption?.offset ?? 0, reason: corruption?.reason ?? "\(error)")
         }
         await file.close()
         if let failure { throw failure }

@@ -13,7 +13,7 @@ extension SSTable {
             let end: Int = try await offset(after: tokens.upperBound, &fetcher)
             let dataByteCount: Int = try await offset(after: .maximum, &fetcher)
             return dataByteCount > 0 ? Int(Double(byteCount) * min(1, Double(max(0, end - start)) / Double(dataByteCount))) : byteCount
-        } catch .corrupt {
+        } catch .damaged {
             // The corruption is reported or skipped when the rows are read.
             return byteCount
         }

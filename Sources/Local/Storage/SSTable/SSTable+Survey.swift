@@ -34,7 +34,7 @@ extension SSTable {
                 case .moved: isFirst = false
                 }
             } catch {
-                guard case .corrupt = error else { throw error }
+                guard case .damaged = error else { throw error }
                 let first: UInt64 = indexCursor.skipUnreadableBlock()
                 corruptionStart = corruptionStart ?? first
                 isFirst = false
@@ -62,7 +62,7 @@ extension SSTable {
             try await fetcher.load()
             return try fetcher.block(location)
         } catch {
-            guard case .corrupt = error else { throw error }
+            guard case .damaged = error else { throw error }
             return nil
         }
     }

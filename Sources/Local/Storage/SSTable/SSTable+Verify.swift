@@ -5,7 +5,7 @@ internal import Primitives
 extension SSTable {
     /// Reads the entire SSTable and checks its checksums, structure, order, rows and counts.
     ///
-    /// - Throws: `.corrupt` at the first inconsistency.
+    /// - Throws: `.damaged` at the first inconsistency.
     package func verify() async throws(StorageError) {
         try await verifyFilter()
         var rowsCheck = TreeCheck(table: self)
@@ -19,13 +19,13 @@ extension SSTable {
         guard rowsCheck.partitionCount == statistics.partitionCount, rowsCheck.rowCount == statistics.rowCount,
             deletionsCheck.rowCount == statistics.rangeDeletionCount
         else {
-            throw .corrupt(file: path, offset: 0, reason: "the row count in the statistics does not match the file")
+            throw .damaged(file: path, offset: 0, reason: "the row count in the statistics does not match the file")
         }
     }
 
     /// Checks the checksum of every block. Much faster than `verify`, because no row is decompressed.
     ///
-    /// - Throws: `.corrupt` at the first mismatch.
+    /// - Throws: `.damaged` at the first mismatch.
     package func verifyChecksums() async throws(StorageError) {
         try await verifyFilter()
         try await verifyChecksums(of: rows)
@@ -52,7 +52,7 @@ extension SSTable {
                 }
                 let stored: ArraySlice<UInt8> = window.bytes.dropFirst(offset - window.offset).prefix(count)
                 guard stored.withUnsafeBytes({ BlockEnvelope.isIntact($0, at: offset) }) else {
-                    throw .corrupt(file: path, offset: offset, reason: "the checksum of a block does not match")
+                    throw .damaged(file: path, offset: offset, reason: "the checksum of a block does not match")
                 }
             }
         }
@@ -66,7 +66,7 @@ extension SSTable {
             try check(location)
             let bytes: [UInt8] = try await readBytes(location.storedByteCount, at: location.offset)
             guard bytes.withUnsafeBytes({ decodeFilterPart($0, at: location.offset, nil) }) != nil else {
-                throw .corrupt(file: path, offset: location.offset, reason: "a part of the filter is corrupt")
+                throw .damaged(file: path, offset: location.offset, reason: "a part of the filter is corrupt")
             }
         }
     }
@@ -101,7 +101,7 @@ extension SSTable {
             var reader = try RowReader(unsafe RawSpan(_unsafeBytes: body))
             while try reader.next() != nil {}
         } catch {
-            throw .corrupt(file: path, offset: 0, reason: "a row cannot be decoded")
+            throw .damaged(file: path, offset: 0, reason: "a row cannot be decoded")
         }
     }
 }
@@ -131,7 +131,7 @@ private struct TreeCheck {
                 partitionCount == 0 || block.ordinal(index) > ordinal
                 ? 1 : (block.ordinal(index) < ordinal ? -1 : key.withUnsafeBytes { ByteOrder.compare(segment.key, $0) })
             guard continues == isExpectingMore, continues ? order == 0 && partitionCount > 0 : order > 0 else {
-                throw .corrupt(file: table.path, offset: offset, reason: "partitions are out of order")
+                throw .damaged(file: table.path, offset: offset, reason: "partitions are out of order")
             }
             if !continues {
                 partitionCount += 1
@@ -152,7 +152,7 @@ private struct TreeCheck {
         while rows.next() {
             let current = [UInt8](rows.clustering)
             if let clustering, !ByteOrder.precedes(clustering, current) {
-                throw .corrupt(file: table.path, offset: offset, reason: "rows are out of order")
+                throw .damaged(file: table.path, offset: offset, reason: "rows are out of order")
             }
             clustering = current
             rowCount += 1

@@ -173,7 +173,7 @@ public final class SSTable: Sendable {
 
     /// Returns the error for corruption that a read found, and notifies the observer.
     func reportCorruption(_ corruption: BlockCorruption) -> StorageError {
-        let error: StorageError = .corrupt(file: path, offset: corruption.offset, reason: corruption.reason)
+        let error: StorageError = .damaged(file: path, offset: corruption.offset, reason: corruption.reason)
         let observer: (@Sendable (StorageError) -> Void)? = corruptionObserver.take()
         observer?(error)
         return error

@@ -76,6 +76,6 @@ extension SSTableCursor {
     }
 
     private func missingDeletionsError() -> StorageError {
-        .corrupt(file: table.path, offset: deletionsLocation.offset, reason: "the deletions of a partition are missing")
+        .damaged(file: table.path, offset: deletionsLocation.offset, reason: "the deletions of a partition are missing")
     }
 }

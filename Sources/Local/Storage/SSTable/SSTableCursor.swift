@@ -106,7 +106,7 @@ package final class SSTableCursor: SourceCursor {
     package func load() async throws(StorageError) {
         do throws(StorageError) {
             try await fetcher.load()
-        } catch .corrupt where avoided != nil {
+        } catch .damaged where avoided != nil {
             // The step that needs the block fails again and handles the corruption.
         }
     }
@@ -117,7 +117,7 @@ package final class SSTableCursor: SourceCursor {
             do throws(StorageError) {
                 return try findPartition()
             } catch {
-                guard case .corrupt = error, avoided != nil else { throw error }
+                guard case .damaged = error, avoided != nil else { throw error }
                 try skipCorruptBlock(error)
             }
         }
@@ -388,6 +388,6 @@ package final class SSTableCursor: SourceCursor {
     }
 
     func missingPartitionError() -> StorageError {
-        .corrupt(file: table.path, offset: location.offset, reason: "an index leads to a block without the partition")
+        .damaged(file: table.path, offset: location.offset, reason: "an index leads to a block without the partition")
     }
 }

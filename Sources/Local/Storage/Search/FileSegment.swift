@@ -27,7 +27,7 @@ final class FileSegment: TextSegment {
     var corruption: StorageError { FileSegment.corruption(of: file) }
 
     private static func corruption(of file: SSTable) -> StorageError {
-        .corrupt(file: file.path, offset: 0, reason: "a segment of a full-text index is malformed")
+        .damaged(file: file.path, offset: 0, reason: "a segment of a full-text index is malformed")
     }
 
     static func summaries(of file: SSTable, _ cache: BlockCache) async throws(StorageError) -> [SegmentSummary] {

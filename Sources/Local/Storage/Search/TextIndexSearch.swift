@@ -109,7 +109,7 @@ struct TextIndexSearch {
     // MARK: Matching
 
     private mutating func matches(in sources: [[any TextSegment]]) async throws(StorageError) -> IndexResponse {
-        var found: IndexMatches = IndexMatches(limit: max(1, command.rowKeyLimit))
+        var found: IndexMatches = IndexMatches(limit: max(1, command.placeLimit))
         for segments in sources {
             // One match beyond the limit shows that the result is incomplete.
             var remainingCount: Int = found.limit + 1
@@ -146,7 +146,7 @@ struct TextIndexSearch {
         -> IndexResponse
     {
         let terms: [[UInt8]] = scoring.terms.map(StoredTerm.of)
-        var best: BestRows = BestRows(limit: max(1, command.rowKeyLimit))
+        var best: BestRows = BestRows(limit: max(1, command.placeLimit))
         for segment in segments {
             guard !budget.isAborted else { return .tooMany }
             guard var ranker = try await ranker(of: segment, terms, scoring, threshold: best.threshold) else {

@@ -69,7 +69,7 @@ package struct CheckedFileReader {
 
     /// Returns up to `count` more bytes, or nil at the end.
     ///
-    /// - Throws: `.corrupt`, which is also reported to self-healing.
+    /// - Throws: `.damaged`, which is also reported to self-healing.
     package mutating func next(_ count: Int) async throws(StorageError) -> [UInt8]? {
         let table: SSTable = file.captured.table
         let end: Int = min(offset + count, table.byteCount)
@@ -113,7 +113,7 @@ package struct CheckedFileReader {
     }
 
     private func report(at offset: Int, _ reason: String) -> StorageError {
-        let error: StorageError = .corrupt(file: file.captured.table.path, offset: offset, reason: reason)
+        let error: StorageError = .damaged(file: file.captured.table.path, offset: offset, reason: reason)
         file.shard.loop.execute { [file] in
             guard let table = file.shard.table(file.table) else { return }
             file.shard.maintenance.corruption.corruptionFound(in: file.generation, of: table, error)

@@ -78,16 +78,16 @@ package final class FileIngest: @unchecked Sendable {
     /// Syncs the file, verifies it and checks it against the offer. It becomes live only when the ingest is committed.
     ///
     /// - Parameter checksum: the file's CRC-32C on the sender.
-    /// - Throws: `.corrupt` on any mismatch.
+    /// - Throws: `.damaged` on any mismatch.
     package func finish(checksum stored: UInt32) async throws(StorageError) {
         let folder: String = first.shard.directory.folder
         let path: String = folder + "/" + SSTableName.file(generation)
         guard byteCount == offer.byteCount else {
-            throw .corrupt(
+            throw .damaged(
                 file: path, offset: byteCount, reason: "it is shorter than the expected \(offer.byteCount) bytes")
         }
         guard checksum == stored else {
-            throw .corrupt(file: path, offset: 0, reason: "its checksum does not match the source's")
+            throw .damaged(file: path, offset: 0, reason: "its checksum does not match the source's")
         }
         do throws(DiskError) {
             try await file.sync()
@@ -108,10 +108,10 @@ package final class FileIngest: @unchecked Sendable {
         let table: SSTable = try await SSTable.open(path: path, disk: ingest.host.disk, clip: offer.tokens)
         do throws(StorageError) {
             guard table.statistics.tableID == ingest.tableID else {
-                throw .corrupt(file: path, offset: 0, reason: "it belongs to another table")
+                throw .damaged(file: path, offset: 0, reason: "it belongs to another table")
             }
             guard table.tokens == offer.tokens else {
-                throw .corrupt(file: path, offset: 0, reason: "its token range is not the announced one")
+                throw .damaged(file: path, offset: 0, reason: "its token range is not the announced one")
             }
             try await table.verify()
         } catch {

@@ -11,7 +11,7 @@ extension TableIngest {
     /// - Parameters:
     ///   - path: a private copy in `StorageEngine.scratchFolder`, which this method may modify and the caller removes.
     ///   - visible: the tokens that the backed-up node served from it.
-    /// - Throws: `.corrupt` for `path` if the SSTable is corrupt. The ingest must be aborted after any error.
+    /// - Throws: `.damaged` for `path` if the SSTable is corrupt. The ingest must be aborted after any error.
     package func restore(
         _ path: String, visible: ClosedRange<Token>, wanted: TokenRanges
     ) async throws(StorageError) {

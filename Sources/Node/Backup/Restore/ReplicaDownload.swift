@@ -49,7 +49,7 @@ struct ReplicaDownload: Sendable {
         } catch {
             // Report the original error. The next startup removes any leftover file.
             try? await disk.remove(path)
-            if case StorageError.corrupt(path, _, let reason) = error {
+            if case StorageError.damaged(path, _, let reason) = error {
                 throw CorruptObject(key: key, reason: "The object \(key) is a corrupt SSTable: \(reason).")
             }
             throw BackupError(error).kind == .corrupt ? CorruptObject(key: key, reason: "\(error)") : error

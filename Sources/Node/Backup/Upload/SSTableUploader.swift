@@ -73,7 +73,7 @@ struct SSTableUploader: Sendable {
             return Upload(
                 file: entry(BackupObject(key: key, byteCount: byteCount, crc32c: checksum)),
                 sentByteCount: isStored ? 0 : byteCount)
-        } catch StorageError.corrupt {
+        } catch StorageError.damaged {
             return nil
         }
     }

@@ -48,8 +48,8 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
             case .replied: finish(.replied)
             case .pending: break
             case .written(let position): if !executor.replica.wait(for: position, self, tag: 0) { finish(.replied) }
-            case .backpressured: waitForSpace(batch, until: deadline)
-            case .otherShard, .notFast: finish(.needsGeneralPath)
+            case .noRoom: waitForSpace(batch, until: deadline)
+            case .elsewhere, .notFast: finish(.needsGeneralPath)
             }
         } catch {
             finish(.failed(StorageFailure.cqlError(error)))

@@ -131,10 +131,10 @@ extension Session: DurabilityWaiter, FastObserver {
             if replica.wait(for: position, self, tag: tag.bits) { return true }
             replyVoid(tag.stream)
             recordResponse(.write, tag)
-        case .otherShard(let shard):
+        case .elsewhere(let shard):
             executor.requests.forwardedCount &+= 1
             forward(statement, request, to: shard)
-        case .backpressured: forward(statement, request, to: executor.index)
+        case .noRoom: forward(statement, request, to: executor.index)
         case .notFast:
             inFlight.end()
             return false

@@ -19,7 +19,7 @@ package enum StartFailure {
                 + "or change native_transport_port, storage_port or admin_port."
         case DiskError.outOfSpace(let path), StorageError.outOfSpace(let path):
             return "No space is left for \(path)."
-        case StorageError.corrupt(let file, _, _):
+        case StorageError.damaged(let file, _, _):
             let summary = "Stored data cannot be read: \(error)."
             guard let name = file.split(separator: "/").last, name.hasPrefix("commitlog-") else { return summary }
             return summary

@@ -7,7 +7,6 @@ import Synchronization
 ///
 /// A name that does not resolve is skipped with a warning: the other seeds may suffice, and it may resolve later.
 final class SeedDirectory: Sendable {
-
     private let entries: [(name: String, port: Int)]
     private let host: Host
     private let log: Logger

@@ -137,7 +137,7 @@ final class StorageWatch: Sendable {
                 "Ranges were gained without streaming; they are incomplete until self-healing has fetched them",
                 key: "gained \(file.name)", ["table.name": "\(file.name)"])
         }
-        if case .corrupt(_, _, RestoreStaging.missedReason) = file.reason {
+        if case .damaged(_, _, RestoreStaging.missedReason) = file.reason {
             return logLimited(
                 .warning,
                 "A table was restored while this node was down; it is incomplete until self-healing has fetched it",

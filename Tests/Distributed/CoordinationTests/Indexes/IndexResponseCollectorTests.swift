@@ -28,11 +28,11 @@ import Testing
     @Test func answersAreJoinedAsFarAsAllHaveLooked() {
         for isInOrder in [true, false] {
             let collector = Self.collector(isInOrder: isInOrder)
-            collector.receive(0, .rowKeys([Self.rowKey(1), Self.rowKey(3)], isComplete: false))
+            collector.receive(0, .places([Self.rowKey(1), Self.rowKey(3)], isComplete: false))
             #expect(collector.end == nil)
-            collector.receive(1, .rowKeys([Self.rowKey(2), Self.rowKey(9)], isComplete: true))
+            collector.receive(1, .places([Self.rowKey(2), Self.rowKey(9)], isComplete: true))
             let wanted: [Int64] = isInOrder ? [1, 2, 3] : [1, 2, 3, 9]
-            #expect(collector.response == .rowKeys(wanted.map { Self.rowKey($0) }, isComplete: false))
+            #expect(collector.response == .places(wanted.map { Self.rowKey($0) }, isComplete: false))
         }
     }
 
@@ -40,26 +40,26 @@ import Testing
         let collector = Self.collector(isInOrder: false)
         for (position, horizon) in [Float(2.5), .infinity].enumerated() {
             var writer = ByteWriter()
-            IndexSearchRequest.write(.rowKeys([Self.rowKey(1)], isComplete: false, horizon: horizon), to: &writer)
+            IndexSearchRequest.write(.places([Self.rowKey(1)], isComplete: false, horizon: horizon), to: &writer)
             let body: [UInt8] = writer.array()
             collector.replied(UInt64(position), from: NodeID(UUID(high: 0, low: 1)), body: body.span.bytes)
         }
-        #expect(collector.response == .rowKeys([Self.rowKey(1)], isComplete: false, horizon: 2.5))
+        #expect(collector.response == .places([Self.rowKey(1)], isComplete: false, horizon: 2.5))
     }
 
     @Test func whoHasNoIndexYetIsReplaced() {
         let collector = Self.collector(spare: [2], isInOrder: true)
         var asked: [Int] = []
         collector.sendRequest = { asked.append($0) }
-        collector.receive(0, .rowKeys([Self.rowKey(1)], isComplete: true))
+        collector.receive(0, .places([Self.rowKey(1)], isComplete: true))
         collector.receive(1, .notReady)
         #expect(collector.end == nil && asked == [2])
-        collector.receive(2, .rowKeys([], isComplete: true))
-        #expect(collector.response == .rowKeys([Self.rowKey(1)], isComplete: true))
+        collector.receive(2, .places([], isComplete: true))
+        #expect(collector.response == .places([Self.rowKey(1)], isComplete: true))
         #expect(collector.unready == [1])
         // Whoever was asked instead is gone: the table can still be read.
         let instead = Self.collector(spare: [2], isInOrder: true)
-        instead.receive(0, .rowKeys([], isComplete: true))
+        instead.receive(0, .places([], isComplete: true))
         instead.receive(1, .notReady)
         instead.fail(2, .nodeDown)
         if case .met? = instead.end {} else { Issue.record("two of three have answered") }
@@ -67,8 +67,8 @@ import Testing
         // Nobody else is left.
         let last = Self.collector(isInOrder: true)
         last.receive(0, .notReady)
-        last.receive(1, .rowKeys([], isComplete: true))
+        last.receive(1, .places([], isComplete: true))
         #expect(last.end != nil)
-        if case .rowKeys = last.response { Issue.record("what one replica has not looked at is not known") }
+        if case .places = last.response { Issue.record("what one replica has not looked at is not known") }
     }
 }

@@ -313,24 +313,24 @@ final class StoredHints: HintSink, @unchecked Sendable {
         self.host = host
     }
 
-    func noteLocalMiss(_ mutation: RawSpan) {}
+    func missedHere(_ mutation: RawSpan) {}
 
-    func keep(_ mutation: RawSpan, for node: NodeID, createdAtMicroseconds: Int64) {
+    func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64) {
         do {
-            try store.append(for: node, created: createdAtMicroseconds, grace: 864_000, mutation: mutation, on: loop.index)
+            try store.append(for: node, created: madeAt, grace: 864_000, mutation: mutation, on: loop.index)
         } catch {
             // The store counts what it refuses.
         }
     }
 
     func keepDurably(
-        _ mutation: RawSpan, for node: NodeID, createdAtMicroseconds: Int64, _ stored: @escaping @Sendable () -> Void
+        _ mutation: RawSpan, for node: NodeID, madeAt: Int64, _ stored: @escaping @Sendable () -> Void
     ) {
         let bytes = [UInt8](copying: mutation)
         host.background.run("durable hint", on: loop) { [store, loop] in
             do {
                 try await store.appendDurably(
-                    for: node, created: createdAtMicroseconds, grace: 864_000, mutation: bytes, on: loop.index)
+                    for: node, created: madeAt, grace: 864_000, mutation: bytes, on: loop.index)
                 stored()
             } catch {
                 // Nobody is told: the write then ends by its deadline.

@@ -345,12 +345,12 @@ final class KeptHints: HintSink, @unchecked Sendable {
     /// How often the node itself has missed something.
     private(set) var localMissCount = 0
 
-    func noteLocalMiss(_ mutation: RawSpan) { localMissCount += 1 }
+    func missedHere(_ mutation: RawSpan) { localMissCount += 1 }
 
-    func keep(_ mutation: RawSpan, for node: NodeID, createdAtMicroseconds: Int64) { kept[node, default: 0] += 1 }
+    func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64) { kept[node, default: 0] += 1 }
 
     func keepDurably(
-        _ mutation: RawSpan, for node: NodeID, createdAtMicroseconds: Int64, _ stored: @escaping @Sendable () -> Void
+        _ mutation: RawSpan, for node: NodeID, madeAt: Int64, _ stored: @escaping @Sendable () -> Void
     ) {
         kept[node, default: 0] += 1
         stored()

@@ -50,9 +50,9 @@ import Testing
             command: IndexCommand(
                 index: 7, terms: [.one([1]), .range(start: [2], end: [3], IndexPattern(bytes: [2], isEnd: true))],
                 partitions: .one(token: token, key: key), after: IndexedRowKey(token: token, key: key, clustering: [1]),
-                rowKeyLimit: 5, entryLimit: 6))
+                placeLimit: 5, entryLimit: 6))
         search.command.nearestTo = [0, 0, 0, 1]
-        let found = IndexResponse.rowKeys([IndexedRowKey(token: token, key: key, clustering: [2])], isComplete: true)
+        let found = IndexResponse.places([IndexedRowKey(token: token, key: key, clustering: [2])], isComplete: true)
         return [
             ("a mutation", "48ee488d", mutation),
             ("a prepare with a read", "53674eb0", bytes { prepare.write(to: &$0) }),

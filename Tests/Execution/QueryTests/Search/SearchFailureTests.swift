@@ -31,7 +31,7 @@ import Testing
     }
 
     private static func command(_ search: TextSearch, _ index: TableIndex) -> IndexCommand {
-        var command = IndexCommand(index: index.id, terms: [], partitions: .all, rowKeyLimit: 10)
+        var command = IndexCommand(index: index.id, terms: [], partitions: .all, placeLimit: 10)
         command.text = search
         return command
     }

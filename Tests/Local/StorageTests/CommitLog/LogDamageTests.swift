@@ -38,7 +38,7 @@ import Testing
         do {
             _ = try replayAfterFlip(sync, policy: .stop, segment: 0, offset: offset)
             Issue.record("the damage was not found")
-        } catch StorageError.corrupt(let file, let reportedOffset, _) {
+        } catch StorageError.damaged(let file, let reportedOffset, _) {
             #expect(file.hasPrefix("/log/commitlog-"))
             #expect(reportedOffset >= 4_096 && reportedOffset <= offset)
         }
@@ -87,11 +87,11 @@ import Testing
 
     @Test(arguments: LogFixture.modes) func aMissingSegmentIsNoticed(sync: StorageOptions.Sync) throws {
         let missing = "/log/commitlog-00000000000000000003.log"
-        #expect(throws: StorageError.corrupt(file: missing, offset: 0, reason: "it is missing")) {
+        #expect(throws: StorageError.damaged(file: missing, offset: 0, reason: "it is missing")) {
             _ = try replay(sync, policy: .stop) { disk, _ in try await disk.remove(missing) }
         }
         let (outcome, witness) = try replay(sync, policy: .ignore) { disk, _ in try await disk.remove(missing) }
-        #expect(outcome.corruptions == [.corrupt(file: missing, offset: 0, reason: "it is missing")])
+        #expect(outcome.corruptions == [.damaged(file: missing, offset: 0, reason: "it is missing")])
         #expect(witness.replayed.count > 500 && witness.replayed.count < 900)
     }
 
@@ -102,7 +102,7 @@ import Testing
         do {
             _ = try replay(sync, policy: .stop) { disk, _ in try await LogDamageTests.cut(short, to: byteCount, disk) }
             Issue.record("the cut was not noticed")
-        } catch StorageError.corrupt(let file, let offset, _) {
+        } catch StorageError.damaged(let file, let offset, _) {
             #expect(file == short && offset <= byteCount)
         }
     }

@@ -70,7 +70,7 @@ import Testing
                 let row: String? = try await test.readRow(
                     key: insert(key).key, row: 1, now: test.host.time.wallSeconds)
                 if row != nil { found += 1 }
-            } catch StorageError.corrupt { failed += 1 }
+            } catch StorageError.damaged { failed += 1 }
         }
         return (found, failed)
     }

@@ -53,7 +53,7 @@ import Testing
                 let row: String? = try await test.readRow(
                     key: insert(key).key, row: 1, now: test.host.time.wallSeconds)
                 if row != nil { found += 1 }
-            } catch StorageError.corrupt { failed += 1 }
+            } catch StorageError.damaged { failed += 1 }
         }
         return (found, failed)
     }
@@ -134,7 +134,7 @@ import Testing
             do {
                 _ = try await EngineUnderTest.open(DamagedLogTests.options, host: host, logLoss: .final)
                 Issue.record("the node has started")
-            } catch StorageError.corrupt(let path, _, _) {
+            } catch StorageError.damaged(let path, _, _) {
                 #expect(path.hasPrefix("/var/log/"))
             }
         }

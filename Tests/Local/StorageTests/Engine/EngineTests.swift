@@ -281,7 +281,7 @@ import Testing
                     let test = try await EngineUnderTest.open(EngineTests.options(), host: host)
                     return "\(try await EngineTests.all(test).count) rows"
                 } catch let error as StorageError {
-                    if case .corrupt(let file, _, _) = error { return file == path ? "damage" : "damage of \(file)" }
+                    if case .damaged(let file, _, _) = error { return file == path ? "damage" : "damage of \(file)" }
                     return "\(error)"
                 }
             }
@@ -311,7 +311,7 @@ import Testing
                 let test = try await EngineUnderTest.open(EngineTests.options(), host: host)
                 #expect(try await host.disk.kind(of: path) != nil)
                 return "\(try await EngineTests.all(test).count) rows"
-            } catch StorageError.corrupt(let file, _, _) {
+            } catch StorageError.damaged(let file, _, _) {
                 return file == path ? "damage" : "damage of \(file)"
             }
         }

@@ -217,7 +217,7 @@ import Testing
                 return nil
             } catch { return error as? StorageError }
         }
-        guard case .corrupt(_, _, let reason)? = failure else { return #expect(Bool(false), "\(failure as Any)") }
+        guard case .damaged(_, _, let reason)? = failure else { return #expect(Bool(false), "\(failure as Any)") }
         #expect(reason.contains("\(other)"))
     }
 

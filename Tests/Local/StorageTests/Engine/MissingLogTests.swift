@@ -49,7 +49,7 @@ import Testing
             let refusal: StorageError? = await #expect(throws: StorageError.self) {
                 _ = try await MissingLogTests.count(MissingLogTests.options("elsewhere"), host)
             }
-            guard case .corrupt(_, _, let reason)? = refusal else {
+            guard case .damaged(_, _, let reason)? = refusal else {
                 Issue.record("\(String(describing: refusal))")
                 return
             }

@@ -43,9 +43,9 @@ extension EngineUnderTest {
         _ terms: IndexTerms, _ expected: [IndexedRowKey], _ index: TableIndex, _ table: TableStore
     ) async throws(StorageError) {
         var found: [IndexedRowKey] = []
-        var command = IndexCommand(index: index.id, terms: [terms], partitions: .all, rowKeyLimit: 3)
+        var command = IndexCommand(index: index.id, terms: [terms], partitions: .all, placeLimit: 3)
         while true {
-            guard case .rowKeys(let rowKeys, let isComplete, _) = try await table.searchIndex(command) else {
+            guard case .places(let rowKeys, let isComplete, _) = try await table.searchIndex(command) else {
                 throw .overloaded
             }
             found += rowKeys
@@ -56,7 +56,7 @@ extension EngineUnderTest {
         let isOrdered: Bool = zip(ordered, ordered.dropFirst()).allSatisfy { ByteOrder.precedes($0, $1) }
         let missing: Set<IndexedRowKey> = Set(expected).subtracting(found)
         guard isOrdered, missing.isEmpty else {
-            throw .corrupt(
+            throw .damaged(
                 file: index.definition.name, offset: 0,
                 reason: "\(terms): in order \(isOrdered), not found \(missing), found \(found)")
         }

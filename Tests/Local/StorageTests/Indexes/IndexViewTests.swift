@@ -35,11 +35,11 @@ import Testing
             let index = try #require(table.indexes.first)
             shard.directory.retire(index.remove(table.sstables.map(\.generation)), isReplaced: true)
             let command = IndexCommand(
-                index: index.id, terms: [.range(start: [], end: nil)], partitions: .all, rowKeyLimit: 10)
+                index: index.id, terms: [.range(start: [], end: nil)], partitions: .all, placeLimit: 10)
             var search = IndexTermSearch(command, index, table)
             await shard.maintenance.indexBuilder.index(table.sstables, of: table)
             var counts: [Int] = [table.unindexedSSTables(index).count]
-            if case .rowKeys(let rowKeys, isComplete: true, _) = try await search.run() { counts.append(rowKeys.count) }
+            if case .places(let rowKeys, isComplete: true, _) = try await search.run() { counts.append(rowKeys.count) }
             return counts
         }
         #expect(counts == [0, 3])
@@ -52,12 +52,12 @@ import Testing
             let options = StorageOptions(dataDirectory: "/data", commitLogDirectory: "/log")
             let engine = try await StorageEngine.open(options, host: machine.host, tables: [Self.table])
             let table = try #require(engine.shards[0].table(EngineChange.table))
-            var command = IndexCommand(index: 7, terms: [.range(start: [], end: nil)], partitions: .all, rowKeyLimit: 10)
+            var command = IndexCommand(index: 7, terms: [.range(start: [], end: nil)], partitions: .all, placeLimit: 10)
             let timely: IndexResponse = try await table.searchIndex(command)
             command.deadlineNanoseconds = machine.host.time.monotonicNanoseconds
             return [timely, try await table.searchIndex(command)]
         }
-        #expect(answers == [.rowKeys([], isComplete: true), .tooMany])
+        #expect(answers == [.places([], isComplete: true), .tooMany])
     }
 
     @Test func aCorruptFileDoesNotHoldUpTheIndexesOfOthers() throws {
@@ -111,12 +111,12 @@ import Testing
             var searches: [IndexTermSearch] = []
             for count in [TermWorkBudget.unitsPerYield, TermWorkBudget.unitsPerYield + 1] {
                 let terms = [IndexTerms](repeating: .one([0xEE]), count: count)
-                let command = IndexCommand(index: index.id, terms: terms, partitions: .all, rowKeyLimit: 10)
+                let command = IndexCommand(index: index.id, terms: terms, partitions: .all, placeLimit: 10)
                 searches.append(IndexTermSearch(command, index, table))
             }
             var counts: [Int] = []
             for var search in searches {
-                if case .rowKeys(let rowKeys, _, _) = try await search.run() { counts.append(rowKeys.count) }
+                if case .places(let rowKeys, _, _) = try await search.run() { counts.append(rowKeys.count) }
             }
             return counts
         }

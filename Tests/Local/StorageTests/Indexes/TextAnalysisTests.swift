@@ -81,9 +81,9 @@ import Testing
             let names: [String] = try await machine.host.disk.list(engine.shards[0].directory.folder)
             #expect(!names.contains { $0.hasSuffix("-7.idx") })
             let lowercase = IndexTerms.range(start: [UInt8(ascii: "a")], end: [UInt8(ascii: "b")])
-            var search = IndexCommand(index: index.id, terms: [lowercase], partitions: .all, rowKeyLimit: 10)
+            var search = IndexCommand(index: index.id, terms: [lowercase], partitions: .all, placeLimit: 10)
             var count: Int?
-            if case .rowKeys(let rowKeys, isComplete: true, _) = try await table.searchIndex(search) {
+            if case .places(let rowKeys, isComplete: true, _) = try await table.searchIndex(search) {
                 count = rowKeys.count
             }
             #expect(count == 1)

@@ -45,7 +45,7 @@ import Testing
                 }
             }
         } catch {
-            guard case .corrupt = error else { throw error }
+            guard case .damaged = error else { throw error }
             scan.isCorrupt = true
             return scan
         }

@@ -45,7 +45,7 @@ import Testing
             #expect(read == model.answer(command))
             try await table.verify()
             return false
-        } catch StorageError.corrupt(let file, _, _) {
+        } catch StorageError.damaged(let file, _, _) {
             #expect(file == "/t/2.sst")
             return true
         }
@@ -67,7 +67,7 @@ import Testing
                 do {
                     _ = try await SSTable.open(path: "/t/2.sst", disk: disk)
                     Issue.record("a file of \(count) bytes was opened")
-                } catch StorageError.corrupt {
+                } catch StorageError.damaged {
                     // Expected.
                 }
             }

@@ -83,7 +83,7 @@ import Testing
                 do {
                     let read: [ModelPartition] = try await readAll(found.table.makeCursor(command, cache: nil))
                     #expect(read == [partition], "token \(partition.token.value)")
-                } catch StorageError.corrupt {
+                } catch StorageError.damaged {
                     #expect(found.lost.contains(partition.token), "token \(partition.token.value) cannot be read")
                 }
             }

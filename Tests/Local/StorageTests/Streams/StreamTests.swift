@@ -209,7 +209,7 @@ import Testing
                         return bytes
                     }
                     Issue.record("byte \(corruptOffset) of \(file.byteCount) was changed, and nobody has noticed")
-                } catch StorageError.corrupt {}
+                } catch StorageError.damaged {}
             }
             await ingest.abort()
             #expect(try await test.strays(target).isEmpty)
