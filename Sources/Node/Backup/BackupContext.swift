@@ -56,7 +56,7 @@ package struct BackupContext: Sendable {
     /// Changes the metadata. Even if nothing changes, the result is confirmed to be the latest version.
     @discardableResult
     func change(_ body: @Sendable (inout ClusterMetadata) throws -> Void) async throws -> ClusterMetadata {
-        try await metadata.change(timeout: BackupContext.metadataTimeout, provesNoChange: true, provesRefusal: true) {
+        try await metadata.change(timeout: BackupContext.metadataTimeout, confirmsNoChange: true, confirmsError: true) {
             guard $0.formats >= .backups else {
                 throw BackupError.invalid(
                     "Backups need formats \(FormatVersion.backups), and the cluster writes \($0.formats). "

@@ -76,14 +76,14 @@ struct ChangeRowEncoder: ~Copyable {
     private var output: ByteWriter = ByteWriter()
     private var scratch: ByteWriter = ByteWriter()
 
-    private static let keptByteCount: Int = 64 << 10
+    private static let retainedBufferByteCount: Int = 64 << 10
 
     mutating func mutation(
         _ change: RawSpan, _ layout: ChangeLayout, _ stamp: ChangeStamp, _ history: ChangeRecord.History, in log: UUID
     ) -> [UInt8] {
         defer {
-            output.removeAll(keepingAtMost: ChangeRowEncoder.keptByteCount)
-            scratch.removeAll(keepingAtMost: ChangeRowEncoder.keptByteCount)
+            output.removeAll(keepingAtMost: ChangeRowEncoder.retainedBufferByteCount)
+            scratch.removeAll(keepingAtMost: ChangeRowEncoder.retainedBufferByteCount)
         }
         ChangeRowEncoder.write(change, layout, stamp, history, in: log, to: &output, &scratch)
         return output.array()

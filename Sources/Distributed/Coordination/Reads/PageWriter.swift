@@ -68,8 +68,8 @@ package final class PageWriter: @unchecked Sendable {
     package func restart(_ request: PageRequest) {
         self.request = request
         byteLimit = min(request.byteLimit, PageWriter.maximumByteLimit)
-        bytes.removeAll(keepingAtMost: RowRead.keptByteCount)
-        hashed.removeAll(keepingAtMost: RowRead.keptByteCount)
+        bytes.removeAll(keepingAtMost: RowRead.retainedBufferByteCount)
+        hashed.removeAll(keepingAtMost: RowRead.retainedBufferByteCount)
         (unwrittenByteCount, liveRowCount, tombstoneCount, rowsUntilBatch, stepCount) = (0, 0, 0, 0, 0)
         (digest, omitted, deadSum) = (PageDigest(), ReadPage.OmittedRows(), DeadRowSum())
         (covered, fragment, isFull, hasOmittedRows) = (nil, nil, false, false)

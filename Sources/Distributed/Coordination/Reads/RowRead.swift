@@ -39,16 +39,16 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
     var digest = RowDigest(low: 0, high: 0)
     /// For a page, whether it covers the whole request; nil for a row.
     var isPageWhole: Bool?
-    /// Whether this node is not a replica. The first response then sets the digest that the others must match.
+    /// True if this node is not a replica. The first response then sets the digest that the others must match.
     var isFetched = false
-    /// In that case, the replicas asked for data rather than a digest, and the first response with data.
+    /// If `isFetched`, a bit mask of the replicas that were sent a data request. `fetched` holds the first data.
     private var askedForData: UInt64 = 0
     var fetched = ByteWriter.unallocated()
     var agreed: UInt64 = 0
     var asked: UInt64 = 0
     var generation: UInt64 = 0
     var table = UUID(high: 0, low: 0)
-    /// The index of its latency estimate.
+    /// The index of the latency estimate for this kind of read.
     var latencyIndex = 0
     var startedNanoseconds: UInt64 = 0
     var isActive = false
@@ -56,7 +56,7 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
     /// When to send a speculative retry; 0 if not yet computed, `.max` for never.
     var speculatesAtNanoseconds: UInt64 = .max
 
-    static let keptByteCount = 64 << 10
+    static let retainedBufferByteCount = 64 << 10
 
     init(_ reads: RowReads) {
         self.reads = reads
@@ -85,7 +85,7 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
     private var agreedCount: Int { (agreed & group.members).nonzeroBitCount }
 
     /// Counts a replica that agrees. Returns true once the consistency level is met.
-    func agree(_ position: Int) -> Bool {
+    func recordAgreement(_ position: Int) -> Bool {
         agreed |= 1 &<< UInt64(truncatingIfNeeded: position)
         return agreedCount >= group.needed && hasData
     }
@@ -94,7 +94,7 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
     public func writeEnded(_ tag: UInt64, _ end: DurabilityOutcome) {
         guard let position = position(tag) else { return }
         switch end {
-        case .durable: if agree(position) { reads.end(self, .agreed) }
+        case .durable: if recordAgreement(position) { reads.end(self, .agreed) }
         case .failed: reads.end(self, .unsettled)
         case .timedOut: reads.end(self, timeoutOutcome)
         }

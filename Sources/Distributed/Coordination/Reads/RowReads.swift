@@ -61,10 +61,10 @@ public final class RowReads: @unchecked Sendable {
 
     /// Returns a read to the pool. Callers use this only for a read that they did not start.
     public func giveBack(_ read: RowRead) {
-        read.reply.removeAll(keepingAtMost: RowRead.keptByteCount)
-        read.request.removeAll(keepingAtMost: RowRead.keptByteCount)
-        read.replicaRequest.removeAll(keepingAtMost: RowRead.keptByteCount)
-        read.fetched.removeAll(keepingAtMost: RowRead.keptByteCount)
+        read.reply.removeAll(keepingAtMost: RowRead.retainedBufferByteCount)
+        read.request.removeAll(keepingAtMost: RowRead.retainedBufferByteCount)
+        read.replicaRequest.removeAll(keepingAtMost: RowRead.retainedBufferByteCount)
+        read.fetched.removeAll(keepingAtMost: RowRead.retainedBufferByteCount)
         pool.release(read)
     }
 
@@ -283,7 +283,7 @@ public final class RowReads: @unchecked Sendable {
     func handleResponse(_ read: RowRead, at position: Int, by node: NodeID, isSame: Bool) {
         scores.recordLatency(node, after: view.messages.now &- read.startedNanoseconds)
         guard isSame else { return end(read, .unsettled) }
-        if read.agree(position) { end(read, .agreed) }
+        if read.recordAgreement(position) { end(read, .agreed) }
     }
 
     func end(_ read: RowRead, _ end: RowReadOutcome) {

@@ -69,7 +69,7 @@ final class PartitionPages: @unchecked Sendable {
         if pageRead.writer.hasTooManyTombstones { return fail(pageRead.reply, .tooManyTombstones) }
         var page: ReadPage = pageRead.writer.page()
         page.truncation = pageRead.truncation
-        responseBuffer.removeAll(keepingAtMost: RowRead.keptByteCount)
+        responseBuffer.removeAll(keepingAtMost: RowRead.retainedBufferByteCount)
         page.write(to: &responseBuffer)
         responseBuffer.withUnsafeBytes { messages.reply(pageRead.reply, $0.bytes) }
     }

@@ -69,7 +69,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         } else {
             fetched.withUnsafeBytes { messages.reply(reply, $0.bytes) }
         }
-        fetched.removeAll(keepingAtMost: RowRead.keptByteCount)
+        fetched.removeAll(keepingAtMost: RowRead.retainedBufferByteCount)
     }
 
     /// Loads the blocks of a row and tries once more, which saves the coordinator a second round trip.

@@ -55,7 +55,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
 
     private static let noRule = ConsistencyRequirement([])
     private static let hintWaitNanoseconds: UInt64 = 1_000_000_000
-    static let keptByteCount = 64 << 10
+    static let retainedBufferByteCount = 64 << 10
 
     init(_ coordinator: WriteCoordinator) {
         self.coordinator = coordinator
@@ -260,7 +260,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         if observer != nil { observer.take()?.holds(byteCount: 0 &- mutation.count) }
         if trace != nil { trace = nil }
         if !failures.isEmpty { failures = [:] }
-        mutation.removeAll(keepingAtMost: WriteOperation.keptByteCount)
+        mutation.removeAll(keepingAtMost: WriteOperation.retainedBufferByteCount)
         coordinator.release(self)
     }
 

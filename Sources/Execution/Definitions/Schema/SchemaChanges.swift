@@ -36,7 +36,7 @@ package final class SchemaChanges: SchemaStatements {
     ///   - applied: the epoch that this node has applied, or nil if it applies each epoch as the log delivers it.
     ///   - areFunctionsEnabled: `user_defined_functions_enabled`.
     ///   - recreationStamp: `TruncationCoordinator.recreationStamp`, or nil for the wall clock.
-    ///   - liveness: which nodes a drop or a new change feed waits for, or nil for none.
+    ///   - liveness: determines which nodes must confirm a DROP or a new change feed; nil to wait for none.
     package init(
         log: MetadataLog, host: Host, timeout: Duration, areViewsEnabled: Bool = true,
         defaultCompaction: DefaultCompaction? = nil,
@@ -75,7 +75,7 @@ package final class SchemaChanges: SchemaStatements {
             if let creator { try SchemaChanges.authorize(statement, keyspace, by: creator, before.access, schema) }
             let transition: SchemaTransition? = try self.transition(
                 statement, schema, context, before.members, guardrails)
-            if let transition { try SchemaChanges.checkRing(before, transition.schema) }
+            if let transition { try SchemaChanges.checkReplicationChange(before, transition.schema) }
             lastTransition.withLock { $0 = transition }
             guard let transition, transition.event != nil else { return nil }
             var after: ClusterMetadata = before
@@ -86,7 +86,7 @@ package final class SchemaChanges: SchemaStatements {
         let committed: ClusterMetadata
         do {
             // A no-op must be confirmed against the newest schema, not just this node's.
-            committed = try await log.change(timeout: timeout, provesNoChange: true, provesRefusal: true, change)
+            committed = try await log.change(timeout: timeout, confirmsNoChange: true, confirmsError: true, change)
         } catch let failure as MetadataFailure {
             if case .tooLarge = failure {
                 throw CQLError.invalid(message: "The schema could not be changed: \(failure)")
@@ -106,7 +106,7 @@ package final class SchemaChanges: SchemaStatements {
         }
         guard let event = transition.event else { return QueryResult(.void, warnings: transition.warnings) }
         var warnings: [String] = transition.warnings + SchemaChanges.optionWarnings(transition)
-        warnings += try await confirm(transition, committed)
+        warnings += try await waitForSchemaAgreement(transition, committed)
         if case .keyspace = event.target, try await !waitForPlacement(event.keyspace) {
             warnings.append(
                 "The new replication of \(event.keyspace) takes effect once its data has been streamed to the new replicas. "
@@ -117,7 +117,7 @@ package final class SchemaChanges: SchemaStatements {
 
     /// Nodes that have missed a change can still form a write quorum among themselves. Their writes would go to a dropped
     /// table or column whose name is in use again, or bypass a new change feed. So these changes wait for them, or warn.
-    private func confirm(_ transition: SchemaTransition, _ committed: ClusterMetadata) async throws -> [String] {
+    private func waitForSchemaAgreement(_ transition: SchemaTransition, _ committed: ClusterMetadata) async throws -> [String] {
         let startsFeed: Bool = !transition.createdTables.isEmpty && transition.createdTables.allSatisfy(\.isChangeLog)
         guard let liveness, startsFeed || transition.dropsWritableData,
             let nodes = try await log.unconfirmedNodes(committed, liveness)
@@ -132,7 +132,7 @@ package final class SchemaChanges: SchemaStatements {
         ]
     }
 
-    /// A `CREATE TABLE … WITH ID` counts as a truncation, so its time is a truncation stamp.
+    /// Applies a statement to `schema`. `CREATE TABLE … WITH ID` counts as a truncation and gets a truncation stamp.
     private func transition(
         _ statement: Statement, _ schema: Schema, _ context: SchemaContext, _ members: [Member],
         _ guardrails: SchemaGuardrails
@@ -205,7 +205,7 @@ package final class SchemaChanges: SchemaStatements {
     }
 
     /// Rejects a replication change during a ring change, if the cluster's format does not support queuing it.
-    private static func checkRing(_ before: ClusterMetadata, _ after: Schema) throws(CQLError) {
+    private static func checkReplicationChange(_ before: ClusterMetadata, _ after: Schema) throws(CQLError) {
         if before.changes.isEmpty || before.formats >= .replicationChanges { return }
         for keyspace in before.schema.sortedKeyspaces {
             guard let altered = after.keyspace(keyspace.name), altered.replication != keyspace.replication else {

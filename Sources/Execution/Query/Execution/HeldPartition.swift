@@ -8,10 +8,10 @@ final class HeldPartition {
     private var bytes = ByteWriter(capacity: 256)
     private var keyByteCount = 0
 
-    private static let keptByteCount = 64 << 10
+    private static let retainedBufferByteCount = 64 << 10
 
     func hold(key: UnsafeRawBufferPointer, staticRow: UnsafeRawBufferPointer) {
-        bytes.removeAll(keepingAtMost: HeldPartition.keptByteCount)
+        bytes.removeAll(keepingAtMost: HeldPartition.retainedBufferByteCount)
         bytes.write(key)
         keyByteCount = key.count
         bytes.write(staticRow)

@@ -30,7 +30,7 @@ public final class ShardExecutor: @unchecked Sendable {
     public var requests = RequestStatistics()
     var timestampLimit: TimestampLimit
     /// Whether any guardrail or rate limit applies to requests. If not, requests check only this flag.
-    package internal(set) var isGuarded: Bool = false
+    package internal(set) var hasGuardrails: Bool = false
     /// A request is traced if a random number is below this threshold. 0 disables sampling.
     package internal(set) var traceThreshold: UInt64 = 0
     // Reused between requests so that the hot paths allocate nothing.
@@ -123,7 +123,7 @@ public final class ShardExecutor: @unchecked Sendable {
         try context.login?.check(statement, keyspace: keyspace, catalog.schema)
         var context: RequestContext = context
         context.timeout = try requestedTimeout(statement, values, context)
-        let warnings: [String] = isGuarded ? try admit(statement, values, context) : []
+        let warnings: [String] = hasGuardrails ? try admit(statement, values, context) : []
         context.consistency = statement.table?.level(for: context.consistency, coordination.view) ?? context.consistency
         switch statement.plan {
         case .access(let statement): return try await changeAccess(statement, in: keyspace, context)
@@ -189,7 +189,7 @@ public final class ShardExecutor: @unchecked Sendable {
         var workItems: [PartitionWork] = []
         defer { if let kind { requests.recordBatch(kind.statisticsIndex, partitions: workItems.count) } }
         var warnings: [String] = []
-        if isGuarded {
+        if hasGuardrails {
             warnings = try admitWrites(statements, kind, isConditional: isConditional, context, into: &workItems)
         } else {
             try writer.partition(statements, kind, isConditional: isConditional, context, into: &workItems)

@@ -37,7 +37,7 @@ extension ShardExecutor {
         configuration.guardrails = settings
         timestampLimit = TimestampLimit(settings)
         writer.timestampLimit = timestampLimit
-        isGuarded = settings.guardsRequests || !configuration.diskUsage.states.isEmpty
+        hasGuardrails = settings.guardsRequests || !configuration.diskUsage.states.isEmpty
         fastStatements.removeAll()
     }
 
@@ -140,7 +140,7 @@ extension ShardExecutor {
 
     /// Replaces the advice to use ALLOW FILTERING if a guardrail forbids it for the client.
     package func adjustingAdvice(_ failure: CQLError, for login: Login?) -> CQLError {
-        guard isGuarded, case .invalid(let message) = failure, message.hasSuffix(SelectPlanner.filteringAdvice),
+        guard hasGuardrails, case .invalid(let message) = failure, message.hasSuffix(SelectPlanner.filteringAdvice),
             guardrails(for: login).disabledFeatures.contains(.allowFiltering)
         else { return failure }
         return .invalid(

@@ -40,7 +40,7 @@ extension FastBuffers {
         _ row: inout RowWriter
     ) throws -> Bool {
         let (id, isMap): (UInt16, Bool) = (column.definition.id, column.form.kind == .map)
-        paths.removeAll(keepingAtMost: FastBuffers.keptByteCount)
+        paths.removeAll(keepingAtMost: FastBuffers.retainedBufferByteCount)
         if case .userDefined(let type, _) = column.type {
             var fields = TupleReader(value)
             for index in type.fieldNames.indices {

@@ -21,7 +21,7 @@ final class FastBuffers {
     private var pages: PageWriter?
 
     /// Buffers that a large request grew beyond this size are released.
-    static var keptByteCount: Int { 256 << 10 }
+    static var retainedBufferByteCount: Int { 256 << 10 }
 
     deinit {
         values.deallocate()
@@ -104,8 +104,8 @@ final class FastBuffers {
     /// Encodes the partition key and clustering key into their buffers. Returns false if a value needs sorting first.
     @inline(__always)
     func encodeKeys(of statement: FastStatement) throws(CQLError) -> Bool {
-        key.removeAll(keepingAtMost: FastBuffers.keptByteCount)
-        clustering.removeAll(keepingAtMost: FastBuffers.keptByteCount)
+        key.removeAll(keepingAtMost: FastBuffers.retainedBufferByteCount)
+        clustering.removeAll(keepingAtMost: FastBuffers.retainedBufferByteCount)
         if !encodeSingleKey(statement.singleKey), try !encodePartitionKey(statement.partitionKey) { return false }
         if statement.clustering.isEmpty { return true }
         return try encodeClustering(statement.clustering, isWritten: !statement.isRead)

@@ -111,7 +111,7 @@ extension ShardExecutor {
 
     private func reclaimRows(from run: SelectRun) {
         swap(&run.rows, &buffers.row)
-        buffers.row.removeAll(keepingAtMost: FastBuffers.keptByteCount)
+        buffers.row.removeAll(keepingAtMost: FastBuffers.retainedBufferByteCount)
         run.releaseRowMemory()
     }
 

@@ -124,7 +124,7 @@ extension FastBuffers {
     fileprivate func encodeMutation(_ statement: FastStatement, _ token: Token, _ times: WriteTimes) throws(CQLError)
         -> Bool
     {
-        mutation.removeAll(keepingAtMost: FastBuffers.keptByteCount)
+        mutation.removeAll(keepingAtMost: FastBuffers.retainedBufferByteCount)
         if let deleted = statement.deleted {
             encodeDeletion(of: deleted, statement.table.definition.id, token, times.deletion)
             return true

@@ -89,7 +89,7 @@ extension ShardExecutor {
             guard let statement = last?.statement else { return nil }
             statementRequest.body = UnsafeRawBufferPointer(rebasing: body[entry.valuesOffset..<cursor.offset])
             (statementRequest.parameters.valuesOffset, statementRequest.parameters.valueCount) = (0, entry.valueCount)
-            if isGuarded, mayViolateGuardrails(statement, statementRequest, context.login) { return nil }
+            if hasGuardrails, mayViolateGuardrails(statement, statementRequest, context.login) { return nil }
             guard let token = try? encodeWrite(statement, statementRequest, timestamp: timestamp),
                 batch.add(buffers, statement.table, token)
             else { return nil }
@@ -102,7 +102,7 @@ extension ShardExecutor {
         _ batch: SimpleBatch, _ kind: BatchStatement.Kind, _ context: RequestContext
     ) async throws -> QueryResult {
         try rejectWriteIfStale(context)
-        if isGuarded {
+        if hasGuardrails {
             try chargeRole(context, statementCount: batch.statements.count)
             try chargeWrites(batch.workItems, context)
         }

@@ -67,7 +67,7 @@ final class TextStatements {
     {
         let sent: UnsafeRawBufferPointer = request.body
         var boundValues: ValueCursor = request.parameters.values
-        body.removeAll(keepingAtMost: FastBuffers.keptByteCount)
+        body.removeAll(keepingAtMost: FastBuffers.retainedBufferByteCount)
         body.write(sent)
         for (index, gap) in outline.gaps.enumerated() {
             let start: Int = body.count

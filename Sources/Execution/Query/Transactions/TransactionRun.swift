@@ -192,7 +192,7 @@ final class TransactionRun: @unchecked Sendable {
         let workItems: [PartitionWork] = partitions.map { $0.work(of: $0.steps.flatMap(\.self)) }.filter {
             !$0.steps.isEmpty
         }
-        if executor.isGuarded { try executor.chargeWrites(workItems, context) }
+        if executor.hasGuardrails { try executor.chargeWrites(workItems, context) }
         guard executor.writer.writesToFeed(workItems) else { return try await commit() }
         return try await executor.writer.betweenTruncations(of: workItems, context) { try await commit() }
     }
@@ -267,7 +267,7 @@ final class TransactionRun: @unchecked Sendable {
             executed += written.executed
             workItems.append(partition.work(of: []))
         }
-        if executor.isGuarded, !workItems.isEmpty {
+        if executor.hasGuardrails, !workItems.isEmpty {
             evaluation.warnings += try executor.checkWrites(executed, to: workItems, sentContext)
         }
         return evaluation

@@ -63,7 +63,7 @@ struct PendingDirectoryChange {
 enum PowerLoss {
     case losesAll
     case keepsAll
-    case mixes
+    case keepsSome
 }
 
 /// A file's contents as processes see them, its durable contents, and the pending changes between the two.
@@ -139,7 +139,7 @@ final class StoredFile {
             switch mode {
             case .losesAll: break
             case .keepsAll: apply(write.change)
-            case .mixes: keepLoseOrTear(write.change, &generator)
+            case .keepsSome: keepLoseOrTear(write.change, &generator)
             }
         }
         pending = []

@@ -134,10 +134,10 @@ package final class SimulatedDisk: @unchecked Sendable {
         switch generator.below(8) {
         case 0, 1: mode = .losesAll
         case 2: mode = .keepsAll
-        default: mode = .mixes
+        default: mode = .keepsSome
         }
         for pending in pendingNames {
-            let isKept: Bool = mode == .keepsAll || (mode == .mixes && generator.oneIn(2))
+            let isKept: Bool = mode == .keepsAll || (mode == .keepsSome && generator.oneIn(2))
             if isKept { pending.makeDurable() }
         }
         pendingNames = []

@@ -20,7 +20,7 @@ struct SystemNetwork: Network {
         if chosen.count == 1 || chosen.count == loops.count {
             let children: any EventLoopGroup = chosen.count == 1 ? first.eventLoop : group
             let socketOptions = ListeningSocketOptions(
-                loop: first, children: children, isShared: false, security: security)
+                loop: first, children: children, reusesPort: false, security: security)
             let channel = try await bind(address, socketOptions, makeHandler)
             return try SystemListener(channels: [channel])
         }
@@ -31,7 +31,7 @@ struct SystemNetwork: Network {
         for loop in chosen {
             do throws(NetworkError) {
                 let socketOptions = ListeningSocketOptions(
-                    loop: loop, children: loop.eventLoop, isShared: true, security: security)
+                    loop: loop, children: loop.eventLoop, reusesPort: true, security: security)
                 channels.append(try await bind(bound, socketOptions, makeHandler))
             } catch {
                 for channel in channels { channel.close(promise: nil) }
@@ -49,7 +49,7 @@ struct SystemNetwork: Network {
         let loop: SystemLoop
         let children: any EventLoopGroup
         /// Whether other sockets listen on the same port.
-        let isShared: Bool
+        let reusesPort: Bool
         let security: (any ChannelSecurity)?
     }
 
@@ -65,7 +65,7 @@ struct SystemNetwork: Network {
                 .serverChannelOption(.backlog, value: 1_024)
                 .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
                 .serverChannelOption(
-                    .socket(SocketOptionLevel(SOL_SOCKET), SO_REUSEPORT), value: socketOptions.isShared ? 1 : 0
+                    .socket(SocketOptionLevel(SOL_SOCKET), SO_REUSEPORT), value: socketOptions.reusesPort ? 1 : 0
                 )
                 .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
                 .childChannelOption(.socketOption(.so_keepalive), value: 1)

@@ -101,7 +101,7 @@ package enum StatementSecrets {
                 if index > 0, lexeme.kind != .end { output.append(UInt8(ascii: " ")) }
                 isChanged = true
             }
-            if index > nameIndex, isText(lexeme), isSecret(behind: lexemes[index - 1], lexemes[index - 2]) {
+            if index > nameIndex, isText(lexeme), isSecret(after: lexemes[index - 1], lexemes[index - 2]) {
                 output += Array("'\(mask)'".utf8)
                 isChanged = true
             } else {
@@ -114,7 +114,7 @@ package enum StatementSecrets {
     private static func isText(_ lexeme: Lexeme) -> Bool { lexeme.kind == .string || lexeme.kind == .dollarString }
 
     /// Whether the string after these two lexemes is a password or an OPTIONS value, which could be anything.
-    private static func isSecret(behind last: Lexeme, _ lastButOne: Lexeme) -> Bool {
+    private static func isSecret(after last: Lexeme, _ lastButOne: Lexeme) -> Bool {
         last.keyword == .password || last.kind == .equal && lastButOne.keyword == .password || last.kind == .colon
     }
 

@@ -40,7 +40,7 @@ extension ShardMessages {
     /// How many requests ahead a handler may prefetch.
     static var prefetchDistance: Int { 8 }
 
-    /// Announces the request at `offset` of a frame to its handler. Returns the offset of the next message.
+    /// Lets the handler prefetch for the request at `offset` of a frame. Returns the offset of the next message.
     func expect(at offset: Int, of payload: UnsafeRawBufferPointer) -> Int {
         guard let header = MessageHeader(payload, at: offset) else { return payload.count }
         let end: Int = offset &+ header.messageByteCount

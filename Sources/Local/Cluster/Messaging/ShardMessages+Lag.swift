@@ -1,8 +1,8 @@
 import Environment
 
-/// Requests that were routed by a placement that this node has not applied yet.
+/// Postpones requests that were routed at a metadata epoch that this node has not applied yet.
 ///
-/// Such a node may still have the rows of a table that was dropped and recreated with the same ID, or may not know yet
+/// A lagging node may still have the rows of a table that was dropped and recreated with the same ID, or may not know
 /// that it has missed ranges. It therefore catches up before it responds.
 extension ShardMessages {
     private static let catchUpTimeout: Duration = .seconds(1)

@@ -13,14 +13,14 @@ extension MetadataLog {
     ///
     /// - Parameters:
     ///   - timeout: how long to retry. A vote that is in progress at the timeout is still awaited.
-    ///   - provesNoChange: whether a no-op succeeds only after a majority has confirmed that nothing newer is decided.
-    ///   - provesRefusal: whether that confirmation is also needed before an error from `body` is rethrown.
+    ///   - confirmsNoChange: whether a no-op succeeds only after a majority confirms that nothing newer is decided.
+    ///   - confirmsError: whether that confirmation is also needed before an error from `body` is rethrown.
     ///   - body: derives the new metadata from the current one, or returns nil or an equal value for a no-op. It is
     ///     called again if another change is decided first. Its error is rethrown once no responding voter has newer
     ///     metadata.
     /// - Returns: the metadata that includes the change, after the listener has been notified of it.
     package func change(
-        timeout: Duration, provesNoChange: Bool = false, provesRefusal: Bool = false,
+        timeout: Duration, confirmsNoChange: Bool = false, confirmsError: Bool = false,
         _ body: @Sendable (ClusterMetadata) throws -> ClusterMetadata?
     ) async throws -> ClusterMetadata {
         await lock(.propose)
@@ -45,12 +45,12 @@ extension MetadataLog {
                 // The error may be caused by this very change, because a snapshot does not show which edits it
                 // contains.
                 guard openEpochs.allSatisfy(knowsDecision) else { throw MetadataFailure.contended(isUncertain: true) }
-                guard provesRefusal, provesNoChange, before.voters != [identity.id] else { throw error }
+                guard confirmsError, confirmsNoChange, before.voters != [identity.id] else { throw error }
                 bodyError = error
             }
             if edit == nil {
                 if metadata?.epoch != before.epoch { continue }
-                if !provesNoChange || before.voters == [identity.id] {
+                if !confirmsNoChange || before.voters == [identity.id] {
                     await waitForDelivery(before.epoch)
                     return before
                 }

@@ -26,7 +26,7 @@ struct LiveSSTable: Sendable {
     var byteCount: Int { table.byteCount }
 
     /// Returns the same SSTable, recording that none of its data reached this node before `seconds`.
-    func arriving(at seconds: Int64) -> LiveSSTable {
+    func withFirstWrite(at seconds: Int64) -> LiveSSTable {
         var entry: ShardManifest.File = entry
         entry.firstWriteSeconds = seconds
         return LiveSSTable(table, entry: entry)

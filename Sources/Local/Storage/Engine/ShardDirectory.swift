@@ -19,7 +19,7 @@ final class ShardDirectory: @unchecked Sendable {
     /// Whether the manifest is known to exist on disk.
     private var hasManifest = false
     private var nextGeneration: UInt64
-    /// Whether the manifest may use the additions of format 5.
+    /// Whether the manifest may include the fields added in format 5.
     private(set) var writesRecords: Bool
     /// Whether the manifest may list discarded tokens, which requires format 7.
     var defersCleanup: Bool = false
@@ -79,7 +79,7 @@ final class ShardDirectory: @unchecked Sendable {
         hasManifest = true
     }
 
-    /// Sets whether the manifest may use the additions of format 5, and persists those that were only in memory so far.
+    /// Sets whether the manifest may include the fields added in format 5, and persists any held only in memory.
     func setWritesRecords(_ isAllowed: Bool) async throws(StorageError) {
         await manifestGate.enter()
         defer { manifestGate.leave() }

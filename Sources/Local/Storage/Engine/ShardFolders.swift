@@ -13,7 +13,7 @@ struct ShardFolders {
     let dataDirectory: String
     /// Is notified of corrupt files that were restored from their backup copy.
     let health: StorageHealth
-    /// Whether manifests may use the additions of format 5.
+    /// Whether manifests may include the fields added in format 5.
     var writesRecords = false
     /// If non-nil, every shard has had a manifest.
     var origin: DataOrigin?

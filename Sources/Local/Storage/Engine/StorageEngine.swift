@@ -96,7 +96,7 @@ public final class StorageEngine: Sendable {
         dropsInProgress.withLock { _ = $0.insert(id) }
     }
 
-    /// Sets whether manifests may use the additions of format 5.
+    /// Sets whether manifests may include the fields added in format 5.
     package func setWritesRecords(_ isAllowed: Bool) async throws(StorageError) {
         try await onEachShard("change the form of manifests") { (shard) throws(StorageError) in
             try await shard.directory.setWritesRecords(isAllowed)

@@ -45,7 +45,7 @@ public struct StorageOptions: Sendable, Hashable {
     /// The format of newly written SSTables. Every node that may read them must support it.
     public var sstableFormat: SSTableFormat = .newest
 
-    /// Whether manifests may use the additions of format 5.
+    /// Whether manifests may include the fields added in format 5.
     public var writesRecords: Bool = false
     /// Whether new SSTables are linked into the `backups` directory (`incremental_backups`).
     public var hasIncrementalBackups: Bool = false

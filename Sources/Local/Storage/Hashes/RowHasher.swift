@@ -16,7 +16,7 @@ package struct RowHasher: ~Copyable {
     private var bytes = ByteWriter(capacity: 1_024)
     private var partition = UnitHash(low: 0, high: 0)
 
-    private static let keptByteCount = 64 << 10
+    private static let retainedBufferByteCount = 64 << 10
     private static let headMark: UInt8 = 1
     private static let rowMark: UInt8 = 2
 
@@ -34,7 +34,7 @@ package struct RowHasher: ~Copyable {
     }
 
     package mutating func beginPartition(_ token: Token, _ key: UnsafeRawBufferPointer) {
-        bytes.removeAll(keepingAtMost: RowHasher.keptByteCount)
+        bytes.removeAll(keepingAtMost: RowHasher.retainedBufferByteCount)
         bytes.write(token.value)
         bytes.write(key)
         partition = hash()
@@ -78,7 +78,7 @@ package struct RowHasher: ~Copyable {
     }
 
     private mutating func begin(_ mark: UInt8) {
-        bytes.removeAll(keepingAtMost: RowHasher.keptByteCount)
+        bytes.removeAll(keepingAtMost: RowHasher.retainedBufferByteCount)
         bytes.write(mark)
         bytes.write(partition.low)
         bytes.write(partition.high)

@@ -30,7 +30,7 @@ struct IndexFileWriter {
 
     /// Builds the index file by reading the SSTable and sorting its entries.
     func write(from file: SSTable) async throws(StorageError) -> SSTable {
-        if let analyzers = index.target.analyzers { return try await invert(file, analyzers.index) }
+        if let analyzers = index.target.analyzers { return try await writeTextIndex(file, analyzers.index) }
         var runs: [SSTable] = []
         do throws(StorageError) {
             let indexFile: SSTable =

@@ -2,14 +2,14 @@ import DataModel
 import Environment
 import Primitives
 
-/// Writes full-text index files. It reads an SSTable's texts in order and writes a segment whenever enough are
+/// Writes full-text index files. It reads an SSTable's indexed values in order and writes a segment whenever enough are
 /// buffered.
 extension IndexFileWriter {
     /// Bounds the length of a posting list, which is always read entirely.
     private static var segmentDocumentCount: Int { internalLimit(1 << 17, small: 5) }
     private static let segmentByteCount: Int = 64 << 20
 
-    func invert(_ file: SSTable, _ analyzer: Analyzer) async throws(StorageError) -> SSTable {
+    func writeTextIndex(_ file: SSTable, _ analyzer: Analyzer) async throws(StorageError) -> SSTable {
         try await write(as: name) { (writer) throws(StorageError) in
             var summaries: [UInt8] = []
             var segment: MemorySegment = MemorySegment(analyzer, hasOverwrites: false)

@@ -24,7 +24,7 @@ extension ShardStore {
         let outcome: TableIngest.Outcome = ingest.outcome
         guard outcome == .live, !files.isEmpty else { return outcome }
         // No earlier repair has seen imported rows, however old their timestamps are.
-        let files: [LiveSSTable] = origin == .import ? files.map { $0.arriving(at: host.time.wallSeconds) } : files
+        let files: [LiveSSTable] = origin == .import ? files.map { $0.withFirstWrite(at: host.time.wallSeconds) } : files
         await backups.backUp(files, of: table)
         defer { onFilesAdded?(table) }
         defer { if origin == .import { observer?.imported(into: table) } }
@@ -37,7 +37,7 @@ extension ShardStore {
         }
         addCleanupCandidates(files, of: table)
         maintenance.scheduler.requestCompaction(table)
-        // The memtable may contain duplicates of these texts, and `DuplicateTextDetector` compares only SSTables.
+        // The memtable may hold the same indexed values, and `DuplicateTextDetector` compares only SSTables.
         if !table.textIndexes.isEmpty, table.memtable != nil, hasLog { maintenance.flusher.requestFlush(table) }
         // More streams usually follow, so optional compactions wait until they have finished.
         if origin == .stream { maintenance.scheduler.restartIdleTimer() }

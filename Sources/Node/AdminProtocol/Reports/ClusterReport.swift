@@ -3,7 +3,7 @@ package import DataModel
 /// The cluster as one node sees it (`nodetool describecluster`).
 package struct ClusterReport: Report {
     /// A version and the nodes that have it.
-    package struct VersionHolders: Report {
+    package struct NodesWithVersion: Report {
         package var version: String
         package var endpoints: [Endpoint]
 
@@ -90,7 +90,7 @@ package struct ClusterReport: Report {
     /// The metadata epoch, and the host IDs of the metadata voters.
     package var epoch: Int
     package var voters: [String]
-    package var schemaVersions: [VersionHolders]
+    package var schemaVersions: [NodesWithVersion]
     /// The nodes whose versions are unknown.
     package var unreachable: [Endpoint]
     package var liveCount: Int
@@ -98,15 +98,15 @@ package struct ClusterReport: Report {
     package var movingCount: Int
     package var leavingCount: Int
     package var datacenters: [Datacenter]
-    package var releaseVersions: [VersionHolders]
+    package var releaseVersions: [NodesWithVersion]
     /// Sorted by name.
     package var keyspaces: [Keyspace]
 
     package init(
         name: String, clusterID: String, snitch: String, isSnitchDynamic: Bool, partitioner: String, epoch: Int,
-        voters: [String], schemaVersions: [VersionHolders], unreachable: [Endpoint], liveCount: Int,
+        voters: [String], schemaVersions: [NodesWithVersion], unreachable: [Endpoint], liveCount: Int,
         joiningCount: Int, movingCount: Int, leavingCount: Int, datacenters: [Datacenter],
-        releaseVersions: [VersionHolders],
+        releaseVersions: [NodesWithVersion],
         keyspaces: [Keyspace]
     ) {
         self.name = name
@@ -134,12 +134,12 @@ package struct ClusterReport: Report {
             snitch: try record.text("snitch"), isSnitchDynamic: try record.boolean("dynamic_snitch"),
             partitioner: try record.text("partitioner"),
             epoch: try record.integer("metadata_epoch"), voters: try record.texts("voters"),
-            schemaVersions: try record.reports("schema_versions", of: VersionHolders.self),
+            schemaVersions: try record.reports("schema_versions", of: NodesWithVersion.self),
             unreachable: try record.endpoints("unreachable"), liveCount: try record.integer("live"),
             joiningCount: try record.integer("joining"), movingCount: try record.integer("moving"),
             leavingCount: try record.integer("leaving"),
             datacenters: try record.reports("datacenters", of: Datacenter.self),
-            releaseVersions: try record.reports("release_versions", of: VersionHolders.self),
+            releaseVersions: try record.reports("release_versions", of: NodesWithVersion.self),
             keyspaces: try record.reports("keyspaces", of: Keyspace.self))
     }
 

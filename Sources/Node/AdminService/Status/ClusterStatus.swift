@@ -67,7 +67,7 @@ struct ClusterStatus: ClusterReporting {
             name: metadata.clusterName, clusterID: metadata.clusterID.description,
             snitch: "GossipingPropertyFileSnitch",
             isSnitchDynamic: true, partitioner: ServerVersions.partitioner, epoch: Int(clamping: metadata.epoch),
-            voters: metadata.voters.map(\.description), schemaVersions: ClusterStatus.holders(schemas),
+            voters: metadata.voters.map(\.description), schemaVersions: ClusterStatus.nodesByVersion(schemas),
             unreachable: members.filter { !live.contains($0) }.map { Endpoint($0.internode) },
             liveCount: live.count, joiningCount: members.count { $0.state == .joining },
             movingCount: members.count { $0.state == .moving }, leavingCount: members.count { $0.state == .leaving },
@@ -76,7 +76,7 @@ struct ClusterStatus: ClusterReporting {
                     name: name, nodeCount: members.count { $0.datacenter == name },
                     downCount: members.count { $0.datacenter == name && !live.contains($0) })
             },
-            releaseVersions: ClusterStatus.holders(releases),
+            releaseVersions: ClusterStatus.nodesByVersion(releases),
             keyspaces: LiveSchema.withLocalKeyspaces(metadata.schema).sortedKeyspaces.filter { !$0.isVirtual }.map {
                 keyspace in
                 ClusterReport.Keyspace(
@@ -101,9 +101,9 @@ struct ClusterStatus: ClusterReporting {
             })
     }
 
-    private static func holders(_ versions: [String: [Endpoint]]) -> [ClusterReport.VersionHolders] {
+    private static func nodesByVersion(_ versions: [String: [Endpoint]]) -> [ClusterReport.NodesWithVersion] {
         versions.sorted { $0.key < $1.key }.map { version, endpoints in
-            ClusterReport.VersionHolders(version: version, endpoints: endpoints)
+            ClusterReport.NodesWithVersion(version: version, endpoints: endpoints)
         }
     }
 

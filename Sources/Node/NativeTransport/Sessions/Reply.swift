@@ -42,7 +42,7 @@ extension PreparedStatement {
     /// Whether the result metadata ID sent by a v5 client matches this statement's.
     ///
     /// Hot: once per EXECUTE of v5.
-    func isResult(_ id: RawSpan) -> Bool {
+    func matchesResultMetadataID(_ id: RawSpan) -> Bool {
         guard let own = resultID else { return true }
         return StatementID(id) == own
     }

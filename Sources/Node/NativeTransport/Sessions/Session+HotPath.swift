@@ -13,7 +13,7 @@ import Storage
 extension Session: DurabilityWaiter, FastObserver {
     /// Prefetches memory for the next requests. Returns the offset in `bytes` up to which it has looked ahead.
     @inline(never)
-    func prefetchRequests(behind used: Int, in bytes: UnsafeRawBufferPointer) -> Int {
+    func prefetchRequests(after used: Int, in bytes: UnsafeRawBufferPointer) -> Int {
         var ahead = RequestLookahead(splitter.envelopes(behind: used, in: bytes), version: version)
         if loginState.isReady { executor.expect(&ahead) }
         return used &+ ahead.offset
@@ -54,15 +54,15 @@ extension Session: DurabilityWaiter, FastObserver {
         else {
             return false
         }
-        let isChanged: Bool =
+        let hasStaleMetadataID: Bool =
             statement.isRead && version.hasResultMetadataID
-            && !statement.prepared.isResult(span.bytes(of: decoded.resultMetadataID))
+            && !statement.prepared.matchesResultMetadataID(span.bytes(of: decoded.resultMetadataID))
         let tag = RequestTag(
             stream: stream, consistency: decoded.parameters.consistency, start: clockNanoseconds, slot: statement.slot,
             statement: statement.number)
         return run(
             statement,
-            FastRequest(decoded.parameters, body: body, version: version, hasOwnMetadata: isChanged, tag: tag.bits))
+            FastRequest(decoded.parameters, body: body, version: version, hasOwnMetadata: hasStaleMetadataID, tag: tag.bits))
     }
 
     /// Returns false if the request must take the general path, which also reports any error in it.
@@ -95,11 +95,11 @@ extension Session: DurabilityWaiter, FastObserver {
         if let login = loginState.login, !login.permits(statement.prepared) { return false }
         if inFlight.mustShed { return false }
         if replica.mayBeStale(at: clockNanoseconds), !statement.isRead || loginState.login != nil { return false }
-        return executor.isGuarded ? runGuarded(statement, request) : perform(statement, request)
+        return executor.hasGuardrails ? runWithGuardrails(statement, request) : perform(statement, request)
     }
 
     @inline(never)
-    private func runGuarded(_ statement: FastStatement, _ request: FastRequest) -> Bool {
+    private func runWithGuardrails(_ statement: FastStatement, _ request: FastRequest) -> Bool {
         let tag: RequestTag = RequestTag(bits: request.tag)
         do throws(CQLError) {
             guard try executor.admit(statement, request, loginState.login) else { return false }

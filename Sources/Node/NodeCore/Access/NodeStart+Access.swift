@@ -3,7 +3,7 @@ import NodeRuntime
 
 extension NodeStart {
     /// Creates the initial superuser if needed, and warns about ports that allow unauthenticated access.
-    func beginAccess(_ services: Node.Services) async throws {
+    func setUpAccessControl(_ services: Node.Services) async throws {
         try await InitialSuperuser(
             configuration: configuration, metadata: services.metadata, host: host, log: logs.logger("access")
         ).begin()

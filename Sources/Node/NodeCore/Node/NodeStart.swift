@@ -443,7 +443,7 @@ struct NodeStart {
                 "Prepared statements were invalidated; drivers prepare them again automatically",
                 metadata: ["reason": "\(StorageFailure.message(error))"])
         }
-        try await beginAccess(services)
+        try await setUpAccessControl(services)
         let log: Logger = self.log
         services.ring.whenGone {
             log.warning("The node has left the ring and no longer accepts clients")

@@ -80,7 +80,7 @@ package struct LedgerChecker: Sendable {
     }
 
     /// Stops requiring the rows that were written at ONE or ANY, because their only replica may be destroyed from now on.
-    package mutating func releaseUnreplicatedRows() {
+    package mutating func allowLossOfUnreplicatedRows() {
         for (row, insert) in inserts where !insert.level.intersects(.quorum) { inserts[row]?.mayBeLost = true }
     }
 

@@ -38,7 +38,7 @@ struct StorageActions {
         }
         try await lose(on: [node]) { _ in remove(older.filter { _ in !site.generator.oneIn(3) }, from: node) }
         try await site.audit(ledger, at: [.all])
-        ledger.releaseUnreplicatedRows()
+        ledger.allowLossOfUnreplicatedRows()
     }
 
     /// Truncates or removes the newest commit log segment that has records.
@@ -94,7 +94,7 @@ struct StorageActions {
             try await console.underFaults { for node in nodes { _ = await ledger.scan(.one, at: node, site.client) } }
         } else {
             console.note(site.supervisor.failedStarts.last ?? "")
-            ledger.releaseUnreplicatedRows()
+            ledger.allowLossOfUnreplicatedRows()
             try await RingActions(site: site).replace(downNodes)
         }
         try await site.waitForHealing()

@@ -128,7 +128,7 @@ package final class OperatorRun: @unchecked Sendable {
         }
         try await site.audit(site.traffic.ledger, at: [.quorum])
         if mustSurvive { try await hinted.audit() }
-        site.traffic.ledger.releaseUnreplicatedRows()
+        site.traffic.ledger.allowLossOfUnreplicatedRows()
         try await views?.audit()
     }
 

@@ -20,12 +20,12 @@ final class LedgerWorkload: Workload, @unchecked Sendable {
         case column
     }
 
-    /// The propagation delay is longer than the faults of one step can delay a message.
+    /// The propagation delay exceeds the longest message delay that one step's faults can cause.
     static let tombstoneOptions = "tombstone_gc = {'mode': 'repair', 'propagation_delay_in_seconds': '10'}"
     static let propagationMilliseconds = 10_000
 
     let keyspace: String
-    /// Whether a node cannot have learned that `extra` was dropped. Its inserts then need not keep that column.
+    /// Whether a node is cut off from the schema change that dropped `extra`. Its inserts may lose that column.
     var isCutOffFromColumnDrop: (Int) -> Bool = { _ in false }
     private let clock: HistoryClock
     private var rows = LedgerChecker()
@@ -85,7 +85,7 @@ final class LedgerWorkload: Workload, @unchecked Sendable {
 
     func delete(_ level: Level, at node: Int, _ client: WorkloadClient) async {
         guard !deletable.isEmpty else { return }
-        // Recent rows are the ones that hints and Paxos state still hold.
+        // Prefer recent rows, because hints and Paxos state may still hold their inserts.
         let choiceCount: Int = client.generator.oneIn(2) ? min(10, deletable.count) : deletable.count
         let row: Int = deletable.remove(at: deletable.count - 1 - client.generator.below(choiceCount))
         update { $0.beginDeletion(row, level, at: $1) }
@@ -139,7 +139,7 @@ final class LedgerWorkload: Workload, @unchecked Sendable {
 
     func noteHintsDelivered() { update { $0.noteHintsDelivered(at: $1) } }
 
-    func releaseUnreplicatedRows() { update { checker, _ in checker.releaseUnreplicatedRows() } }
+    func allowLossOfUnreplicatedRows() { update { checker, _ in checker.allowLossOfUnreplicatedRows() } }
 
     private func update(_ extent: Extent = .rows, _ body: (inout LedgerChecker, Moment) -> Void) {
         let now: Moment = clock.now

@@ -18,7 +18,7 @@ package struct StressKey: Sendable {
     /// Hot: once for the key, and once for each value that is derived from it.
     func forEachByte(of row: UInt64, _ body: (UInt8) -> Void) {
         var random: JavaRandom = JavaRandom(seed: (Int64(bitPattern: row) &* multiplier) ^ salt)
-        // The first number seeds the size, which is fixed.
+        // cassandra-stress uses the first random number for the key size, which is fixed here.
         _ = random.nextDouble()
         var digits: Int64 = 0
         for index in 0..<byteCount {

@@ -43,7 +43,7 @@ package enum ClientCommand: Equatable, Sendable {
     /// A word that starts with a backslash and is not a shortcut.
     case unknownShortcut(String)
 
-    /// The words that start a command, as does a backslash. A command ends with its line or at a semicolon.
+    /// A command starts with one of these words or a backslash, and ends at a newline or a semicolon.
     package static let words: Set<String> = [
         "?", "capture", "clear", "cls", "consistency", "desc", "describe", "elapsed", "exit", "expand", "help",
         "edit", "history", "login", "on", "paging", "quit", "serial", "show", "source", "timing", "tracing", "unicode",
@@ -52,7 +52,7 @@ package enum ClientCommand: Equatable, Sendable {
     /// Parses a command; nil if the text is a statement.
     package static func parse(_ text: String) -> ClientCommand? {
         let command: ClientCommand? = parse(text, words: CommandWords.split(text))
-        // Comments are removed only now, because an unquoted path or password may look like one.
+        // The first pass keeps comments, because an unquoted path or password may look like a comment.
         switch command {
         case .improper, .describe, .help:
             return parse(text, words: CommandWords.split(TextSpans(text).withoutComments))

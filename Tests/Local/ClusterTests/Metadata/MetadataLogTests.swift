@@ -37,7 +37,7 @@ import Testing
         let epoch: UInt64 = try #require(harness.logs[0]?.epoch)
         let unchanged: ClusterMetadata = try harness.run {
             let log = try #require(harness.logs[1])
-            return try await log.change(timeout: .seconds(5), provesNoChange: true) { _ in nil }
+            return try await log.change(timeout: .seconds(5), confirmsNoChange: true) { _ in nil }
         }
         #expect(unchanged.epoch == epoch && unchanged.schema.keyspaces["a"] != nil, "seed \(seed)")
         // Without a majority nobody knows.
@@ -45,7 +45,7 @@ import Testing
         #expect(throws: MetadataFailure.self) {
             try harness.run {
                 let log = try #require(harness.logs[2])
-                return try await log.change(timeout: .seconds(1), provesNoChange: true) { _ in nil }
+                return try await log.change(timeout: .seconds(1), confirmsNoChange: true) { _ in nil }
             }
         }
     }

@@ -172,7 +172,7 @@ import Testing
 
     @Test func withoutAuthenticationOnlyThreeSettingsApply() throws {
         try NodeFixture.started().run { cluster in
-            #expect(cluster.node.running?.services.group.executors.contains(where: \.isGuarded) == false)
+            #expect(cluster.node.running?.services.group.executors.contains(where: \.hasGuardrails) == false)
             let client = try await cluster.clients.connect(to: cluster.node)
             for name in ["user_timestamps_enabled", "drop_compact_storage_enabled"] {
                 try await cluster.set(name, "false")

@@ -61,8 +61,8 @@ import Testing
 
     @Test func onlyRowsWrittenAtOneAreReleased() {
         var (single, replicated): (LedgerChecker, LedgerChecker) = (ledger(.one), ledger(.quorum))
-        single.releaseUnreplicatedRows()
-        replicated.releaseUnreplicatedRows()
+        single.allowLossOfUnreplicatedRows()
+        replicated.allowLossOfUnreplicatedRows()
         #expect(rules(single, [], .all).isEmpty)
         #expect(rules(replicated, [], .all) == [.acknowledgedWriteIsReadable])
     }
@@ -74,7 +74,7 @@ import Testing
         #expect(rules(checker, [], .all) == [.acknowledgedWriteIsReadable])
         #expect(rules(checker, [], .all, from: 4).isEmpty)
         #expect(rules(checker, [], .quorum).isEmpty)
-        checker.releaseUnreplicatedRows()
+        checker.allowLossOfUnreplicatedRows()
         #expect(rules(checker, [], .all).isEmpty)
         checker.beginWipe("TRUNCATE", at: at(6))
         checker.endWipe(at: at(7))
