@@ -67,7 +67,8 @@ enum MeasureFiles {
         _ rows: SampleRows, of table: TableDefinition, _ format: SSTableFormat, to disk: any Disk
     ) async throws -> Int {
         let options = SSTableWriter.Options(
-            table: table, format: format, generation: 1, expectedPartitionCount: rows.partitionCount, createdSeconds: 500)
+            table: table, format: format, generation: 1, expectedPartitionCount: rows.partitionCount,
+            createdSeconds: 500)
         let writer: SSTableWriter = try await SSTableWriter.create(in: "/t", disk: disk, options: options)
         var key: [UInt8]?
         for entry in rows.entries {

@@ -42,7 +42,8 @@ enum MeasureStreaming {
         for isWhole in [true, false] {
             let name: String = isWhole ? "files" : "rows"
             source.serve(entireSSTableByteCount: isWhole ? 0 : .max)
-            let target = try await StreamingNode.start(isWhole ? 2 : 3, folder: "\(folder)/\(name)", entireSSTableByteCount: 0)
+            let target = try await StreamingNode.start(
+                isWhole ? 2 : 3, folder: "\(folder)/\(name)", entireSSTableByteCount: 0)
             source.meet(target)
             target.meet(source)
             let part = StreamReceiver.Part(tables: [table], ranges: .wholeRing, sources: [source.member.id])

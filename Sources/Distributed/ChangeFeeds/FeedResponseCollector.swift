@@ -19,7 +19,8 @@ final class FeedResponseCollector: Awaited<Bool>, @unchecked Sendable {
             node.services.host.background.run("ask about changes", on: loop) {
                 let outcome: Result<[UInt8], MessageFailure>
                 do throws(MessageFailure) {
-                    outcome = .success(try await node.services.messages.request(verb, body, to: target, timeout: timeout))
+                    outcome = .success(
+                        try await node.services.messages.request(verb, body, to: target, timeout: timeout))
                 } catch { outcome = .failure(error) }
                 collector.outcomes[target] = outcome
                 if collector.outcomes.count == count { collector.finish(true) }

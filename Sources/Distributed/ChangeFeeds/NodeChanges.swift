@@ -162,7 +162,8 @@ package final class NodeChanges: Sendable {
         let now: Int64 = ledger.clock.advance(to: 0).now
         var next: RetentionTimer = timer.take() ?? RetentionTimer()
         guard now > wall + retention else { return wall - retention }
-        next.observe(now, uptime: .nanoseconds(node.services.host.time.monotonicNanoseconds), retention: .seconds(seconds))
+        next.observe(
+            now, uptime: .nanoseconds(node.services.host.time.monotonicNanoseconds), retention: .seconds(seconds))
         try await ledger.close(next.closed)
         timer = next
         return max(wall - retention, next.expired)

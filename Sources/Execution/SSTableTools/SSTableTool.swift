@@ -140,7 +140,8 @@ package struct SSTableTool: Sendable {
             let metadata: CassandraStatistics = cassandra.statistics
             lines += [
                 ("Format", "\(cassandra.name.version)-\(cassandra.name.format)"),
-                ("Minimum timestamp", "\(metadata.minimumTimestamp)"), ("Maximum timestamp", "\(metadata.maximumTimestamp)"),
+                ("Minimum timestamp", "\(metadata.minimumTimestamp)"),
+                ("Maximum timestamp", "\(metadata.maximumTimestamp)"),
                 ("SSTable min local deletion time", seconds(metadata.minimumDeletionSeconds)),
                 ("SSTable max local deletion time", seconds(metadata.maximumDeletionSeconds)),
                 ("Compression ratio", "\(metadata.compressionRatio)"), ("TTL min", "\(metadata.minimumTTL)"),

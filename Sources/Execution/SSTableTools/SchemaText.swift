@@ -95,7 +95,9 @@ package struct SchemaText {
     private mutating func registerUserTypes(_ type: CQLType) {
         for part in type.parts { registerUserTypes(part) }
         guard case .userDefined(let userType, _) = type else { return }
-        if userType.fieldNames.count > knownTypes[userType.name]?.fieldNames.count ?? 0 { knownTypes[userType.name] = userType }
+        if userType.fieldNames.count > knownTypes[userType.name]?.fieldNames.count ?? 0 {
+            knownTypes[userType.name] = userType
+        }
     }
 
     private mutating func apply(_ statement: Statement, _ keyspace: String) throws(SSTableToolError) {

@@ -48,7 +48,9 @@ package enum SnapshotColumns {
             if dropped != nil, liveColumn.id != column.id { continue }
             // ALTER TABLE may add it again with other field names.
             let isReplaced: Bool = dropped ?? .min > droppedAt(column, in: snapshot) ?? .min
-            if canRead(column, as: liveColumn), isReplaced || !hasReorderedFields(liveColumn.type, column.type) { continue }
+            if canRead(column, as: liveColumn), isReplaced || !hasReorderedFields(liveColumn.type, column.type) {
+                continue
+            }
             throw mismatch(column, table, path: path)
         }
     }
@@ -62,7 +64,8 @@ package enum SnapshotColumns {
                 ? folderTable.definition
                 : SchemaInference.definition(keyspace: "", name: "", id: table.id, headers: [file.header])
             for column in source?.columns ?? [] {
-                guard let liveColumn = counterpart(of: column, in: table), hasReorderedFields(liveColumn.type, column.type),
+                guard let liveColumn = counterpart(of: column, in: table),
+                    hasReorderedFields(liveColumn.type, column.type),
                     file.statistics.maximumTimestamp > droppedAt(liveColumn, in: table) ?? .min
                 else { continue }
                 throw mismatch(column, table, path: folderTable.path)
@@ -111,7 +114,9 @@ package enum SnapshotColumns {
     /// Fields are stored by position. They may have been renamed, but not reordered.
     private static func hasReorderedFields(_ type: CQLType, _ other: CQLType) -> Bool {
         if zip(type.parts, other.parts).contains(where: hasReorderedFields) { return true }
-        guard case .userDefined(let userType, _) = type, case .userDefined(let otherType, _) = other else { return false }
+        guard case .userDefined(let userType, _) = type, case .userDefined(let otherType, _) = other else {
+            return false
+        }
         return zip(userType.fieldNames, otherType.fieldNames).contains {
             $0 != $1 && otherType.fieldNames.contains($0) && userType.fieldNames.contains($1)
         }

@@ -147,11 +147,14 @@ package struct TableImport: Sendable {
 
     /// - Parameter startedTableIDs: the IDs of the tables that earlier directories were imported into, by name.
     private func importTable(
-        _ folderTable: FolderTable, in folder: SSTableFolder, _ outcome: inout Outcome, _ startedTableIDs: inout [String: UUID]
+        _ folderTable: FolderTable, in folder: SSTableFolder, _ outcome: inout Outcome,
+        _ startedTableIDs: inout [String: UUID]
     ) async throws {
         let name = "\(folderTable.definition.keyspace).\(folderTable.definition.name)"
         outcome.table = targetTable.map { "\($0.keyspace).\($0.name)" } ?? name
-        if SystemKeyspaceNames.isSystem(folderTable.definition.keyspace) || FolderSearch.isSystem(folderTable.definition.keyspace) {
+        if SystemKeyspaceNames.isSystem(folderTable.definition.keyspace)
+            || FolderSearch.isSystem(folderTable.definition.keyspace)
+        {
             throw SSTableToolError(
                 "\(name) is a system keyspace or table and cannot be imported. Recreate roles and permissions with CQL."
             )
@@ -190,7 +193,9 @@ package struct TableImport: Sendable {
     }
 
     /// - Returns: a warning that lists what was omitted.
-    private func create(_ folderTable: FolderTable, named name: String, from folder: SSTableFolder) async throws -> String? {
+    private func create(_ folderTable: FolderTable, named name: String, from folder: SSTableFolder) async throws
+        -> String?
+    {
         var table: TableDefinition = folderTable.definition
         var omissions: [String] = folderTable.omissions
         var warnings: [String] = []
@@ -217,7 +222,8 @@ package struct TableImport: Sendable {
     /// Rejects a table from a `schema.cql` above the table's directory if the directory is named after another table.
     /// Cassandra's SSTables do not name their table, so those of a view or of another keyspace may fit it. The file may
     /// rename a table, as long as it does not merge several.
-    private func requireMatch(of folderTable: FolderTable, with folder: SSTableFolder, among folders: [SSTableFolder]) throws
+    private func requireMatch(of folderTable: FolderTable, with folder: SSTableFolder, among folders: [SSTableFolder])
+        throws
     {
         let table: TableDefinition = folderTable.definition
         guard !folder.cassandra.isEmpty, let folderName = CassandraFolderName(folder.path),

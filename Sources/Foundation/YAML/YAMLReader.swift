@@ -93,7 +93,9 @@ package struct YAMLReader {
     }
 
     private mutating func node(_ start: Event, _ anchor: String?, depth: Int) throws(YAMLSyntaxError) -> Node {
-        guard depth <= Self.depthLimit else { throw syntaxError("values are nested deeper than \(Self.depthLimit) levels") }
+        guard depth <= Self.depthLimit else {
+            throw syntaxError("values are nested deeper than \(Self.depthLimit) levels")
+        }
         var node: Node
         switch start {
         case .scalar(let value): node = Node(value: value, count: 1)

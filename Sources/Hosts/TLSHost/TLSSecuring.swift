@@ -60,7 +60,9 @@ package struct TLSSecuring: ChannelSecuring {
     }
 
     private static func authorities(_ bytes: [UInt8]) throws(SecurityFault) -> [NIOSSLCertificate] {
-        guard let certificates = try? NIOSSLCertificate.fromPEMBytes(bytes), !certificates.isEmpty else { throw .malformedTrust }
+        guard let certificates = try? NIOSSLCertificate.fromPEMBytes(bytes), !certificates.isEmpty else {
+            throw .malformedTrust
+        }
         return certificates
     }
 

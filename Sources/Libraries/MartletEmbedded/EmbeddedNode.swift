@@ -97,7 +97,8 @@ public final class EmbeddedNode: Sendable {
             resourcesToClose = resources
             try configuration.set("data_file_directories", resources.directory)
             let logs: NodeLog? = options.log.map { NodeLog(levels: levels, time: resources.nodeHost.time, write: $0) }
-            return EmbeddedNode(try await Node.start(configuration, on: resources.nodeHost, logs: logs), resources, options)
+            return EmbeddedNode(
+                try await Node.start(configuration, on: resources.nodeHost, logs: logs), resources, options)
         } catch {
             await resourcesToClose?.close()
             if error is CancellationError { throw error }
@@ -116,7 +117,8 @@ public final class EmbeddedNode: Sendable {
             "The node has stopped: start another with EmbeddedNode.start.")
         guard state.withLock({ $0.shutdownTask == nil }) else { throw stopped }
         let session: CQLSession = try await CQLSession.connect(
-            to: [contactPoint.description], keyspace: keyspace, options: options, logger: logger, host: resources.clientHost)
+            to: [contactPoint.description], keyspace: keyspace, options: options, logger: logger,
+            host: resources.clientHost)
         let isRunning: Bool = state.withLock { state in
             state.sessions = state.sessions.filter { $0.session != nil } + [OpenSession(session: session)]
             return state.shutdownTask == nil
@@ -133,7 +135,8 @@ public final class EmbeddedNode: Sendable {
         let host: Host = resources.clientHost
         let shutdownTask: any BackgroundWork = state.withLock { state in
             let work: any BackgroundWork =
-                state.shutdownTask ?? host.background.run("stop embedded node", on: host.loops[0]) { await self.shutDown() }
+                state.shutdownTask
+                ?? host.background.run("stop embedded node", on: host.loops[0]) { await self.shutDown() }
             state.shutdownTask = work
             return work
         }

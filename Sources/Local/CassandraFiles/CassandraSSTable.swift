@@ -153,7 +153,9 @@ package final class CassandraReader {
                 guard case .truncated(_, let missingByteCount) = error else { throw corruptionError(error) }
                 missing = max(1, missingByteCount)
                 let unreadByteCount: Int = byteCount - windowStart - window.count
-                guard missing <= min(unreadByteCount, CassandraReader.maximumItemByteCount) else { throw corruptionError(error) }
+                guard missing <= min(unreadByteCount, CassandraReader.maximumItemByteCount) else {
+                    throw corruptionError(error)
+                }
             }
             try await load(missing)
         }

@@ -104,7 +104,9 @@ final class DataBlocks {
             guard start < contentByteCount else { return nil }
             let expectedByteCount: Int = min(blockByteCount, contentByteCount - start)
             let bytes: [UInt8] = try await read(expectedByteCount, at: start)
-            if hasChecksums, let blockEntries, try await blockEntries.number(index) != UInt64(Checksum.crc32(bytes.span.bytes)) {
+            if hasChecksums, let blockEntries,
+                try await blockEntries.number(index) != UInt64(Checksum.crc32(bytes.span.bytes))
+            {
                 throw .corrupt(
                     path: path, offset: start, part: .file,
                     what: "the checksum of \(expectedByteCount) bytes is not the one in CRC.db")

@@ -193,7 +193,9 @@ struct ItemDecoder: Sendable {
 
     // MARK: Rows
 
-    private func readRowBody(_ row: inout CassandraRow, _ flags: UInt8, _ reader: inout ByteReader) throws(DecodingError) {
+    private func readRowBody(_ row: inout CassandraRow, _ flags: UInt8, _ reader: inout ByteReader)
+        throws(DecodingError)
+    {
         if flags & Flag.timestamp != 0 {
             var marker = RowMarker(timestamp: try timestamp(&reader))
             if flags & Flag.ttl != 0 {

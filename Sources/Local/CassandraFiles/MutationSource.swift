@@ -115,7 +115,9 @@ package final class MutationSource: PieceSource {
                 isImport
                 ? try translation.ranges(from: openRange.start, to: marker.bound)
                 : [(try translation.bound(openRange.start), try translation.bound(marker.bound))]
-            for (start, end) in ranges { writer.range(RangeDeletion(start: start, end: end, deletion: openRange.deletion)) }
+            for (start, end) in ranges {
+                writer.range(RangeDeletion(start: start, end: end, deletion: openRange.deletion))
+            }
         }
         openRange = marker.beginning.map { (marker.bound, $0) }
     }

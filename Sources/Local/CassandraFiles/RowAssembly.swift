@@ -118,7 +118,8 @@ struct RowAssembly {
             switch translated.kind {
             case .columnDeletion:
                 row.columnDeletion(
-                    column: translated.column, Deletion(timestamp: translated.timestamp, localSeconds: translated.seconds), to: &writer
+                    column: translated.column,
+                    Deletion(timestamp: translated.timestamp, localSeconds: translated.seconds), to: &writer
                 )
             case .tombstone:
                 row.tombstone(
@@ -126,8 +127,10 @@ struct RowAssembly {
                     path: translated.path?.span.bytes, to: &writer)
             case .live:
                 row.live(
-                    column: translated.column, timestamp: translated.timestamp, ttl: translated.ttl, expiresSeconds: translated.seconds,
-                    path: translated.path?.span.bytes, value: translated.value.span.bytes, isCounter: translated.isCounter, to: &writer
+                    column: translated.column, timestamp: translated.timestamp, ttl: translated.ttl,
+                    expiresSeconds: translated.seconds,
+                    path: translated.path?.span.bytes, value: translated.value.span.bytes,
+                    isCounter: translated.isCounter, to: &writer
                 )
             }
         }

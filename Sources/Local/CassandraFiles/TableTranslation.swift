@@ -70,7 +70,8 @@ package struct TableTranslation: Sendable {
     ) throws(InvalidValue) -> ColumnTarget {
         if column.isUnused { return ColumnTarget(.dropped) }
         if let match = tableColumns.first(where: { $0.name == column.name }) {
-            if match.type.isCompatible(column.type) || format.isCassandra3 && match.type.canBeAltered(from: column.type) {
+            if match.type.isCompatible(column.type) || format.isCassandra3 && match.type.canBeAltered(from: column.type)
+            {
                 return ColumnTarget(match, droppedAt: droppedAt ?? .min)
             }
             guard droppedAt != nil else {

@@ -112,6 +112,8 @@ final class AdminExchange: ConnectionHandler, @unchecked Sendable {
             }
             if let onLine, !onLine(json) { return finish(.ended) }
         }
-        if buffer.count > AdminExchange.maximumLineByteCount { finish(.malformed("A line of the response is too long.")) }
+        if buffer.count > AdminExchange.maximumLineByteCount {
+            finish(.malformed("A line of the response is too long."))
+        }
     }
 }

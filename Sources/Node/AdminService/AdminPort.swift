@@ -82,7 +82,8 @@ package final class AdminPort: NodeManagement {
         let bindAddress: SocketAddress = try await NodeAddresses.resolve(
             name.isEmpty ? configuration[.listenAddress] : name, port, host)
         do {
-            let probes: AdminServer = try await AdminServer.start(at: bindAddress, with: .probes(administration), on: host)
+            let probes: AdminServer = try await AdminServer.start(
+                at: bindAddress, with: .probes(administration), on: host)
             log.info("Starting listening for probes", metadata: ["probe.address": "\(probes.address)"])
             return probes
         } catch NetworkError.addressInUse {

@@ -61,7 +61,8 @@ package struct AdminRoutes: Sendable {
             if !lacksCredentials { node.auditor?.didRejectLogin(username, from: caller.address) }
             return .failure(
                 status: 401,
-                reason: lacksCredentials ? "A username and a password are required." : "The username or password is incorrect.")
+                reason: lacksCredentials
+                    ? "A username and a password are required." : "The username or password is incorrect.")
         }
         var caller: AdminCaller = caller
         if let roles, !AdminRoutes.unauthenticatedPaths.contains(request.path),
@@ -81,7 +82,9 @@ package struct AdminRoutes: Sendable {
             let methods: String = matchingRoutes.flatMap(AdminRoutes.methods).joined(separator: " and ")
             return .failure(status: 405, reason: "\(request.path) accepts only \(methods).")
         }
-        if route.method == .post { node.auditor?.willChange(request, by: caller.role ?? username, from: caller.address) }
+        if route.method == .post {
+            node.auditor?.willChange(request, by: caller.role ?? username, from: caller.address)
+        }
         do throws(AdminFailure) {
             return try await route.answer(request, caller)
         } catch {

@@ -213,7 +213,8 @@ final class AdminConnection: ConnectionHandler, @unchecked Sendable {
 
     /// Streams progress until the operation finishes or the client disconnects.
     private func streamProgress(_ operation: Operation) async {
-        loop.execute { [self] in write(HTTPResponse.streamHead(contentType: HTTPResponse.lineStreamType), isLast: false) }
+        loop.execute { [self] in write(HTTPResponse.streamHead(contentType: HTTPResponse.lineStreamType), isLast: false)
+        }
         var pollInterval: Duration = .milliseconds(2)
         var sinceLastLine: Duration = .zero
         while state == .answering {

@@ -115,7 +115,8 @@ package final class Operation: Sendable {
         let status: OperationState = status.withLock { $0 }
         let end: UInt64 = status.endedAtNanoseconds ?? time.monotonicNanoseconds
         return OperationReport(
-            id: id.description, name: name, state: status.state, done: status.done, total: status.total, unit: status.unit,
+            id: id.description, name: name, state: status.state, done: status.done, total: status.total,
+            unit: status.unit,
             startedMilliseconds: Int(startedMilliseconds),
             durationMilliseconds: Int(clamping: (end &- startedAtNanoseconds) / 1_000_000), activity: status.activity,
             reason: status.reason, result: status.result)

@@ -42,9 +42,11 @@ struct ImportImages: Sendable {
         let imageReads: [LoopWork<PartitionWrite, any Error>] = writes.map { write in
             let mutation: [UInt8] = write.mutation
             let index: Int = services.group.slices.shard(of: Token(ofMutation: mutation.span.bytes) ?? .minimum)
-            return LoopWork<PartitionWrite, any Error>("read images", on: services.host.loops[index], of: services.host) {
+            return LoopWork<PartitionWrite, any Error>("read images", on: services.host.loops[index], of: services.host)
+            {
                 let found: StoredPartition = try await ImageReader(
-                    services.coordination.shards[index], table, write.replication, timeoutMilliseconds: timeoutMilliseconds
+                    services.coordination.shards[index], table, write.replication,
+                    timeoutMilliseconds: timeoutMilliseconds
                 ).image(before: mutation)
                 let change: [UInt8] = try found.attached(to: mutation)
                 // The commit log stores the mutation twice and its image once.

@@ -36,7 +36,8 @@ package final class LiveImportTarget: ImportTarget {
     package init(_ services: any ImportServices) {
         self.services = services
         self.writes = PartitionWrites(
-            node: services.coordination.replica, writers: services.coordination.shards.map(\.writes), host: services.host)
+            node: services.coordination.replica, writers: services.coordination.shards.map(\.writes),
+            host: services.host)
     }
 
     private func schema() throws -> Schema {
@@ -61,7 +62,8 @@ package final class LiveImportTarget: ImportTarget {
             // Skip indexes until the whole cluster supports them.
             if case .createIndex = statement, (services.metadata.current?.formats ?? .first) < .indexes { continue }
             if !omittedOptions.isEmpty, case .createTable(let create) = statement {
-                statement = .createTable(create.reduced(keepsCompactStorage: true) { !omittedOptions.contains($0.name) })
+                statement = .createTable(
+                    create.reduced(keepsCompactStorage: true) { !omittedOptions.contains($0.name) })
             }
             do {
                 _ = try await changes.apply(
@@ -93,13 +95,16 @@ package final class LiveImportTarget: ImportTarget {
         let hold: ImportHold = services.importHold(of: table)
         try await hold.begin()
         activeImports.withLock {
-            $0.append(ActiveImport(ingest: ingest, hold: hold, startMicroseconds: start, truncationCutoff: truncationCutoff))
+            $0.append(
+                ActiveImport(ingest: ingest, hold: hold, startMicroseconds: start, truncationCutoff: truncationCutoff))
         }
     }
 
     package func end() async {
         await ImportHold.end(activeImports.withLock { $0.map(\.hold) })
-        for table in activeImports.withLock({ exchange(&$0, with: []) }) { services.views.noteImport(into: table.ingest.tableID) }
+        for table in activeImports.withLock({ exchange(&$0, with: []) }) {
+            services.views.noteImport(into: table.ingest.tableID)
+        }
     }
 
     /// Returns a ticket with the import's start time, so that replicas reject the rows after any later truncation.
@@ -112,7 +117,8 @@ package final class LiveImportTarget: ImportTarget {
         let truncations: TruncationTimes = services.coordination.services.truncations
         let truncationCutoff: Int64 = found?.truncationCutoff ?? 0
         if truncations.started(table) > truncationCutoff { try TableIngest.Outcome.truncated.requireLive() }
-        return WriteTicket(.import, truncation: min(truncationCutoff, truncations.newest), madeAt: found?.startMicroseconds)
+        return WriteTicket(
+            .import, truncation: min(truncationCutoff, truncations.newest), madeAt: found?.startMicroseconds)
     }
 
     package func write(_ pieces: [PartitionPiece], of table: UUID) async throws {

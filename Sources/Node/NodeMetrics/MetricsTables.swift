@@ -73,11 +73,12 @@ package enum MetricsTables {
         ("martlet_table_compactions_total", "Completed compactions.", { $0.compactionCount }),
         ("martlet_table_compacted_bytes_total", "Bytes written by compactions.", { $0.compactedByteCount }),
     ]
-    private static let latencies: [(StaticString, StaticString, @Sendable (StorageMetricsSnapshot) -> [LogHistogram])] = [
-        ("martlet_table_read_latency_seconds", "Local single-partition read latency.", { $0.readNanoseconds }),
-        ("martlet_table_range_latency_seconds", "Local range read latency.", { $0.rangeNanoseconds }),
-        ("martlet_table_write_latency_seconds", "Local write latency.", { $0.writeNanoseconds }),
-    ]
+    private static let latencies: [(StaticString, StaticString, @Sendable (StorageMetricsSnapshot) -> [LogHistogram])] =
+        [
+            ("martlet_table_read_latency_seconds", "Local single-partition read latency.", { $0.readNanoseconds }),
+            ("martlet_table_range_latency_seconds", "Local range read latency.", { $0.rangeNanoseconds }),
+            ("martlet_table_write_latency_seconds", "Local write latency.", { $0.writeNanoseconds }),
+        ]
 
     /// Writes the metrics, calling `pause` after each family so that client requests can run.
     package static func write(

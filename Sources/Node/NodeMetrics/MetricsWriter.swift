@@ -126,7 +126,8 @@ package struct MetricsWriter: ~Copyable {
     ///
     /// - Parameter includesEmpty: whether to write empty histograms too.
     package mutating func histograms(
-        _ labels: [Labels], _ histograms: [LogHistogram], bounds: MetricsBounds, isTime: Bool, includesEmpty: Bool = false
+        _ labels: [Labels], _ histograms: [LogHistogram], bounds: MetricsBounds, isTime: Bool,
+        includesEmpty: Bool = false
     ) {
         let (name, bucketName) = (name, bucketName)
         let (labels, all) = (labels.span, histograms.span)

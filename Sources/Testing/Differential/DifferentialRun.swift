@@ -43,7 +43,8 @@ package struct DifferentialRun: Sendable {
         let history: History = generator.history()
         var queryCount: Int = 0
         for _ in 0..<DifferentialRun.configurationCount {
-            var scriptGenerator: ScriptGenerator = ScriptGenerator(history, seed: random.next(), allowsSwitches: usesSwitches)
+            var scriptGenerator: ScriptGenerator = ScriptGenerator(
+                history, seed: random.next(), allowsSwitches: usesSwitches)
             var script: Script = scriptGenerator.draw()
             script.hasChanges = hasChanges
             let runner: ScriptRunner = try ScriptRunner(script)

@@ -36,7 +36,9 @@ extension HistoryGenerator {
         }
         if isRanked { query.ranking = (column, .text(Array(pools.pick(HistoryGenerator.words).utf8))) }
         if isRanked || pools.random.oneIn(3) { query.limit = pools.pick([1, 2, 3, 7, 30]) }
-        if pools.random.oneIn(2) { query.selectors = pools.some(of: table.columns, atMost: 3).map(ModelSelector.column) }
+        if pools.random.oneIn(2) {
+            query.selectors = pools.some(of: table.columns, atMost: 3).map(ModelSelector.column)
+        }
         return query
     }
 

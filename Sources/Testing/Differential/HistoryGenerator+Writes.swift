@@ -6,7 +6,8 @@ extension HistoryGenerator {
         // Use one TTL per batch: which of two expiring cells wins a tie depends on when they are compacted.
         let ttlPeriods: Int? = !hasCounters && pools.random.oneIn(ttlOneIn) ? pools.random.below(4) : nil
         if pools.random.oneIn(8) {
-            let writes: [ModelWrite] = (0..<(1 + pools.random.below(5))).map { _ in plainWrite(ttlPeriods, inBatch: true)
+            let writes: [ModelWrite] = (0..<(1 + pools.random.below(5))).map { _ in
+                plainWrite(ttlPeriods, inBatch: true)
             }
             return .batch(writes, kind: hasCounters ? "COUNTER BATCH" : pools.pick(["BATCH", "UNLOGGED BATCH"]))
         }

@@ -88,7 +88,8 @@ struct HistoryGenerator {
             }
         }
         return History(
-            table: first, hasRisingTimestamps: !usesExplicitTimestamps, hasViews: hasViews, searchColumn: searchColumn, events: events)
+            table: first, hasRisingTimestamps: !usesExplicitTimestamps, hasViews: hasViews, searchColumn: searchColumn,
+            events: events)
     }
 
     private mutating func viewQuery() -> ModelQuery {

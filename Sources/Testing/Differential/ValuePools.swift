@@ -22,7 +22,9 @@ struct ValuePools {
     mutating func fill(_ column: ModelColumn, count: Int) {
         var values: [ModelValue] = (0..<count).map { _ in draw(column.type) }
         // A partition key of one column cannot be empty.
-        if column.kind == .partitionKey { values = values.map { $0.bytes.isEmpty ? ValuePools.nonemptySubstitute($0) : $0 } }
+        if column.kind == .partitionKey {
+            values = values.map { $0.bytes.isEmpty ? ValuePools.nonemptySubstitute($0) : $0 }
+        }
         pools[column.name] = values
     }
 

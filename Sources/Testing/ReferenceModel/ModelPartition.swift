@@ -48,7 +48,9 @@ struct ModelRow {
     }
 
     /// Adds the live values of `columns` to a visible row. Returns whether the row has any live data.
-    func addLiveValues(_ columns: [ModelColumn], after deletion: Int64, in model: ReferenceModel, to row: inout VisibleRow)
+    func addLiveValues(
+        _ columns: [ModelColumn], after deletion: Int64, in model: ReferenceModel, to row: inout VisibleRow
+    )
         -> Bool
     {
         let period: Int = model.period

@@ -10,7 +10,8 @@ package struct ModelText {
 
     /// CREATE TABLE, with further options joined by AND.
     package static func definition(of table: ModelTable, options: [String]) -> String {
-        "CREATE TABLE t (\(commaSeparated(table.columns.map(definition))), \(primaryKey(of: table)))" + with(options, of: table)
+        "CREATE TABLE t (\(commaSeparated(table.columns.map(definition))), \(primaryKey(of: table)))"
+            + with(options, of: table)
     }
 
     private static func definition(of view: ModelView) -> String {
@@ -100,7 +101,8 @@ package struct ModelText {
     }
 
     private mutating func text(of query: ModelQuery) -> String {
-        let selectors: String = query.selectors.isEmpty ? "*" : ModelText.commaSeparated(query.selectors.map(ModelText.text))
+        let selectors: String =
+            query.selectors.isEmpty ? "*" : ModelText.commaSeparated(query.selectors.map(ModelText.text))
         var text: String = "SELECT \(query.isDistinct ? "DISTINCT " : "")\(selectors) FROM \(query.view?.name ?? "t")"
         text += clause(query.relations)
         if !query.groups.isEmpty { text += " GROUP BY " + ModelText.names(query.groups) }

@@ -51,7 +51,8 @@ extension ReferenceModel {
         guard let partition = partitions[key] else { return [] }
         var staticRow: VisibleRow = VisibleRow()
         for (column, value) in zip(table.partitionKey, key) { staticRow.values[column.name] = value }
-        let hasStatics: Bool = partition.statics.addLiveValues(table.statics, after: partition.deletion, in: self, to: &staticRow)
+        let hasStatics: Bool = partition.statics.addLiveValues(
+            table.statics, after: partition.deletion, in: self, to: &staticRow)
         let (clustering, regulars): ([ModelColumn], [ModelColumn]) = (table.clustering, table.regulars)
         var rows: [VisibleRow] = []
         for (values, stored) in partition.rows.sorted(by: { ReferenceModel.precedes($0.key, $1.key, clustering) }) {

@@ -64,7 +64,8 @@ package struct ReferenceModel {
     private mutating func apply(_ write: ModelWrite) {
         let ttlPeriods: Int = write.ttlPeriods ?? defaultTTLPeriods
         let cell: ModelCell = ModelCell(
-            value: .boolean(true), timestamp: write.timestamp ?? clock, expiry: ttlPeriods == 0 ? .max : period + ttlPeriods
+            value: .boolean(true), timestamp: write.timestamp ?? clock,
+            expiry: ttlPeriods == 0 ? .max : period + ttlPeriods
         )
         let clusteringRelations: [ModelRelation] = write.key.filter { $0.columns[0].isClustering }
         for key in ReferenceModel.keys(of: table.partitionKey, in: write.key) {

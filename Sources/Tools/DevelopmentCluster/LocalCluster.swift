@@ -85,7 +85,8 @@ package struct LocalCluster: Sendable {
                 )
             }
             let matchesExisting: Bool =
-                byName ? existingPlan.datacenters == requested.datacenters : existingPlan.nodes.count == requested.nodes.count
+                byName
+                ? existingPlan.datacenters == requested.datacenters : existingPlan.nodes.count == requested.nodes.count
             if mustMatch, !matchesExisting {
                 let sizes: String = existingPlan.datacenters.map { "\($0.name):\($0.count)" }.joined(separator: ",")
                 throw ClusterFailure(
@@ -113,7 +114,8 @@ package struct LocalCluster: Sendable {
             logProgress("All \(plan.nodes.count) nodes are already running.")
         }
         let launched: StartingNodes = try await begin(stopped, of: plan)
-        return StartingNodes(plan: plan, nodes: launched.nodes + starting, limit: launched.limit, isNew: existingPlan == nil)
+        return StartingNodes(
+            plan: plan, nodes: launched.nodes + starting, limit: launched.limit, isNew: existingPlan == nil)
     }
 
     /// - Parameter replaces: whether the nodes have lost their data and replace themselves in the ring.

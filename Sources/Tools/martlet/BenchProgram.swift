@@ -30,7 +30,8 @@ struct BenchProgram {
         ProcessResources.raiseOpenFileLimit()
         let system = OperatingSystem(loopCount: threads, diskThreadCount: 2, securing: TLSSupport.securing)
         let localEndpoints: [LocalEndpoint] = await ClusterFolder.endpoints(system)
-        let ports: [String: UInt16] = Dictionary(uniqueKeysWithValues: localEndpoints.map { ($0.address, $0.nativePort) })
+        let ports: [String: UInt16] = Dictionary(
+            uniqueKeysWithValues: localEndpoints.map { ($0.address, $0.nativePort) })
         var plans: [BenchPlan] = against == nil ? [plan] : [plan, plan]
         if let target = target ?? localEndpoints.first?.address { try plans[0].setTarget(target, ports: ports) }
         if let against { try plans[1].setTarget(against, ports: ports) }

@@ -39,7 +39,8 @@ struct ClusterFolder: ParsableArguments {
     static func endpoints(_ system: OperatingSystem) async -> [LocalEndpoint] {
         guard let start = LocalProcess.workingDirectory, let program = LocalProcess.executablePath else { return [] }
         let cluster = LocalCluster(
-            folder: normalized("\(start)/\(defaultPath)"), host: system.host, processes: SystemProcesses(program: program)
+            folder: normalized("\(start)/\(defaultPath)"), host: system.host,
+            processes: SystemProcesses(program: program)
         ) { _ in }
         return await cluster.endpoints()
     }

@@ -73,7 +73,9 @@ enum ConfigurationFile {
             {
                 return ["The setting \(name) on line \(entry.line) has no value; its default is \(defaultValue)."]
             }
-            guard isEmpty(entry.value), name != clearableSetting, Settings.named(name)?.defaultValue != "" else { return [] }
+            guard isEmpty(entry.value), name != clearableSetting, Settings.named(name)?.defaultValue != "" else {
+                return []
+            }
             return ["The empty value of \(name) has no effect."]
         }
     }

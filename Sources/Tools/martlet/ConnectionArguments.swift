@@ -75,7 +75,9 @@ struct ConnectionArguments: ParsableArguments {
             let localEndpoint: LocalEndpoint? = await ClusterFolder.endpoints(system).first {
                 !isHostGiven || $0.address == options.hostName
             }
-            if let localEndpoint { (options.hostName, options.port) = (localEndpoint.address, localEndpoint.nativePort) }
+            if let localEndpoint {
+                (options.hostName, options.port) = (localEndpoint.address, localEndpoint.nativePort)
+            }
         }
     }
 

@@ -75,5 +75,7 @@ struct LoginArguments: ParsableArguments {
     }
 
     private static let commands: [String] = ["cql", "bench", "changes"]
-    private static let optionsWithValue: [String] = ["-e", "--execute", "-f", "--file", "-k", "--keyspace", "-u", "--username"]
+    private static let optionsWithValue: [String] = [
+        "-e", "--execute", "-f", "--file", "-k", "--keyspace", "-u", "--username",
+    ]
 }

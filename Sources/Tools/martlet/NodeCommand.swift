@@ -59,7 +59,8 @@ struct NodeCommand: AsyncParsableCommand {
         ProcessResources.lockCodeInMemory()
         let configuredShardCount: Int = configuration[.shards]
         let system = OperatingSystem(
-            loopCount: configuredShardCount > 0 ? configuredShardCount : ProcessResources.cpuCount, securing: TLSSupport.securing,
+            loopCount: configuredShardCount > 0 ? configuredShardCount : ProcessResources.cpuCount,
+            securing: TLSSupport.securing,
             passwords: SystemPasswordHashing(threadCount: max(1, ProcessResources.cpuCount / 4)),
             objects: { S3Service(variables: EnvironmentVariables.all, time: $0, entropy: $1) })
         let logs = NodeLog(levels: levels, time: system.host.time, write: write)

@@ -18,7 +18,9 @@ struct NodetoolCommand: AsyncParsableCommand {
         let system = OperatingSystem(loopCount: 1, diskThreadCount: 1, securing: TLSSupport.securing)
         let interruptionMessage: String? = NodetoolProgram.interruptionMessage(arguments)
         ProcessSignals.onTermination { signal in
-            if case .interrupt = signal, let interruptionMessage { Terminal.write("\n\(interruptionMessage)\n", to: .error) }
+            if case .interrupt = signal, let interruptionMessage {
+                Terminal.write("\n\(interruptionMessage)\n", to: .error)
+            }
             ProcessResources.exit(signal == .interrupt ? 130 : 143)
         }
         let localNodes: [NodetoolProgram.LocalAdminEndpoint] = await ClusterFolder.endpoints(system).map {
@@ -31,7 +33,8 @@ struct NodetoolCommand: AsyncParsableCommand {
             Terminal.prompt(question, isSecret: isSecret)
         }
         let program = NodetoolProgram(
-            host: system.host, localNodes: localNodes, credentialSource: credentialSource, isErrorTerminal: Terminal.isTerminal(.error)
+            host: system.host, localNodes: localNodes, credentialSource: credentialSource,
+            isErrorTerminal: Terminal.isTerminal(.error)
         ) { text in
             Terminal.write(text, to: .output)
         } writeError: { text in

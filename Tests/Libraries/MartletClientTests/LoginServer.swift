@@ -112,7 +112,8 @@ final class LoginServer: ConnectionHandler, @unchecked Sendable {
     private func answerAboutItself(_ header: FrameHeader, isAsked: Bool) {
         let column = ColumnSpecification(keyspace: "system", table: "local", name: "data_center", type: .text)
         reply(.result, header) { writer in
-            let countOffset = writer.beginRows(ResultMetadata(columns: [column]), version: header.version, pagingState: nil)
+            let countOffset = writer.beginRows(
+                ResultMetadata(columns: [column]), version: header.version, pagingState: nil)
             if isAsked { writer.writeValue(Array("dc1".utf8)) }
             writer.endRows(countOffset, rowCount: isAsked ? 1 : 0)
         }

@@ -117,7 +117,9 @@ import Testing
         struct Wrong: Codable, Sendable { var town: String }
         let failures: [String?] = try ClientWorld.run(schema: Self.schema) { session, _ in
             [
-                await errorMessage { try await session.execute("UPDATE t SET home = \(Wrong(town: "x")) WHERE id = 1") },
+                await errorMessage {
+                    try await session.execute("UPDATE t SET home = \(Wrong(town: "x")) WHERE id = 1")
+                },
                 await errorMessage { try await session.execute("UPDATE t SET list = \([Size.small]) WHERE id = 1") },
                 await errorMessage { try await session.execute("UPDATE t SET vector = \([Float(1)]) WHERE id = 1") },
             ]

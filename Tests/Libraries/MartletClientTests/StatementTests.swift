@@ -60,7 +60,9 @@ import Testing
                 await errorMessage { try await session.execute("DROP TABLE \(table)") },
                 await errorMessage { try await session.execute("INSERT INTO t (id, name) VALUES (1, '\(name)')") },
                 await errorMessage { try await session.execute("INSERT INTO t (id, name) VALUES (\(name), \(name))") },
-                await errorMessage { try await session.execute("INSERT INTO t (id, name) VALUES (\(1 << 40), \(name))") },
+                await errorMessage {
+                    try await session.execute("INSERT INTO t (id, name) VALUES (\(1 << 40), \(name))")
+                },
             ]
         }
         #expect(failures[0] == #"DROP takes names, not values: write \(identifier: name) for a name"#)

@@ -221,7 +221,9 @@ private final class Spoken: Sendable {
     @Test func upGivesUpOnANodeThatDoesNotAnswer() throws {
         let (host, processes) = (self.host, self.processes)
         let words: String? = try failure { _ in
-            let silent = LocalCluster(folder: "/d", host: host, processes: processes, respondsToCQL: { _ in false }) { _ in }
+            let silent = LocalCluster(folder: "/d", host: host, processes: processes, respondsToCQL: { _ in false }) {
+                _ in
+            }
             try await LocalClusterTests.up(silent, "dc1:1")
         }
         #expect(words?.hasPrefix("Node 1 does not accept CQL connections after 120.0 seconds.") == true)

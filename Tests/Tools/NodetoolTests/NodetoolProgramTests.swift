@@ -193,7 +193,8 @@ private struct Run: Equatable, Sendable {
         #expect(try run("version", credentialSource: credentialSource, answer: NodetoolProgramTests.locked).status == 0)
         #expect(asked.all.withLock { $0.map { $0.method + $0.path } } == ["Username: /false", "Password: /true"])
         asked.all.withLock { $0 = [] }
-        #expect(try run("version", credentialSource: credentialSource, answer: NodetoolProgramTests.version).status == 0)
+        #expect(
+            try run("version", credentialSource: credentialSource, answer: NodetoolProgramTests.version).status == 0)
         #expect(asked.all.withLock { $0.isEmpty })
     }
 
@@ -201,10 +202,14 @@ private struct Run: Equatable, Sendable {
         let credentialSource = NodetoolCredentials(user: "anna", password: "secret")
         let locked: @Sendable (HTTPRequest) -> [UInt8] = NodetoolProgramTests.locked
         #expect(try run("version", credentialSource: credentialSource, answer: locked).status == 0)
-        #expect(try run("-u", "anna", "version", credentialSource: credentialSource, answer: locked).asked == ["GET /version"])
+        #expect(
+            try run("-u", "anna", "version", credentialSource: credentialSource, answer: locked).asked == [
+                "GET /version"
+            ])
         // It is not the password of others.
         #expect(try run("-u", "bob", "version", credentialSource: credentialSource, answer: locked).asked == [])
-        let wrong: Run = try run("version", credentialSource: NodetoolCredentials(user: "anna", password: "x"), answer: locked)
+        let wrong: Run = try run(
+            "version", credentialSource: NodetoolCredentials(user: "anna", password: "x"), answer: locked)
         #expect(wrong.status == 1 && wrong.errors == "nodetool: The username or password is incorrect.\n")
     }
 

@@ -105,7 +105,8 @@ package final class ContinuousRepair: Sendable {
 
     /// Starts the background task. Called once, after the node has loaded its schema.
     package func start() {
-        let started: any BackgroundWork = services.host.background.run("continuous repair", on: services.host.loops[0]) {
+        let started: any BackgroundWork = services.host.background.run("continuous repair", on: services.host.loops[0])
+        {
             [self] in await run()
         }
         shared.withLock { $0.work = started }
@@ -204,7 +205,8 @@ package final class ContinuousRepair: Sendable {
         var oldest: [RepairSchedule.Candidate] = []
 
         func isFresh(_ current: Topology, _ now: UInt64) -> Bool {
-            topology === current && now &- createdAtNanoseconds < Round.lifetimeNanoseconds && !(oldest.isEmpty && isTruncated)
+            topology === current && now &- createdAtNanoseconds < Round.lifetimeNanoseconds
+                && !(oldest.isEmpty && isTruncated)
         }
 
         mutating func refresh(_ isPossible: (RepairTarget) -> Bool) {
@@ -222,7 +224,8 @@ package final class ContinuousRepair: Sendable {
         services.watermarks.keep(only: ids)
         services.missed.keep(only: ids)
         let window: ClosedRange<Int64> = (seconds - schedule.windowSeconds)...seconds
-        shared.withLock { shared in shared.failedAtSeconds = shared.failedAtSeconds.filter { window.contains($0.value) } }
+        shared.withLock { shared in shared.failedAtSeconds = shared.failedAtSeconds.filter { window.contains($0.value) }
+        }
         var round: Round = Round(topology: topology, createdAtNanoseconds: now)
         for table in tables {
             for target in ContinuousRepair.ranges(of: table, topology)

@@ -125,7 +125,8 @@ package final class RepairJob: Sendable {
         self.ended = ended
         self.startedAtNanoseconds = services.host.time.monotonicNanoseconds
         let report = RepairReport(
-            id: id, options: options, coordinator: services.local, startedAtMicroseconds: services.host.time.wallMicroseconds,
+            id: id, options: options, coordinator: services.local,
+            startedAtMicroseconds: services.host.time.wallMicroseconds,
             rangeCount: plan.targets.count)
         let earlier: RepairProgress = continuation?.earlier ?? RepairProgress()
         var state: State = State(report: report, plan: plan, progress: earlier, continuation: continuation)

@@ -329,7 +329,9 @@ package final class RepairReplica: Sendable {
         let request: RepairMark = try RepairMark(decoding: body.span.bytes)
         let mark: RepairMark = request.bounded(nowSeconds: host.time.wallSeconds)
         let scope: RepairScope = mark.scope
-        guard let repair = openRepairs.repair(scope, of: coordinator, session: mark.session) else { return .cannotVouch }
+        guard let repair = openRepairs.repair(scope, of: coordinator, session: mark.session) else {
+            return .cannotVouch
+        }
         // The coordinator would record this watermark, and so vouch for deletions that came after the cut.
         if request.watermarkSeconds > repair.startedAtSeconds + RepairWatermarks.skewSeconds { return .cannotVouch }
         if !mark.isFinal, repair.hasComparedRows {

@@ -227,7 +227,8 @@ package struct ChangePlan: Sendable {
             return topology.member(node)?.datacenter == topology.member(receiver)?.datacenter
         }
         let losers: [NodeID] = move.losers.filter(isInLocalDatacenter)
-        guard let gainerIndex = move.gainers.filter(isInLocalDatacenter).firstIndex(of: receiver), gainerIndex < losers.count,
+        guard let gainerIndex = move.gainers.filter(isInLocalDatacenter).firstIndex(of: receiver),
+            gainerIndex < losers.count,
             !lost.contains(losers[gainerIndex]), isAlive(losers[gainerIndex])
         else { return nil }
         return losers[gainerIndex]

@@ -59,7 +59,8 @@ struct PendingWriteBarrier: Sendable {
             if node == local { return await isSettled(change, in: metadata) }
             do {
                 _ = try await messenger.request(
-                    .ringArrival, body, to: node, timeout: PendingWriteBarrier.checkTimeout + PendingWriteBarrier.timeoutMargin
+                    .ringArrival, body, to: node,
+                    timeout: PendingWriteBarrier.checkTimeout + PendingWriteBarrier.timeoutMargin
                 )
                 return true
             } catch {

@@ -29,7 +29,8 @@ package struct QuorumCover: Sendable {
             localReplicas = replicas.filter { topology.member($0)?.datacenter == topology.member(receiver)?.datacenter }
         }
         #if PLANTS
-        let replicas: [NodeID] = InjectedBug.isEnabled(.ignoreRemoteSources) && !localReplicas.isEmpty ? localReplicas : replicas
+        let replicas: [NodeID] =
+            InjectedBug.isEnabled(.ignoreRemoteSources) && !localReplicas.isEmpty ? localReplicas : replicas
         #endif
         let remaining: [NodeID] = replicas.filter { !lost.contains($0) }
         let remainingLocal: [NodeID] = remaining.filter(localReplicas.contains)

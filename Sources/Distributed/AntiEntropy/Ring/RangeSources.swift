@@ -16,14 +16,18 @@ package struct RangeSources: Sendable {
     ///   - held: the ranges that the node already has, by the strategy of the group.
     ///   - allowsRemoteSources: see `ChangePlan.sources`.
     package init(
-        _ plan: ChangePlan, for receiver: NodeID, held: [ReplicationStrategy: TokenRanges], allowsRemoteSources: Bool = false
+        _ plan: ChangePlan, for receiver: NodeID, held: [ReplicationStrategy: TokenRanges],
+        allowsRemoteSources: Bool = false
     ) {
-        for group in plan.groups { add(group, plan, receiver, held[group.strategy] ?? TokenRanges.none, allowsRemoteSources) }
+        for group in plan.groups {
+            add(group, plan, receiver, held[group.strategy] ?? TokenRanges.none, allowsRemoteSources)
+        }
         missing = Set(missing).sorted()
     }
 
     private mutating func add(
-        _ group: ChangePlan.Group, _ plan: ChangePlan, _ receiver: NodeID, _ held: TokenRanges, _ allowsRemoteSources: Bool
+        _ group: ChangePlan.Group, _ plan: ChangePlan, _ receiver: NodeID, _ held: TokenRanges,
+        _ allowsRemoteSources: Bool
     ) {
         var needed: [RingRange] = []
         var free: [RingRange] = []

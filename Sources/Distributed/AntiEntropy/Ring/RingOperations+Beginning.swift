@@ -84,7 +84,9 @@ extension RingOperations {
                 guard mayWait || !hasAsked, time.monotonicNanoseconds < deadline else { throw refusal }
                 if !mayWait {
                     // The conflicting change may have just ended.
-                    _ = try await services.log.change(timeout: settings.changeTimeout, confirmsNoChange: true) { _ in nil }
+                    _ = try await services.log.change(timeout: settings.changeTimeout, confirmsNoChange: true) { _ in
+                        nil
+                    }
                     hasAsked = true
                     continue
                 }

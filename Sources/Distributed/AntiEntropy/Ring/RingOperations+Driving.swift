@@ -64,7 +64,9 @@ extension RingOperations {
     }
 
     /// Polls the receivers for their progress, and hands over the ranges that all of them have fetched.
-    private func pollReceivers(_ change: RingChange, _ remaining: TokenRanges, in metadata: ClusterMetadata) async throws {
+    private func pollReceivers(_ change: RingChange, _ remaining: TokenRanges, in metadata: ClusterMetadata)
+        async throws
+    {
         // Liveness is read once: a node that is asked for only some of its ranges would count as having streamed all.
         let down: Set<NodeID> = Set(metadata.members.map(\.id).filter { !isAlive($0) })
         let gains: [(node: NodeID, ranges: TokenRanges)] = ChangePlan(of: change, in: metadata) { !down.contains($0) }

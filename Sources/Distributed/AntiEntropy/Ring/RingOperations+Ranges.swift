@@ -123,7 +123,8 @@ extension RingOperations {
         if let change = metadata.changes.first(where: { $0.target == nil }) {
             throw RingChangeRefused.busy(with: change)
         }
-        let isSettled: Bool = await services.placementControl.settle(at: metadata.placementEpoch, within: settings.changeTimeout)
+        let isSettled: Bool = await services.placementControl.settle(
+            at: metadata.placementEpoch, within: settings.changeTimeout)
         guard isSettled, try await cleaner.clean(keyspaces, .unconfirmed(.wholeRing)) else {
             throw RingFailure.interrupted
         }

@@ -141,7 +141,9 @@ extension RingOperations {
     }
 
     private func release(_ recovery: RebuildPlan.Recovery, in metadata: ClusterMetadata) async throws {
-        guard await services.placementControl.settle(at: metadata.placementEpoch, within: settings.changeTimeout) else { return }
+        guard await services.placementControl.settle(at: metadata.placementEpoch, within: settings.changeTimeout) else {
+            return
+        }
         try await repair([recovery])
         _ = try await services.log.change(timeout: settings.changeTimeout) { before in
             guard before.placementEpoch == metadata.placementEpoch,

@@ -134,7 +134,9 @@ extension RingOperations {
         let running: [RingChange] = metadata.changes.filter {
             $0.target != nil && plan($0, in: metadata).blockingNodes.isEmpty
         }
-        let queued: [KeyspaceReplication] = metadata.queuedReplications.filter { blockingNodes(to: $0, in: metadata) == [] }
+        let queued: [KeyspaceReplication] = metadata.queuedReplications.filter {
+            blockingNodes(to: $0, in: metadata) == []
+        }
         return (running.compactMap(\.target) + queued).map(\.keyspace)
     }
 
@@ -147,7 +149,8 @@ extension RingOperations {
         }) {
             guard !isStopped else { throw MetadataFailure.stopped }
             try tell(
-                "Waiting for \(report.change.nounPhrase)" + (report.explanation.isEmpty ? "" : ". \(report.explanation)"))
+                "Waiting for \(report.change.nounPhrase)"
+                    + (report.explanation.isEmpty ? "" : ". \(report.explanation)"))
             try await host.time.sleep(for: settings.interval)
         }
     }

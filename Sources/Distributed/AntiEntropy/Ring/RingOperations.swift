@@ -149,10 +149,12 @@ package actor RingOperations {
         self.settings = settings
         self.reachable = reachable
         self.barrier = RingBarrier(
-            host: services.host, local: services.local, messenger: services.messenger, placementControl: services.placementControl, isAlive: isAlive,
+            host: services.host, local: services.local, messenger: services.messenger,
+            placementControl: services.placementControl, isAlive: isAlive,
             behind: { epoch, node in log.observed(epoch: epoch, at: node) })
         let arrivals: PendingWriteBarrier = PendingWriteBarrier(
-            host: services.host, local: services.local, messenger: services.messenger, placementControl: services.placementControl, log: log)
+            host: services.host, local: services.local, messenger: services.messenger,
+            placementControl: services.placementControl, log: log)
         self.arrivals = arrivals
         self.receptions = IncomingRangeStreams(
             host: services.host, local: services.local, receiver: services.receiver, isAlive: isAlive,
@@ -180,7 +182,8 @@ package actor RingOperations {
                 throw Refusal(code: RingMessages.malformedCode, reason: "an invalid change ID")
             }
             if let reason = log.current.flatMap(confidence.wait(in:)) {
-                return RingMessages.encode(RangeFetchStatus(state: .waiting, held: TokenRanges.none, waitReason: reason))
+                return RingMessages.encode(
+                    RangeFetchStatus(state: .waiting, held: TokenRanges.none, waitReason: reason))
             }
             guard let metadata = log.current, let reception = await receptions.proceed(with: id, in: metadata) else {
                 throw Refusal(code: RingMessages.unknownChangeCode, reason: "The change \(id) is not known here")

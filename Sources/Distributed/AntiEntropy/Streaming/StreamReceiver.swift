@@ -155,7 +155,8 @@ package final class StreamReceiver: Sendable {
     private func run(
         _ id: UUID, _ title: String, _ requested: [UUID: TokenRanges], _ body: (PullControl) async throws -> Void
     ) async throws {
-        let control = PullControl(id: id, title: title, requested: requested, startedMicroseconds: host.time.wallMicroseconds)
+        let control = PullControl(
+            id: id, title: title, requested: requested, startedMicroseconds: host.time.wallMicroseconds)
         let isNew: Bool = state.withLock { state in
             guard !state.running.contains(where: { $0.id == id }) else { return false }
             state.running.append(control)

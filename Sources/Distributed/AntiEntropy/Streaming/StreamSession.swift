@@ -40,7 +40,8 @@ final class StreamSession: @unchecked Sendable {
         self.openResponse =
             StreamMessages.Opened(
                 restByteCount: rest.byteCount, restPartitionCount: rest.partitionCount, files: files,
-                truncation: sourceState.truncation, watermarks: sourceState.watermarks, lacking: capture.incompleteRanges
+                truncation: sourceState.truncation, watermarks: sourceState.watermarks,
+                lacking: capture.incompleteRanges
             ).encoded()
         self.progress = StreamProgress(id: request.pull, title: request.title, peer: peer, isIncoming: false)
         progress.fileTotal = files.count

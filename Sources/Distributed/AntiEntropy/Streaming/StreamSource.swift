@@ -161,7 +161,8 @@ package final class StreamSource: @unchecked Sendable {
                 reason: "it has lost data in the requested ranges and has not recovered it yet; see nodetool status")
         }
         noteFetcher(message.sender, of: request.table)
-        let session = StreamSession(request, of: message.sender, capture, sourceState, now: host.time.monotonicNanoseconds)
+        let session = StreamSession(
+            request, of: message.sender, capture, sourceState, now: host.time.monotonicNanoseconds)
         session.progress.table = await name(of: request.table)
         sessions[request.session] = session
         startSweeping()
@@ -204,7 +205,9 @@ package final class StreamSource: @unchecked Sendable {
         host.background.run("verify a streamed SSTable", on: host.loops[0]) { [self] in
             // Storage sets a corrupt SSTable aside. If the check itself fails, the peer's next attempt repeats it.
             do throws(StorageError) {
-                for failure in try await engine.verify(table: table, only: path).corruptions { verifyFailed(path, failure) }
+                for failure in try await engine.verify(table: table, only: path).corruptions {
+                    verifyFailed(path, failure)
+                }
             } catch { verifyFailed(path, error) }
             await host.loops[0].value { [self] in _ = verifying.remove(path) }
         }

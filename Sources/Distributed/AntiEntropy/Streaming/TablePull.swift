@@ -230,7 +230,8 @@ struct TablePull: Sendable {
         if opened.files.isEmpty { return }
         let response: [UInt8] = try await peer.send(.streamDeletions, session.bytes, isOptional: true)
         if response.isEmpty { return }
-        try await ingest.inherit(StreamMessages.deletions(in: response, count: opened.files.count + 1), of: opened.files)
+        try await ingest.inherit(
+            StreamMessages.deletions(in: response, count: opened.files.count + 1), of: opened.files)
     }
 
     private func fetchFiles(

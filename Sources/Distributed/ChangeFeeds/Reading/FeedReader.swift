@@ -252,7 +252,8 @@ package struct FeedReader {
             (position.snapshot, position.hasTombstones) = (.from(position.tokens.lowerBound), hasTombstones)
         }
         let datacenter: String? = try quorum.soleDatacenter(of: position.tokens)
-        if let bound = position.datacenter, bound != datacenter, try !quorum.hasAllReplicas(in: bound, position.tokens) {
+        if let bound = position.datacenter, bound != datacenter, try !quorum.hasAllReplicas(in: bound, position.tokens)
+        {
             throw FeedFailure.otherDatacenter(bound)
         }
         position.datacenter = datacenter

@@ -64,7 +64,9 @@ package final class BatchCoordinator: @unchecked Sendable {
                 id: makeBatchID(), mutations: batch.map(\.mutation),
                 schemaEpoch: view.messages.checksWrites ? ticket.schemaEpoch : nil, truncation: log.truncations?.newest)
             do throws(CoordinationFailure) {
-                if let endpoints = try await store(stored, level, &lost, timeoutMilliseconds - elapsedMilliseconds, trace) {
+                if let endpoints = try await store(
+                    stored, level, &lost, timeoutMilliseconds - elapsedMilliseconds, trace)
+                {
                     return (stored.id, endpoints)
                 }
             } catch {
@@ -155,7 +157,8 @@ package final class BatchCoordinator: @unchecked Sendable {
             throw .writeTimedOut(.batchLog, batchlogLevel, received: collector.storedCount, required: endpoints.count)
         case .failed:
             throw .writeFailed(
-                .batchLog, batchlogLevel, received: collector.storedCount, required: endpoints.count, failures: collector.failures)
+                .batchLog, batchlogLevel, received: collector.storedCount, required: endpoints.count,
+                failures: collector.failures)
         }
     }
 

@@ -151,11 +151,14 @@ package final class BatchLog: Sendable {
     func remove(_ batch: UUID) async {
         let storedAtMicroseconds: Int64 = shared.withLock { $0.storedAtMicroseconds.removeValue(forKey: batch) } ?? .min
         let removal: [UInt8] = table.removing(
-            batch, at: max(clock.next(), storedAtMicroseconds == .min ? .min : storedAtMicroseconds &+ 1), nowSeconds: host.time.wallSeconds)
+            batch, at: max(clock.next(), storedAtMicroseconds == .min ? .min : storedAtMicroseconds &+ 1),
+            nowSeconds: host.time.wallSeconds)
         do {
             try await node.apply(removal, WriteTicket(.batchLog))
         } catch {
-            if storedAtMicroseconds != .min { shared.withLock { $0.storedAtMicroseconds[batch] = storedAtMicroseconds } }
+            if storedAtMicroseconds != .min {
+                shared.withLock { $0.storedAtMicroseconds[batch] = storedAtMicroseconds }
+            }
         }
     }
 
@@ -170,7 +173,9 @@ package final class BatchLog: Sendable {
             do {
                 let found: [(UUID, Int64)] = try await node.run(on: shard) { [self] in try await stored(on: $0) }
                 shared.withLock { shared in
-                    for (batch, time) in found where shared.storedAtMicroseconds[batch] == nil { shared.storedAtMicroseconds[batch] = time }
+                    for (batch, time) in found where shared.storedAtMicroseconds[batch] == nil {
+                        shared.storedAtMicroseconds[batch] = time
+                    }
                 }
             } catch {
                 unread.append(shard)
@@ -268,13 +273,18 @@ package final class BatchLog: Sendable {
         let admission: WriteAdmission = node.shards[0].admission
         let ticket = WriteTicket(
             .batchLog, schemaEpoch: admission.schemaEpoch,
-            truncation: truncation(before: entry.storedAtMicroseconds, of: entry.mutations), madeAt: entry.storedAtMicroseconds)
-        guard let prepared = await preparedForFeeds(replayableWrites(entry.mutations, storedAtMicroseconds: entry.storedAtMicroseconds)) else {
+            truncation: truncation(before: entry.storedAtMicroseconds, of: entry.mutations),
+            madeAt: entry.storedAtMicroseconds)
+        guard
+            let prepared = await preparedForFeeds(
+                replayableWrites(entry.mutations, storedAtMicroseconds: entry.storedAtMicroseconds))
+        else {
             return false
         }
         // Filter again, because reading images can take a long time.
         let failures: [CoordinationFailure?] = await self.writes.write(
-            replayableWrites(prepared.map(\.mutation), storedAtMicroseconds: entry.storedAtMicroseconds), .any, .batch, ticket: ticket,
+            replayableWrites(prepared.map(\.mutation), storedAtMicroseconds: entry.storedAtMicroseconds), .any, .batch,
+            ticket: ticket,
             timeoutMilliseconds: UInt32(clamping: options.writeTimeout.microseconds / 1_000))
         let isDone: Bool = failures.allSatisfy { $0 == nil }
         if isDone { shared.withLock { $0.counters.replayed += 1 } }

@@ -91,7 +91,9 @@ package struct BatchTable: Sendable {
     }
 
     /// Decodes the mutations and storage time of a row. Returns nil if its format version is unsupported.
-    func read(_ row: UnsafeRawBufferPointer) throws(DecodingError) -> (mutations: [[UInt8]], storedAtMicroseconds: Int64)? {
+    func read(_ row: UnsafeRawBufferPointer) throws(DecodingError) -> (
+        mutations: [[UInt8]], storedAtMicroseconds: Int64
+    )? {
         let body = unsafe RawSpan(_unsafeBytes: row)
         var reader = try RowReader(body)
         let storedAtMicroseconds: Int64 = reader.baseTimestamp

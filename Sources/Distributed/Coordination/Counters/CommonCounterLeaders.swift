@@ -25,7 +25,8 @@ struct CommonCounterLeaders {
         let now: UInt64 = time.monotonicNanoseconds
         func rank(_ position: Int) -> (UInt64, Int, Int) {
             let node: NodeID = plan.set.node(at: position)
-            let usableAtNanoseconds: UInt64 = view.messages.isSilent(node) ? UInt64.max : max(now, avoidedUntilNanoseconds[node] ?? 0)
+            let usableAtNanoseconds: UInt64 =
+                view.messages.isSilent(node) ? UInt64.max : max(now, avoidedUntilNanoseconds[node] ?? 0)
             return (usableAtNanoseconds, spansDatacenters || plan.set.isLocal[position] ? 0 : 1, position)
         }
         return (0..<min(plan.set.natural.count, ConsistencyRequirement.maximumReplicaCount))

@@ -223,7 +223,9 @@ package final class HintDelivery: @unchecked Sendable {
         } catch {
             if case .notFound = error {
                 // `truncatehints` removes files too.
-                if replicaFiles.has(file.name) { store.report(.missing(path: path, byteCount: 0, expected: file.byteCount)) }
+                if replicaFiles.has(file.name) {
+                    store.report(.missing(path: path, byteCount: 0, expected: file.byteCount))
+                }
                 return .delivered
             }
             store.report(.failed(path: path, reason: "\(error)"))
@@ -236,7 +238,8 @@ package final class HintDelivery: @unchecked Sendable {
     ) async throws(DiskError) -> Outcome {
         var reader = HintFileReader(salt: file.head.salt, offset: file.deliveredOffset)
         var sendWindow = HintSendWindow(
-            replicaFiles: replicaFiles, file: file.name, progressIntervalByteCount: HintDelivery.progressIntervalByteCount)
+            replicaFiles: replicaFiles, file: file.name,
+            progressIntervalByteCount: HintDelivery.progressIntervalByteCount)
         var shouldContinue = true
         while shouldContinue, reader.offset < file.byteCount {
             let start: Int = reader.offset
@@ -256,7 +259,8 @@ package final class HintDelivery: @unchecked Sendable {
             if window.count < readByteCount {
                 store.report(
                     .missing(
-                        path: replicaFiles.path(file.name.name), byteCount: start + window.count, expected: file.byteCount))
+                        path: replicaFiles.path(file.name.name), byteCount: start + window.count,
+                        expected: file.byteCount))
                 break
             }
         }

@@ -242,7 +242,8 @@ package final class HintStore: @unchecked Sendable {
         counters.flushes += 1
         for group in HintStore.grouped(runs) {
             let replicaFiles: ReplicaHintFiles = replicaFiles(of: group[0].target)
-            let failure: HintRejection? = await replicaFiles.write(group, isSynced: isSynced && options.durability == .synced)
+            let failure: HintRejection? = await replicaFiles.write(
+                group, isSynced: isSynced && options.durability == .synced)
             for run in group {
                 for waiter in run.waiting { waiter.resume(returning: failure) }
             }
@@ -395,7 +396,9 @@ package final class HintStore: @unchecked Sendable {
     /// Returns whether any hint stored before this call is pending for one of `nodes`. Flushes the buffers first.
     package func hasHints(for nodes: Set<NodeID>) async -> Bool {
         await flush()
-        return await onLoop { [self] in filesByReplica.values.contains { nodes.contains($0.target.id) && !$0.files.isEmpty } }
+        return await onLoop { [self] in
+            filesByReplica.values.contains { nodes.contains($0.target.id) && !$0.files.isEmpty }
+        }
     }
 
     /// Deletes all hints, or those for one replica (`nodetool truncatehints`).
@@ -417,7 +420,9 @@ package final class HintStore: @unchecked Sendable {
             }
             for waiter in run.waiting { waiter.resume(returning: failure) }
         }
-        for replicaFiles in sortedReplicaFiles where target == nil || replicaFiles.target.id == target { await replicaFiles.removeAll() }
+        for replicaFiles in sortedReplicaFiles where target == nil || replicaFiles.target.id == target {
+            await replicaFiles.removeAll()
+        }
         for name in unopened where target == nil || name.target == target {
             unopened.removeAll { $0 == name }
             await removeFile("\(options.directory)/\(name.name)")

@@ -23,7 +23,8 @@ extension ReadCoordinator {
         for attemptMilliseconds in ReadCoordinator.statisticsTimeoutsMilliseconds where !remaining.isEmpty {
             let timeout: UInt32 = max(1, min(attemptMilliseconds, timeoutMilliseconds / 3))
             let assignments: [(node: NodeID, ranges: [ReplicatedTokens])] = assign(&remaining, level, avoiding: failed)
-            let searches: [AwaitedSearch] = assignments.map { (assignment: (node: NodeID, ranges: [ReplicatedTokens])) in
+            let searches: [AwaitedSearch] = assignments.map {
+                (assignment: (node: NodeID, ranges: [ReplicatedTokens])) in
                 var command: IndexCommand = IndexCommand(index: index, terms: [], partitions: .all, placeLimit: 0)
                 command.text = TextSearch(.statistics(terms: terms, TokenRanges(assignment.ranges.map(\.tokens))))
                 command.deadlineNanoseconds = host.time.monotonicNanoseconds + UInt64(timeout) * 1_000_000

@@ -77,7 +77,8 @@ extension PaxosCoordinator {
         let plan: ReplicaPlan = run.plan
         // A keyspace that had no replicas has no owners to read from.
         let gaining: UInt64 = plan.set.isHandedOver || plan.readers == 0 ? 0 : ~plan.readers
-        let collector = PaxosResponseCollector(PrepareRound(ballot, run.rule, asked: targets, gaining: gaining), on: loop)
+        let collector = PaxosResponseCollector(
+            PrepareRound(ballot, run.rule, asked: targets, gaining: gaining), on: loop)
         let limit: Duration = run.remainingTime(host.time)
         run.trace?.add(ballot.isNone ? "Reading without a ballot" : "Preparing ballot \(ballot.uuid)")
         for position in 0..<min(plan.set.count, ConsistencyRequirement.maximumReplicaCount)

@@ -283,7 +283,9 @@ package final class PaxosReplica: @unchecked Sendable {
     }
 
     /// Catches up with the coordinator's epoch if necessary, and rejects a request whose placement differs.
-    private func synchronizePlacement(on stamp: PlacementStamp, _ table: UUID, _ token: Token) async throws(ReplicaError) {
+    private func synchronizePlacement(on stamp: PlacementStamp, _ table: UUID, _ token: Token)
+        async throws(ReplicaError)
+    {
         guard let placement else { return }
         guard shard.store.table(table) != nil else { throw .unknownTable(table) }
         if isCurrent(stamp, table, token) { return }

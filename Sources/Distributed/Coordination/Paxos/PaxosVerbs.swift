@@ -45,7 +45,8 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
 
     package func received(_ verb: Verb, from sender: NodeID, body: RawSpan, reply: ReplyAddress) {
         let byteCount: Int = body.byteCount
-        guard inFlightCount < PaxosVerbs.inFlightLimit, inFlightByteCount + byteCount <= PaxosVerbs.inFlightByteLimit else {
+        guard inFlightCount < PaxosVerbs.inFlightLimit, inFlightByteCount + byteCount <= PaxosVerbs.inFlightByteLimit
+        else {
             return messages.fail(
                 reply, code: ReplicaFailure.unknown.rawValue, reason: "This node has too many requests in progress")
         }

@@ -113,7 +113,9 @@ extension PageRequest {
         }
     }
 
-    static func readPartitions(_ reader: inout ByteReader, isSinglePartition: Bool) throws(DecodingError) -> PartitionRange {
+    static func readPartitions(_ reader: inout ByteReader, isSinglePartition: Bool) throws(DecodingError)
+        -> PartitionRange
+    {
         if isSinglePartition {
             let token = Token(try reader.readInt64())
             return .one(token: token, key: try reader.readArray(Int(try reader.readUInt16())))

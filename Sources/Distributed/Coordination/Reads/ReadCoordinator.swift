@@ -134,11 +134,14 @@ package final class ReadCoordinator: @unchecked Sendable {
         var refusing: UInt64 = 0
         while true {
             let elapsedMilliseconds = UInt32(clamping: (host.time.monotonicNanoseconds &- start) / 1_000_000)
-            let remainingMilliseconds: UInt32 = timeoutMilliseconds > elapsedMilliseconds ? timeoutMilliseconds - elapsedMilliseconds : 1
+            let remainingMilliseconds: UInt32 =
+                timeoutMilliseconds > elapsedMilliseconds ? timeoutMilliseconds - elapsedMilliseconds : 1
             let isLast: Bool = count >= ReadCoordinator.truncationRetryLimit
             let round = Round(
-                request: request, plan: plan, level: level, timeoutMilliseconds: remainingMilliseconds, trace: trace, isLast: isLast,
-                repairDeadlineSeconds: host.time.wallSeconds + Int64(remainingMilliseconds / 1_000) + Round.repairSlackSeconds)
+                request: request, plan: plan, level: level, timeoutMilliseconds: remainingMilliseconds, trace: trace,
+                isLast: isLast,
+                repairDeadlineSeconds: host.time.wallSeconds + Int64(remainingMilliseconds / 1_000)
+                    + Round.repairSlackSeconds)
             do {
                 if let page = try await self.page(round, policy, without: refusing | excluded) { return page }
             } catch let refusal as ReadRepairRejection {
@@ -258,7 +261,9 @@ package final class ReadCoordinator: @unchecked Sendable {
             trace.add("speculating read retry on \(view.messages.traceText(of: round.plan.set.node(at: position)))")
         }
         sendRead(position, isDigest: isDigest, round, collector)
-        if !collector.rule.isMet(by: collector.possible) { querySpare(isDigest: true, isRetry: false, round, collector) }
+        if !collector.rule.isMet(by: collector.possible) {
+            querySpare(isDigest: true, isRetry: false, round, collector)
+        }
     }
 
     func sendRead(_ position: Int, isDigest: Bool, _ round: Round, _ collector: PageResponseCollector) {
@@ -287,7 +292,9 @@ package final class ReadCoordinator: @unchecked Sendable {
         link.end()
     }
 
-    private func readLocally(_ request: PageRequest, _ position: Int, _ round: Round, _ collector: PageResponseCollector) {
+    private func readLocally(
+        _ request: PageRequest, _ position: Int, _ round: Round, _ collector: PageResponseCollector
+    ) {
         let node: NodeReplica = self.node
         let trace: RequestTrace? = round.trace
         host.background.run("read as a replica", on: loop) {
@@ -447,7 +454,8 @@ package final class ReadCoordinator: @unchecked Sendable {
                 round.level, received: max(0, rule.needed - 1), required: rule.needed, hasData: true)
             guard collector.refusing != 0 else { throw failure }
             throw ReadRepairRejection(
-                positions: collector.refusing, hasEnoughReplicas: rule.shortage(alive: alive & ~collector.refusing) == nil,
+                positions: collector.refusing,
+                hasEnoughReplicas: rule.shortage(alive: alive & ~collector.refusing) == nil,
                 failure: failure)
         }
     }

@@ -81,7 +81,9 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
     }
 
     private var hasData: Bool { !isFetched || !fetched.isEmpty }
-    private var timeoutOutcome: RowReadOutcome { .timedOut(received: agreedCount, required: group.needed, hasData: hasData) }
+    private var timeoutOutcome: RowReadOutcome {
+        .timedOut(received: agreedCount, required: group.needed, hasData: hasData)
+    }
     private var agreedCount: Int { (agreed & group.members).nonzeroBitCount }
 
     /// Counts a replica that agrees. Returns true once the consistency level is met.

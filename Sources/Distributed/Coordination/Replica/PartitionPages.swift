@@ -65,7 +65,8 @@ final class PartitionPages: @unchecked Sendable {
     }
 
     private func end(_ pageRead: PageRead) {
-        pageRead.cursor.recordCompletion(rows: pageRead.writer.counts.rows, tombstones: pageRead.writer.counts.tombstones)
+        pageRead.cursor.recordCompletion(
+            rows: pageRead.writer.counts.rows, tombstones: pageRead.writer.counts.tombstones)
         if pageRead.writer.hasTooManyTombstones { return fail(pageRead.reply, .tooManyTombstones) }
         var page: ReadPage = pageRead.writer.page()
         page.truncation = pageRead.truncation

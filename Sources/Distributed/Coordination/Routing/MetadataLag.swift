@@ -68,7 +68,9 @@ package final class MetadataLag: Sendable {
         let (localEpoch, now): (UInt64, UInt64) = (learned(), time.monotonicNanoseconds)
         guard epoch > localEpoch else { return }
         state.withLock { state in
-            if state.peerEpoch <= localEpoch || now > state.peerEpochSeenAtNanoseconds &+ MetadataLag.evidenceNanoseconds {
+            if state.peerEpoch <= localEpoch
+                || now > state.peerEpochSeenAtNanoseconds &+ MetadataLag.evidenceNanoseconds
+            {
                 (state.peerEpoch, state.learned, state.sinceNanoseconds) = (0, localEpoch, now)
             }
             state.peerEpoch = max(state.peerEpoch, epoch)
@@ -151,7 +153,8 @@ package final class MetadataLag: Sendable {
         notePause(&state, now)
         if learned > state.learned { (state.learned, state.sinceNanoseconds) = (learned, now) }
         let waited: UInt64 = now &- state.sinceNanoseconds
-        let isUnlearned: Bool = state.peerEpoch > learned && now <= state.peerEpochSeenAtNanoseconds &+ evidenceNanoseconds
+        let isUnlearned: Bool =
+            state.peerEpoch > learned && now <= state.peerEpochSeenAtNanoseconds &+ evidenceNanoseconds
         if isUnlearned, waited >= catchUpTimeoutNanoseconds || failure != nil {
             let reason =
                 "has cluster metadata of epoch \(learned) and cannot fetch or store epoch \(state.peerEpoch), which "

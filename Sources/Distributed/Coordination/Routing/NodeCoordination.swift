@@ -140,7 +140,8 @@ package final class NodeCoordination: Sendable {
         batchOptions.writeTimeout = writeTimeout
         let truncations: TruncationTimes = services.truncations
         let log = BatchLog(
-            table: services.batches, node: replica, writes: writes, clock: services.clock, host: host, options: batchOptions,
+            table: services.batches, node: replica, writes: writes, clock: services.clock, host: host,
+            options: batchOptions,
             tables: { tables.find($0) }, truncatedAt: { truncations.time(of: $0) })
         (self.services, self.replica, self.tables, self.batchLog) = (services, replica, tables, log)
         let lag: MetadataLag = MetadataLag(
@@ -148,7 +149,8 @@ package final class NodeCoordination: Sendable {
             fences: replicas.map(\.admission.fence))
         self.lag = lag
         self.truncation = TruncationCoordinator(
-            local: services.local, engine: engine, times: truncations, clock: services.clock, messenger: services.messages,
+            local: services.local, engine: engine, times: truncations, clock: services.clock,
+            messenger: services.messages,
             liveness: services.liveness, host: host)
         let paxosReplicas: [PaxosReplica] = zip(replica.shards, views).map { shard, view in
             let placement = PaxosPlacement(

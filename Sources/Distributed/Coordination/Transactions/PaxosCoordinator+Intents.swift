@@ -50,7 +50,9 @@ extension PaxosCoordinator {
             return false
         }
         // LOCAL_SERIAL must not depend on another datacenter: its clients may be here because it is down.
-        if run.request.serial == .localSerial, let datacenter = record.datacenter, datacenter != run.plan.set.local.datacenter {
+        if run.request.serial == .localSerial, let datacenter = record.datacenter,
+            datacenter != run.plan.set.local.datacenter
+        {
             return false
         }
         try await resolve(record, of: last, run)
@@ -67,7 +69,9 @@ extension PaxosCoordinator {
             let proposalOutcome: ProposalOutcome = round.latestCommit.proposalOutcome(of: origin)
             #if PLANTS
             // Without the lineage, which hides this bug for a few decisions.
-            if InjectedBug.isEnabled(.forgetOutcomeEarly), proposalOutcome == .decided, round.latestCommit?.origin != origin {
+            if InjectedBug.isEnabled(.forgetOutcomeEarly), proposalOutcome == .decided,
+                round.latestCommit?.origin != origin
+            {
                 return .absent(isCertain: true)
             }
             #endif

@@ -55,9 +55,13 @@ extension PaxosReplica {
 
     /// Whether this node is still a replica of an intent, and stores it without a settlement.
     func hasUnsettledIntent(_ entry: OpenIntents.Entry) async throws(ReplicaError) -> Bool {
-        guard let participant = entry.record.participants.first(where: { $0.origin == entry.origin }) else { return false }
+        guard let participant = entry.record.participants.first(where: { $0.origin == entry.origin }) else {
+            return false
+        }
         try await shard.waitForSchema(entry.record.schemaEpoch)
-        guard shard.store.table(participant.table) != nil, placement?.plan(of: participant.table, participant.token)?.localPosition != -1 else {
+        guard shard.store.table(participant.table) != nil,
+            placement?.plan(of: participant.table, participant.token)?.localPosition != -1
+        else {
             return false
         }
         let state: PaxosState = try await read(participant.table, participant.key, participant.token).state

@@ -131,7 +131,8 @@ final class TransactionPart: @unchecked Sendable {
     /// Returns whether the ballot is still the greatest, so that nothing has been decided since the read.
     func validate() async throws -> Bool {
         guard let promised = round.take() else { return false }
-        let emptyProposal: PaxosProposal = PaxosProposal(ballot: promised.ballot, ancestors: promised.lineage, mutation: [])
+        let emptyProposal: PaxosProposal = PaxosProposal(
+            ballot: promised.ballot, ancestors: promised.lineage, mutation: [])
         return try await paxos.propose(emptyProposal, promised, run).isChosen
     }
 

@@ -141,7 +141,9 @@ package final class TruncationCoordinator: Sendable {
         let aliveCount: Int = members.count { liveness.isAlive($0.id) }
         guard aliveCount == members.count else { throw .unavailable(required: members.count, alive: aliveCount) }
         // Hints and Paxos values up to the stamp are discarded, so a stamp in the future would discard later ones too.
-        if members.count > 1, let skewReason = clock.futureSkewReason, let localMember = members.first(where: { $0.id == local }) {
+        if members.count > 1, let skewReason = clock.futureSkewReason,
+            let localMember = members.first(where: { $0.id == local })
+        {
             throw .failed(at: localMember.internode, reason: skewReason)
         }
         let start: UInt64 = host.time.monotonicNanoseconds

@@ -90,7 +90,9 @@ final class BuildRecords: @unchecked Sendable {
     private func publishNext(_ write: NodeViews.StatusWriter) async throws -> Bool {
         if let droppedBuild = dropped.first {
             // A new view of the same name overwrites the row, which a deletion with the same timestamp would prevent.
-            if !registry.entries.contains(where: { ($0.build.keyspace, $0.build.name) == (droppedBuild.keyspace, droppedBuild.name) }) {
+            if !registry.entries.contains(where: {
+                ($0.build.keyspace, $0.build.name) == (droppedBuild.keyspace, droppedBuild.name)
+            }) {
                 try await write(droppedBuild.keyspace, droppedBuild.name, nil)
             }
             published[dropped.removeFirst().id] = nil

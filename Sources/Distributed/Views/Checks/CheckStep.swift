@@ -128,7 +128,9 @@ struct CheckStep: Sendable {
     }
 
     private func peer(for suspect: Suspect, _ side: ViewSide) -> NodeID? {
-        guard let token = suspect.key(side)?.token, let localToken = suspect.key(request.side)?.token else { return nil }
+        guard let token = suspect.key(side)?.token, let localToken = suspect.key(request.side)?.token else {
+            return nil
+        }
         let (replicas, local): ([NodeID], NodeID) = (scope.replicas(of: token), node.services.local)
         if side == request.side {
             guard replicas.count > 1, let position = replicas.firstIndex(of: local) else { return nil }
@@ -136,8 +138,10 @@ struct CheckStep: Sendable {
         }
         // The pairing is symmetric.
         let others: ReplicaSet = scope.placement.replicas(of: token)
-        let partner: NodeID? = ViewPairing.partner(of: local, base: scope.placement.replicas(of: localToken), view: others)
-            .map { others.node(at: $0) }
+        let partner: NodeID? = ViewPairing.partner(
+            of: local, base: scope.placement.replicas(of: localToken), view: others
+        )
+        .map { others.node(at: $0) }
         return replicas.first { $0 == partner } ?? replicas.first
     }
 

@@ -61,7 +61,9 @@ final class ViewChecker: @unchecked Sendable {
         for entry in registry.entries {
             let tables: [UUID] = [entry.projection.base.id, entry.id]
             let stamps: [Int64] = tables.flatMap { [times.started($0), times.finished($0)] }
-            if let previous = entry.truncations, previous != stamps { entry.checks.request("a table was truncated", at: now) }
+            if let previous = entry.truncations, previous != stamps {
+                entry.checks.request("a table was truncated", at: now)
+            }
             // A returning node's stale view rows can spread by repair, but its base replica removes them from one
             // partner only.
             // Members are not watched while there are no views, so the change may be older than a new entry.

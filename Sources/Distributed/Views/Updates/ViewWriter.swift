@@ -93,7 +93,8 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
             // Repairs send differences, which do not show what a row lacks. The view check handles those rows.
             let hasWholeRows: Bool = ticket.origin == .client || ticket.origin == .hint
             let tombstones: [Write] = await staleValues(revealedBy: change, view, table)
-            return try await replica.applyToStorage(mutation, to: table, ticket, with: { hasWholeRows ? tombstones : [] })
+            return try await replica.applyToStorage(
+                mutation, to: table, ticket, with: { hasWholeRows ? tombstones : [] })
         }
         let (position, completion): (LogPosition, Awaited<Bool>?) = try await write(mutation, change, to: table, ticket)
         if let completion, [.client, .paxos, .readRepair].contains(ticket.origin) {
@@ -220,7 +221,9 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         while hasMore, !delivery.isStopped, projections[batch.base] != nil {
             var rows: [BaseChange.Transition] = []
             hasMore = try await change.readDeleted(scan, into: &rows)
-            if delivery.sender.node.services.truncations.started(batch.base) > first.ticket.truncation ?? 0 { return false }
+            if delivery.sender.node.services.truncations.started(batch.base) > first.ticket.truncation ?? 0 {
+                return false
+            }
             batch.ticket.schemaEpoch = schemaEpoch
             batch.mutations = try updates(of: rows, in: batch.base).flatMap {
                 $0.mutations(byteLimit: replica.store.log.mutationLimit)

@@ -52,7 +52,9 @@ package enum CreateStatementText {
         let tableName =
             "\(CQLIdentifier.quotedIfNeeded(table.keyspace)).\(CQLIdentifier.quotedIfNeeded(table.name))"
         let target: String = columnIndex.index.target(of: CQLIdentifier.quotedIfNeeded(columnIndex.column.name))
-        guard let className = columnIndex.index.className else { return "CREATE INDEX \(name) ON \(tableName) (\(target));" }
+        guard let className = columnIndex.index.className else {
+            return "CREATE INDEX \(name) ON \(tableName) (\(target));"
+        }
         let options: [String: String] = columnIndex.index.options
         return "CREATE CUSTOM INDEX \(name) ON \(tableName) (\(target)) USING \(StatementText.quoted(className))"
             + (options.isEmpty ? "" : " WITH OPTIONS = \(StatementText.map(options))") + ";"

@@ -42,7 +42,8 @@ extension RoleChangeApplier {
         if statement.permissions == .all {
             explicitOnly.formIntersection(isRevoking ? rules.grants[resource]?[statement.role] ?? [] : [])
         }
-        let permissions: PermissionSet = statement.permissions.set.intersection(resource.permissions.union(explicitOnly))
+        let permissions: PermissionSet = statement.permissions.set.intersection(
+            resource.permissions.union(explicitOnly))
         guard permissions.isDisjoint(with: explicitOnly) || metadata.formats >= .backups else {
             throw .invalid(
                 message: "The BACKUP and RESTORE permissions require the cluster to be upgraded to formats "

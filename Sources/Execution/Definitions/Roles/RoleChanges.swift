@@ -25,7 +25,8 @@ package final class RoleChanges: RoleStatements {
         self.liveness = liveness
     }
 
-    package func list(_ statement: Statement, by principal: Principal, keyspace: String?, _ schema: Schema) throws(CQLError)
+    package func list(_ statement: Statement, by principal: Principal, keyspace: String?, _ schema: Schema)
+        throws(CQLError)
         -> QueryResult?
     {
         try RoleLists(principal: principal, schema: schema, keyspace: keyspace).result(to: statement)
@@ -42,7 +43,9 @@ package final class RoleChanges: RoleStatements {
             (committed, transition) = try await commit(statement, secret, by: principal, keyspace: keyspace)
         }
         var warnings: [String] = transition.warnings
-        if transition.isRestricting, let warning = try await unconfirmedNodesWarning(of: committed) { warnings.append(warning) }
+        if transition.isRestricting, let warning = try await unconfirmedNodesWarning(of: committed) {
+            warnings.append(warning)
+        }
         // A role that already existed has kept its password.
         guard let generated = secret.generated, let hash = secret.hash,
             transition.rules.roles.values.contains(where: { $0.passwordHash == hash })
@@ -150,7 +153,8 @@ package final class RoleChanges: RoleStatements {
         _ secret: Secret, _ statement: Statement, by principal: Principal, keyspace: String?
     ) -> Bool {
         guard secret.needsHash, let metadata = log.current else { return false }
-        let context = RoleTransition.Context(principal: principal, keyspace: keyspace, passwordHash: secret.hashOrPlaceholder)
+        let context = RoleTransition.Context(
+            principal: principal, keyspace: keyspace, passwordHash: secret.hashOrPlaceholder)
         guard let transition = try? RoleTransition.applying(statement, to: metadata, context) else { return false }
         return transition.rules != metadata.access
     }

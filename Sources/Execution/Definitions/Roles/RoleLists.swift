@@ -32,7 +32,8 @@ struct RoleLists {
     private func visibleRoles(_ member: String?, isRecursive: Bool) throws(CQLError) -> [Role] {
         if let member, rules.roles[member] == nil { throw .invalid(message: "<role \(member)> doesn't exist") }
         let canListAll: Bool =
-            principal.isSuperuser || principal.enforcesPermissions && principal.permissions(on: .allRoles).contains(.describe)
+            principal.isSuperuser
+            || principal.enforcesPermissions && principal.permissions(on: .allRoles).contains(.describe)
         if member == nil, canListAll {
             return RoleChangeApplier.sorted(Array(rules.roles.keys)).compactMap { rules.roles[$0] }
         }
@@ -102,7 +103,9 @@ struct RoleLists {
         if grants.isEmpty { return .void }
         let order: [Permission: Int] = Dictionary(
             uniqueKeysWithValues: Permission.allCases.enumerated().map { ($0.element, $0.offset) })
-        let keyed = grants.map { (key: [$0.role, $0.resource.path], permissionIndex: order[$0.permission] ?? 0, entry: $0) }
+        let keyed = grants.map {
+            (key: [$0.role, $0.resource.path], permissionIndex: order[$0.permission] ?? 0, entry: $0)
+        }
         let sorted = keyed.sorted { left, right in
             if left.key[0] != right.key[0] { return left.key[0].utf8.lexicographicallyPrecedes(right.key[0].utf8) }
             if left.key[1] != right.key[1] { return left.key[1].utf8.lexicographicallyPrecedes(right.key[1].utf8) }

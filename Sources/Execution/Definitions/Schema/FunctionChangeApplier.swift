@@ -47,7 +47,8 @@ struct FunctionChangeApplier {
                     + "compatible with the return type \(existing.returnType.cqlName) of existing function")
         }
         if function.returnType != existing.returnType, let dependents = keyspace.dependents(of: existing) {
-            throw .invalid(message: "Cannot change the return type of function '\(name)', which is used by \(dependents)")
+            throw .invalid(
+                message: "Cannot change the return type of function '\(name)', which is used by \(dependents)")
         }
         return try storing(function, in: keyspace)
     }
@@ -123,7 +124,8 @@ struct FunctionChangeApplier {
         let state: FunctionDefinition = try scalar("State", statement.stateFunction, types, in: keyspace)
         guard state.returnType == stateType else {
             throw .invalid(
-                message: "State function \(displayName(statement.stateFunction, types, in: keyspace.name)) return type must "
+                message:
+                    "State function \(displayName(statement.stateFunction, types, in: keyspace.name)) return type must "
                     + "be the same as the first argument type - check STYPE, argument and return types")
         }
         var returnType: CQLType = stateType

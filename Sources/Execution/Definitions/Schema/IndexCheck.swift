@@ -147,7 +147,8 @@ struct IndexCheck {
             let optionText: String = index.options.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }
                 .joined(separator: ", ")
             throw .configError(
-                message: "Failed to validate custom indexer options: {\(optionText), class_name=\(index.className ?? ""), "
+                message:
+                    "Failed to validate custom indexer options: {\(optionText), class_name=\(index.className ?? ""), "
                     + "target=\(index.target(of: column.name))}")
         }
         let mode: String = index.options["mode"] ?? "PREFIX"
@@ -166,7 +167,8 @@ struct IndexCheck {
         guard isText || name == "NoOpAnalyzer" else {
             throw .configError(message: "\(name) does not support type \(type.cqlName)")
         }
-        let normalizesCase: Bool = index.options["normalize_lowercase"] != nil || index.options["normalize_uppercase"] != nil
+        let normalizesCase: Bool =
+            index.options["normalize_lowercase"] != nil || index.options["normalize_uppercase"] != nil
         if name == "NonTokenizingAnalyzer", index.options["case_sensitive"] != nil, normalizesCase {
             throw .configError(
                 message: "case_sensitive option cannot be specified together with either normalize_lowercase or "

@@ -117,7 +117,9 @@ package final class SchemaChanges: SchemaStatements {
 
     /// Nodes that have missed a change can still form a write quorum among themselves. Their writes would go to a dropped
     /// table or column whose name is in use again, or bypass a new change feed. So these changes wait for them, or warn.
-    private func waitForSchemaAgreement(_ transition: SchemaTransition, _ committed: ClusterMetadata) async throws -> [String] {
+    private func waitForSchemaAgreement(_ transition: SchemaTransition, _ committed: ClusterMetadata) async throws
+        -> [String]
+    {
         let startsFeed: Bool = !transition.createdTables.isEmpty && transition.createdTables.allSatisfy(\.isChangeLog)
         guard let liveness, startsFeed || transition.dropsWritableData,
             let nodes = try await log.unconfirmedNodes(committed, liveness)
@@ -171,7 +173,9 @@ package final class SchemaChanges: SchemaStatements {
     private func waitForPlacement(_ keyspace: String) async throws -> Bool {
         for _ in 0..<Int(min(timeout / 2, SchemaChanges.placementTimeout) / SchemaChanges.placementPollInterval) {
             guard let current = log.current else { break }
-            if !current.isChangingReplication(of: keyspace), applied?.pendingReason(to: current.epoch) == nil { return true }
+            if !current.isChangingReplication(of: keyspace), applied?.pendingReason(to: current.epoch) == nil {
+                return true
+            }
             try await time.sleep(for: SchemaChanges.placementPollInterval)
         }
         return log.current?.isChangingReplication(of: keyspace) != true

@@ -25,7 +25,8 @@ extension ExpressionCompiler {
     func outcomes(_ operand: Operand) -> Branches {
         let knownValue: Value? = operand.type == .boolean ? operand.constant : nil
         return Branches(
-            operand: operand, whenTrue: knownValue == 0 ? Flow() : scope.flow, whenFalse: knownValue == 1 ? Flow() : scope.flow)
+            operand: operand, whenTrue: knownValue == 0 ? Flow() : scope.flow,
+            whenFalse: knownValue == 1 ? Flow() : scope.flow)
     }
 
     private func negation(_ inner: Branches) throws -> Branches {
@@ -39,7 +40,8 @@ extension ExpressionCompiler {
         let right: Branches = try condition(rest)
         let shortCircuitValue: Operand = .constant((!isAnd).value, .boolean)
         return Branches(
-            operand: choice(left.operand, isAnd ? right.operand : shortCircuitValue, isAnd ? shortCircuitValue : right.operand),
+            operand: choice(
+                left.operand, isAnd ? right.operand : shortCircuitValue, isAnd ? shortCircuitValue : right.operand),
             whenTrue: isAnd ? right.whenTrue : right.whenTrue.merged(with: left.whenTrue),
             whenFalse: isAnd ? right.whenFalse.merged(with: left.whenFalse) : right.whenFalse)
     }
@@ -58,7 +60,9 @@ extension ExpressionCompiler {
     }
 
     private func choice(_ test: Operand, _ first: Operand, _ second: Operand) -> Operand {
-        if let knownValue = test.constant, first.isConstant, second.isConstant { return knownValue.isTrue ? first : second }
+        if let knownValue = test.constant, first.isConstant, second.isConstant {
+            return knownValue.isTrue ? first : second
+        }
         return Operand(first.type) { try test.run($0).isTrue ? first.run($0) : second.run($0) }
     }
 

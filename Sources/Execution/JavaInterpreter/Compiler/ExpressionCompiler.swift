@@ -175,7 +175,9 @@ final class ExpressionCompiler {
         if let first = left.text, let second = right.text {
             return .constant(((first == second) == isEqualityTest).value, .boolean)
         }
-        if right.type == .null { return Operand(.boolean) { try ((left.run($0) == right.run($0)) == isEqualityTest).value } }
+        if right.type == .null {
+            return Operand(.boolean) { try ((left.run($0) == right.run($0)) == isEqualityTest).value }
+        }
         return Operand(.boolean) { try ($0.areIdentical(left.run($0), right.run($0)) == isEqualityTest).value }
     }
 
@@ -224,7 +226,9 @@ final class ExpressionCompiler {
         _ expression: Expression, _ operation: Operator?, _ arrayAndIndex: [Operand], isPostfix: Bool
     ) throws -> Operand {
         let type: JavaType = try element(of: arrayAndIndex[0], at: arrayAndIndex[1]).type
-        let (array, index, old): (Operand, Operand, Int) = (arrayAndIndex[0], arrayAndIndex[1].converted(to: .int), scope.newSlot())
+        let (array, index, old): (Operand, Operand, Int) = (
+            arrayAndIndex[0], arrayAndIndex[1].converted(to: .int), scope.newSlot()
+        )
         let value: Operand = try newValue(expression, operation, old: .slot(old, type))
         return Operand(type) { machine in
             let (reference, index): (Value, Int) = (try array.run(machine), try index.run(machine))

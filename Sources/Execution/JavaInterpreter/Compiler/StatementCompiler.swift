@@ -220,7 +220,8 @@ final class StatementCompiler {
     private func jump(to label: String?, isContinue: Bool) throws -> Action {
         var targetLevel: Int? = targets.lastIndex { $0 == .loop || $0 == .switch && !isContinue }
         if let label {
-            targetLevel = isContinue ? targets.firstIndex(of: .label(label, isOnLoop: true)).map { $0 + 1 } : level(of: label)
+            targetLevel =
+                isContinue ? targets.firstIndex(of: .label(label, isOnLoop: true)).map { $0 + 1 } : level(of: label)
         }
         guard let targetLevel else { throw scope.error("\(isContinue ? "continue" : "break") has no enclosing target") }
         let completion: Completion = isContinue ? .continued(UInt8(targetLevel)) : .broke(UInt8(targetLevel))

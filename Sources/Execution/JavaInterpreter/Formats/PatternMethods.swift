@@ -6,7 +6,9 @@ enum PatternMethods {
     private static let caseInsensitive: Int = 2
 
     static let string: [Native] = [
-        Native("boolean matches(String)", validatesPattern) { try makeMatcher($0, on: Call.receiver).find(isWhole: true, $0).value },
+        Native("boolean matches(String)", validatesPattern) {
+            try makeMatcher($0, on: Call.receiver).find(isWhole: true, $0).value
+        },
         Native("String replaceFirst|replaceAll(String, String)", validatesPattern) {
             try makeMatcher($0, on: Call.receiver).replace(with: $0.text(1), $0)
         },

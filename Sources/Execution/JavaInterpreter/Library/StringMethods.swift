@@ -73,7 +73,9 @@ enum StringMethods {
             guard call[0] != .null else { return false.value }
             return try (textForCaseConversion(call).caseFolded == textForCaseConversion(call, 0).caseFolded).value
         },
-        Native("int compareToIgnoreCase(String)") { try textForCaseConversion($0).caseFolded.order(textForCaseConversion($0, 0).caseFolded) },
+        Native("int compareToIgnoreCase(String)") {
+            try textForCaseConversion($0).caseFolded.order(textForCaseConversion($0, 0).caseFolded)
+        },
         Native("String toLowerCase|toUpperCase(); String toLowerCase|toUpperCase(Locale)") {
             try stringOrReceiver($0, to: textForCaseConversion($0).changingCase(toUpper: $0.variant.isTrue))
         },
@@ -84,7 +86,8 @@ enum StringMethods {
         Native("String repeat(int)") { call in
             let text: Text = try call.text()
             guard call[0] >= 0 else { throw Raised(.illegalArgument, "count is negative: \(call[0])") }
-            return try stringOrReceiver(call, to: call.machine.join(text.isEmpty ? 0 : call[0], "", [], "") { _ in text })
+            return try stringOrReceiver(
+                call, to: call.machine.join(text.isEmpty ? 0 : call[0], "", [], "") { _ in text })
         },
         Native("String replace(char, char)") { try replace($0, [$0[0].char], with: [$0[1].char]) },
         Native("String replace(CharSequence, CharSequence)") { try replace($0, $0.text(0), with: $0.text(1)) },

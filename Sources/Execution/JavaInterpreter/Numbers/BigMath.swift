@@ -110,7 +110,8 @@ struct BigMath {
         let (whole, rest): (BigInteger, BigInteger) = try division(shifted(left.unscaled, by: shift), right.unscaled)
         if rest.isZero {
             return try rounded(
-                stripped(DecimalValue(whole, scale: preferredScale + shift), downTo: preferredScale), digitCount: digitCount,
+                stripped(DecimalValue(whole, scale: preferredScale + shift), downTo: preferredScale),
+                digitCount: digitCount,
                 rounding)
         }
         guard digitCount > 0 else {
@@ -125,7 +126,8 @@ struct BigMath {
         let (whole, preferredScale): (DecimalValue, Int) = (
             try quotient(left, right, scale: 0, .down), left.scale - right.scale
         )
-        return try preferredScale >= 0 ? rescaled(whole, to: preferredScale, .down) : stripped(whole, downTo: preferredScale)
+        return try preferredScale >= 0
+            ? rescaled(whole, to: preferredScale, .down) : stripped(whole, downTo: preferredScale)
     }
 
     func rescaled(_ number: DecimalValue, to scale: Int, _ rounding: Rounding) throws -> DecimalValue {

@@ -27,7 +27,9 @@ final class ListObject: CollectionObject {
     init(viewing storage: Storage, source: Value, count: Int) throws {
         var depth: Int = 0
         if case .sublist(let parent, _) = storage { (depth, ownVersion) = (parent.viewDepth + 1, parent.version) }
-        guard depth <= JavaLimits.maximumValueDepth else { throw Machine.exceeded(JavaLimits.maximumValueDepth, "levels of nesting") }
+        guard depth <= JavaLimits.maximumValueDepth else {
+            throw Machine.exceeded(JavaLimits.maximumValueDepth, "levels of nesting")
+        }
         (self.storage, self.source, viewDepth, length, isModifiable) = (storage, source, depth, count, true)
         super.init(.list)
     }

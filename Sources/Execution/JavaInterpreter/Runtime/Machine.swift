@@ -76,7 +76,9 @@ final class Machine {
 
     /// Enters a nested value, enforcing the depth limit.
     func descend() throws {
-        guard depth < JavaLimits.maximumValueDepth else { throw Machine.exceeded(JavaLimits.maximumValueDepth, "levels of nesting") }
+        guard depth < JavaLimits.maximumValueDepth else {
+            throw Machine.exceeded(JavaLimits.maximumValueDepth, "levels of nesting")
+        }
         try spend(4)
         depth += 1
     }

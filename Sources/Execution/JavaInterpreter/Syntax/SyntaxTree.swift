@@ -33,7 +33,8 @@ final class Expression {
         self.position = position
         self.height = operands.reduce(1) { max($0, $1.height + 1) }
         guard height <= JavaLimits.maximumExpressionDepth else {
-            throw position.error("The expression is more than \(JavaLimits.maximumExpressionDepth) operations deep; split it")
+            throw position.error(
+                "The expression is more than \(JavaLimits.maximumExpressionDepth) operations deep; split it")
         }
     }
 

@@ -7,7 +7,8 @@ package import DataModel
 extension RequiredPermission {
     /// - Parameter calledFunctions: the state function and final function of an aggregate.
     static func creating(
-        _ name: QualifiedName, _ types: [TypeName], orReplace: Bool, using calledFunctions: [(String?, [TypeName])] = [],
+        _ name: QualifiedName, _ types: [TypeName], orReplace: Bool,
+        using calledFunctions: [(String?, [TypeName])] = [],
         _ sessionKeyspace: String?, _ schema: Schema
     ) -> [RequiredPermission] {
         guard let keyspace = name.keyspace ?? sessionKeyspace else { return [] }

@@ -68,7 +68,9 @@ struct ReplicaDemand {
         if table.isComputed || SystemKeyspaceNames.isLocal(table.keyspace) {
             throw unknownReplicasError("its table is not replicated")
         }
-        if restrictions.hasVolatilePartitions { throw unknownReplicasError("its partition key differs for each execution") }
+        if restrictions.hasVolatilePartitions {
+            throw unknownReplicasError("its partition key differs for each execution")
+        }
     }
 
     private static func unknownReplicasError(_ reason: String) -> CQLError {

@@ -26,7 +26,9 @@ extension Restrictions {
         var copy: Restrictions = self
         copy.partitionKey = try partitionKey.map { try $0.mapping(transform) }
         copy.clustering = try clustering.map { try $0.mapping(transform) }
-        if let tail = clusteringTuples { copy.clusteringTuples?.parts = try tail.parts.map { try $0.mapping(transform) } }
+        if let tail = clusteringTuples {
+            copy.clusteringTuples?.parts = try tail.parts.map { try $0.mapping(transform) }
+        }
         if let lower = clusteringRange?.lower { copy.clusteringRange?.lower?.values = try lower.values.map(transform) }
         if let upper = clusteringRange?.upper { copy.clusteringRange?.upper?.values = try upper.values.map(transform) }
         return copy

@@ -37,8 +37,10 @@ package final class Catalog: Sendable {
                 let hasImages: Bool =
                     keyspace.changeLog(of: definition) != nil
                     && (definition.options.changes.hasImages || definition.isCounter)
-                if let existing = previousTables[definition.name], existing.definition == definition, existing.replicas == replicas,
-                    existing.replication == keyspace.replication, functions.hasMaskFunctions(of: existing), existing.views == views,
+                if let existing = previousTables[definition.name], existing.definition == definition,
+                    existing.replicas == replicas,
+                    existing.replication == keyspace.replication, functions.hasMaskFunctions(of: existing),
+                    existing.views == views,
                     existing.hasChangeImages == hasImages
                 {
                     return existing
@@ -79,7 +81,9 @@ package final class Catalog: Sendable {
     package var replications: [UUID: TableReplication] {
         var byID: [UUID: TableReplication] = [:]
         for keyspaceTables in tables.values {
-            for table in keyspaceTables.values where !table.isComputed { byID[table.definition.id] = table.tableReplication }
+            for table in keyspaceTables.values where !table.isComputed {
+                byID[table.definition.id] = table.tableReplication
+            }
         }
         return byID
     }

@@ -59,7 +59,9 @@ struct ChangeValues {
 
     func object(_ columns: [CompiledColumn], in row: CurrentPosition) throws -> String {
         var writer: JSONObjectWriter = JSONObjectWriter()
-        for column in columns where !isHidden(column) { writer.add(column.name, try json(row.array(column), of: column)) }
+        for column in columns where !isHidden(column) {
+            writer.add(column.name, try json(row.array(column), of: column))
+        }
         return writer.finish()
     }
 

@@ -109,7 +109,9 @@ struct ChangedRow {
                 try ChangedRow.addShards(of: counterContexts[cell.column] ?? value(cell), to: &writer)
             }
             if cell.isTombstone, !values.isMasked(column) { writer.add("deleted", "true") }
-            if case let cellTimes = (cell.timestamp, cell.ttl, cell.seconds), times.members.isEmpty || times.of != cellTimes {
+            if case let cellTimes = (cell.timestamp, cell.ttl, cell.seconds),
+                times.members.isEmpty || times.of != cellTimes
+            {
                 times = (cellTimes, ChangedRow.times(cell.timestamp, cell.ttl, cell.seconds))
             }
             writer.add(times.members)

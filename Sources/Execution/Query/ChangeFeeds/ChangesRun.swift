@@ -40,7 +40,8 @@ struct ChangesRun {
         // Values may have expired during the wait. A wrong clock would omit live values from a snapshot forever.
         var currentBindings: Bindings = bindings
         if context.nowSeconds == nil { currentBindings.nowMicroseconds = executor.replica.trustedMicroseconds }
-        let text: ChangeText = ChangeText(ChangeValues(table: table, showsMasks: access != .clear, bindings: currentBindings))
+        let text: ChangeText = ChangeText(
+            ChangeValues(table: table, showsMasks: access != .clear, bindings: currentBindings))
         return QueryResult(.rows(try await rows(of: page, text, remaining: remaining)))
     }
 

@@ -97,14 +97,18 @@ package struct CellTimes: Sendable {
             let keyValue = try SelectorEvaluation.value(key, position, bindings, [])
             // Evaluating the part rejects a null or unset key.
             if keyValue == nil { _ = try SelectorEvaluation.value(part, position, bindings, []) }
-            guard let range = try elementIndexes(collection, type, keyValue, keyValue, position, bindings) else { return .none }
+            guard let range = try elementIndexes(collection, type, keyValue, keyValue, position, bindings) else {
+                return .none
+            }
             guard case .many(let all) = times else { return times }
             return all.indices.contains(range.lowerBound) ? .one(all[range.lowerBound]) : .none
         case .slice(let collection, let type, let from, let to, let part):
             let lower = try SelectorEvaluation.value(from, position, bindings, [])
             let upper = try SelectorEvaluation.value(to, position, bindings, [])
             if lower == nil || upper == nil { _ = try SelectorEvaluation.value(part, position, bindings, []) }
-            guard let range = try elementIndexes(collection, type, lower, upper, position, bindings) else { return .none }
+            guard let range = try elementIndexes(collection, type, lower, upper, position, bindings) else {
+                return .none
+            }
             guard case .many(let all) = times else { return times }
             return .many(Array(all[range.clamped(to: 0..<all.count)]))
         }
@@ -115,7 +119,8 @@ package struct CellTimes: Sendable {
         _ collection: CompiledSelector, _ type: CQLType, _ from: [UInt8]?, _ to: [UInt8]?, _ position: CurrentPosition,
         _ bindings: Bindings
     ) throws -> Range<Int>? {
-        guard let value = try SelectorEvaluation.value(collection, position, bindings, []), let keyType = type.parts.first
+        guard let value = try SelectorEvaluation.value(collection, position, bindings, []),
+            let keyType = type.parts.first
         else { return nil }
         let keys: [[UInt8]] =
             type.kind == .map ? try ScalarFunction.entries(value).map(\.key) : try Membership.elements(value)

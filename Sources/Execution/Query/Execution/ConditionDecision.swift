@@ -84,7 +84,9 @@ struct ConditionDecision {
         }
     }
 
-    private static func holds(_ condition: ColumnCondition, _ columnValue: [UInt8]?, _ bindings: Bindings) throws -> Bool {
+    private static func holds(_ condition: ColumnCondition, _ columnValue: [UInt8]?, _ bindings: Bindings) throws
+        -> Bool
+    {
         let value: [UInt8]? = try part(condition, columnValue, bindings)
         let form = ByteComparableEncoding(condition.type)
         switch condition.check {
@@ -149,7 +151,9 @@ struct ConditionDecision {
     private static func isEmptyCollection(_ bytes: [UInt8]) -> Bool { bytes == [0, 0, 0, 0] }
 
     /// Returns the element or field that a condition tests.
-    private static func part(_ condition: ColumnCondition, _ columnValue: [UInt8]?, _ bindings: Bindings) throws -> [UInt8]? {
+    private static func part(_ condition: ColumnCondition, _ columnValue: [UInt8]?, _ bindings: Bindings) throws
+        -> [UInt8]?
+    {
         switch condition.subject {
         case .whole: return columnValue
         case .field(let index):

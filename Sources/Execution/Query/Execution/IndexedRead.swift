@@ -62,7 +62,8 @@ final class IndexedRead: @unchecked Sendable {
                 return true
             }
             remaining = remaining.dropFirst(nextParts.count)
-            window.record(completedCount: nextParts.count, rows: read.run.rowCount, missingRowCount: read.run.missingRowCount)
+            window.record(
+                completedCount: nextParts.count, rows: read.run.rowCount, missingRowCount: read.run.missingRowCount)
         }
         return false
     }

@@ -283,7 +283,11 @@ package struct ModificationExecution {
             try TextIndexCheck.check(text, of: column, limit: limit, bindings.meter)
         }
         guard column.isMultiCell else {
-            if let bytes = value.bytes { cells.append(liveCell(column, bytes)) } else { cells.append(tombstone(column)) }
+            if let bytes = value.bytes {
+                cells.append(liveCell(column, bytes))
+            } else {
+                cells.append(tombstone(column))
+            }
             return
         }
         cells.append(columnDeletion(column, before: true))
@@ -298,7 +302,9 @@ package struct ModificationExecution {
     private func insert(
         _ expression: Expression, _ column: CompiledColumn, atEnd: Bool, to cells: inout [PendingCell]
     ) throws(CQLError) {
-        if let bytes = try expression.evaluate(bindings).bytes { try insertElements(bytes, column, atEnd: atEnd, to: &cells) }
+        if let bytes = try expression.evaluate(bindings).bytes {
+            try insertElements(bytes, column, atEnd: atEnd, to: &cells)
+        }
     }
 
     private func insertElements(

@@ -33,7 +33,8 @@ extension ReadProxy {
     }
 
     /// Returns how many parts can be joined with the first, and a bit mask of their common replicas.
-    private func joinablePrefix(of parts: ArraySlice<PlacedRead>, _ level: Consistency) -> (count: Int, common: UInt64) {
+    private func joinablePrefix(of parts: ArraySlice<PlacedRead>, _ level: Consistency) -> (count: Int, common: UInt64)
+    {
         guard let plan = parts.first?.plan, plan.set.isSettled else { return (1, 0) }
         let rule: ConsistencyRequirement = plan.readRule(level)
         var (count, common): (Int, UInt64) = (1, coordination.view.preferredReaders(of: plan))

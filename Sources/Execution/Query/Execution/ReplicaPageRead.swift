@@ -117,7 +117,9 @@ final class ReplicaPageRead: @unchecked Sendable {
                     self.trace?.add("A concurrent read has failed: reading its partition or range alone")
                     do {
                         return try await self.firstPage(part, byteLimit, tombstoneCount: self.run.tombstones.pageCount)
-                    } catch let retryError as CQLError where ReplicaPageRead.mayBeCongestion(retryError) { throw failure }
+                    } catch let retryError as CQLError where ReplicaPageRead.mayBeCongestion(retryError) {
+                        throw failure
+                    }
                 }
             }
             switch progress {
@@ -138,7 +140,8 @@ final class ReplicaPageRead: @unchecked Sendable {
                 [self] in
                 let sizing: PageSizing = PageSizing(
                     run.plan, perPartitionLimit: run.limits.perPartitionLimit, isRange: false)
-                let pages: [MergedPage?] = try await pages(of: group, byteLimit * group.members.count, tombstoneCount: tombstoneCount)
+                let pages: [MergedPage?] = try await pages(
+                    of: group, byteLimit * group.members.count, tombstoneCount: tombstoneCount)
                 return zip(group.members, pages).map { member, page in
                     guard let page else { return start(parts[member.index], byteLimit, tombstoneCount: tombstoneCount) }
                     return .found(SizedPage(merged: page, sizing: sizing))
@@ -198,7 +201,8 @@ final class ReplicaPageRead: @unchecked Sendable {
         var sizing: PageSizing = sizing
         if sizing.partitionRowLimit != nil {
             do {
-                let merged: MergedPage = try await fetch(part, command, sizing, byteLimit, tombstoneCount: tombstoneCount)
+                let merged: MergedPage = try await fetch(
+                    part, command, sizing, byteLimit, tombstoneCount: tombstoneCount)
                 if try hasOnlyLiveRows(merged) { return SizedPage(merged: merged, sizing: sizing) }
             } catch {
                 guard ReplicaPageRead.isCausedByLimit(error) else { throw error }
@@ -206,7 +210,8 @@ final class ReplicaPageRead: @unchecked Sendable {
             trace?.add("Reading again without a per-partition limit")
             sizing.disablePartitionLimit()
         }
-        return SizedPage(merged: try await fetch(part, command, sizing, byteLimit, tombstoneCount: tombstoneCount), sizing: sizing)
+        return SizedPage(
+            merged: try await fetch(part, command, sizing, byteLimit, tombstoneCount: tombstoneCount), sizing: sizing)
     }
 
     /// Returns whether the per-partition limit may have caused the error. Replicas of release 1.4 fail such requests.
@@ -267,7 +272,8 @@ final class ReplicaPageRead: @unchecked Sendable {
         while true {
             try read.cancellation?.check()
             let page: MergedPage = try await send(request, for: part)
-            guard request.rowLimit < SelectRun.maximumInnerPageSize, try isShort(page, of: request, target: targetRowCount)
+            guard request.rowLimit < SelectRun.maximumInnerPageSize,
+                try isShort(page, of: request, target: targetRowCount)
             else { return page }
             // Restart from the same position. Reading only the rest could see a later state and miss half a batch.
             request.rowLimit = min(SelectRun.maximumInnerPageSize, request.rowLimit * 4)

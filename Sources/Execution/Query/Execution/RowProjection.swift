@@ -254,7 +254,8 @@ final class RowProjection {
         }
         // Without a row marker, all its cells may belong to dropped columns.
         guard row.isAtEnd,
-            row.hasMarker || outputs.contains(where: { $0.source == .cell && values[Int($0.column)].generation == generation })
+            row.hasMarker
+                || outputs.contains(where: { $0.source == .cell && values[Int($0.column)].generation == generation })
         else { return false }
         for index in outputs.indices {
             guard outputs[index].source == .cell else {

@@ -201,7 +201,8 @@ final class SelectRead: @unchecked Sendable {
 
     /// Returns whether a command is a range whose shards can aggregate their rows independently.
     func canAggregateByShard(_ commandIndex: Int) -> Bool {
-        guard case .range = commands[commandIndex].partitions, plan.groupColumnCount == 0, !isResuming, !endsInside else {
+        guard case .range = commands[commandIndex].partitions, plan.groupColumnCount == 0, !isResuming, !endsInside
+        else {
             return false
         }
         return !run.isInsidePartition && run.group?.isMergeable ?? false

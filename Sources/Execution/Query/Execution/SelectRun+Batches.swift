@@ -36,7 +36,8 @@ extension SelectRun {
             if count == 0, batch.arePartitions {
                 try enterPartition(key: first.key, staticRow: UnsafeRawBufferPointer(start: nil, count: 0))
             }
-            let shouldContinue: Bool = count > 0 ? !isFull && !isDone : try consumeRow(first.clustering, first.body, cursor)
+            let shouldContinue: Bool =
+                count > 0 ? !isFull && !isDone : try consumeRow(first.clustering, first.body, cursor)
             guard shouldContinue else { return isDone ? .finished : .pageIsFull }
             stepCount += 1 + count / 16 + (rows.count - start) >> 12 + drainWorkSteps()
             remainingRows = UnsafeBufferPointer(rebasing: remainingRows[max(1, count)...])
@@ -77,7 +78,8 @@ extension SelectRun {
 
     /// Reserves capacity for the rest of a long page, to avoid copying it repeatedly.
     private func reserve(rowCount count: Int) {
-        guard rowCount >= 64, case let rowByteCount = rows.count / rowCount, rows.capacityByteCount - rows.count < count * rowByteCount
+        guard rowCount >= 64, case let rowByteCount = rows.count / rowCount,
+            rows.capacityByteCount - rows.count < count * rowByteCount
         else { return }
         rows.reserve(min(min(missingRowCount, 1 << 20) * (rowByteCount + rowByteCount / 16 + 1), 2 << 20))
     }
@@ -115,7 +117,9 @@ extension SelectPlan {
         // Batches bypass `ViewVisibility`.
         if table.views.isView { return 0 }
         let filters: [Filter] = restrictions.filters
-        if filters.count + aggregates.count > 32 || filters.contains(where: \.analyzesText) || bm25Ordering != nil { return 0 }
+        if filters.count + aggregates.count > 32 || filters.contains(where: \.analyzesText) || bm25Ordering != nil {
+            return 0
+        }
         if plainColumns == nil {
             if outputs.count > 256 || grouping.function != nil { return 0 }
             for case .call in outputs.map(\.selector) + aggregates.compactMap(\.argument) { return 0 }

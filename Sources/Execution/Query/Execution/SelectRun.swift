@@ -149,7 +149,8 @@ package final class SelectRun: @unchecked Sendable {
     /// The number of rows to ask for in one request.
     var rowCountToFetch: Int {
         let needsExtraRows: Bool = plan.isAggregate || plan.sortsRows || !plan.restrictions.filters.isEmpty
-        return needsExtraRows ? SelectRun.maximumInnerPageSize : min(max(1, missingRowCount), SelectRun.maximumInnerPageSize)
+        return needsExtraRows
+            ? SelectRun.maximumInnerPageSize : min(max(1, missingRowCount), SelectRun.maximumInnerPageSize)
     }
 
     /// Whether a row count (the page size or LIMIT) can end the read early.

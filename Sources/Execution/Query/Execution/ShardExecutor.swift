@@ -163,7 +163,8 @@ public final class ShardExecutor: @unchecked Sendable {
             var describeContext: RequestContext = context
             describeContext.keyspace = keyspace
             return try node.schemaChanges.describe(
-                describe, catalog.schema, describeContext, coordination.view.topology, clusterName: node.local.clusterName)
+                describe, catalog.schema, describeContext, coordination.view.topology,
+                clusterName: node.local.clusterName)
         }
     }
 
@@ -217,7 +218,9 @@ public final class ShardExecutor: @unchecked Sendable {
     private func changeAccess(
         _ statement: Statement, in keyspace: String?, _ context: RequestContext
     ) async throws -> QueryResult {
-        guard let principal = context.login?.principal, let changes = node.roleChanges else { throw Principal.anonymous }
+        guard let principal = context.login?.principal, let changes = node.roleChanges else {
+            throw Principal.anonymous
+        }
         if let rows = try changes.list(statement, by: principal, keyspace: keyspace, catalog.schema) { return rows }
         let result: QueryResult? = try await host.within(configuration.timeouts.other, on: loop, "change of roles") {
             try await changes.apply(statement, by: principal, keyspace: keyspace)

@@ -60,7 +60,8 @@ final class ShardReader: @unchecked Sendable {
     ///   - text: the statement, for use in warnings.
     ///   - mayScanLocally: false after a read of the local SSTables has failed.
     func select(
-        _ requestedPlan: SelectPlan, _ values: [TermValue], _ context: RequestContext, text: String, mayScanLocally: Bool = true
+        _ requestedPlan: SelectPlan, _ values: [TermValue], _ context: RequestContext, text: String,
+        mayScanLocally: Bool = true
     ) async throws -> QueryResult {
         let plan: SelectPlan = try context.visible(requestedPlan)
         let bindings = self.bindings(values, context)
@@ -89,7 +90,8 @@ final class ShardReader: @unchecked Sendable {
         let warnings: [String] = read.run.tombstoneWarnings(text, limit: node.limits.tombstoneWarnCount)
         if !warnings.isEmpty { node.reportTombstones(TombstoneReport(read, plan, context, isFailure: false)) }
         let scoringWarnings: [String] = read.run.bindings.texts?.warnings ?? []
-        return QueryResult(.rows(read.result(complete: read.isComplete)), warnings: plan.warnings + warnings + scoringWarnings)
+        return QueryResult(
+            .rows(read.result(complete: read.isComplete)), warnings: plan.warnings + warnings + scoringWarnings)
     }
 
     /// Returns whether cleanup may have deleted local rows that a read had yet to reach. Remote replicas reject a
@@ -254,7 +256,9 @@ final class ShardReader: @unchecked Sendable {
         trace?.add("Aggregating on \(shards.count) shards at once")
         let shardResults: [(shard: Int, parts: [PartitionPart])] = try await group.run(
             group.executors.indices.map { shards.contains($0) ? [commandIndex] : [] }, from: index
-        ) { executor, commandIndexes in (executor.index, try await executor.reader.readParts(read, plan, commandIndexes, trace)) }
+        ) { executor, commandIndexes in
+            (executor.index, try await executor.reader.readParts(read, plan, commandIndexes, trace))
+        }
         for part in shardResults.sorted(by: { $0.shard < $1.shard }).flatMap(\.parts) {
             try read.run.mergeAggregates(part.run)
         }
@@ -290,7 +294,8 @@ final class ShardReader: @unchecked Sendable {
             }
             try await waitUntilDurable(read, cursor.lastPosition)
             // A truncated part is read again, so drop its rows, which may be very large.
-            parts.append(PartitionPart(commandIndex: commandIndex, run: isCut ? read.run.makePart() : run, isCut: isCut))
+            parts.append(
+                PartitionPart(commandIndex: commandIndex, run: isCut ? read.run.makePart() : run, isCut: isCut))
         }
         return parts
     }

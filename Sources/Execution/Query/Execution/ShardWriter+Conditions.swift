@@ -29,7 +29,8 @@ extension ShardWriter {
         }
         let options: PaxosOptions = try paxosOptions(context)
         try ConditionDecision.check(first)
-        return QueryResult(.rows(try await decide(try context.visible(first), isBatch: isBatch, options, context.trace)))
+        return QueryResult(
+            .rows(try await decide(try context.visible(first), isBatch: isBatch, options, context.trace)))
     }
 
     func paxosOptions(_ context: RequestContext) throws(CQLError) -> PaxosOptions {
@@ -67,7 +68,7 @@ extension ShardWriter {
         // If only static columns matter, the result shows the partition's first row.
         let readsFirstRow: Bool = keys.isEmpty && !work.table.clustering.isEmpty
         let read: PageRequest = work.table.pageRequest(
-         readsFirstRow ? StoredPartition.first(work.key) : StoredPartition.command(work.key, clustering: keys),
+            readsFirstRow ? StoredPartition.first(work.key) : StoredPartition.command(work.key, clustering: keys),
             nowSeconds: now, rowLimit: readsFirstRow ? 1 : StoredPartition.rowLimit)
         let request = PaxosRequest(
             key: work.key, plan: try placements.replicaPlan(of: work.table, work.token), serial: options.serial,

@@ -13,7 +13,9 @@ extension ShardWriter {
     ) async throws {
         try checkLiveReplicas(workItems, level)
         guard let first = workItems.first else { return }
-        if workItems.count == 1, areOnThisShard(workItems) { return try await updateCounters(first, level, deadline, trace) }
+        if workItems.count == 1, areOnThisShard(workItems) {
+            return try await updateCounters(first, level, deadline, trace)
+        }
         let required: Int = try placements.replicaPlan(of: first.table, first.token).writeRule(level).needed
         let outcomes: [[CQLError?]] = try await group.run(byShard(workItems), from: index) { executor, workItems in
             await executor.writer.updateCountersOnShard(workItems, level, deadline, trace)

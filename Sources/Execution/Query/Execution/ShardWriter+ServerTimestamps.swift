@@ -18,13 +18,16 @@ extension ShardWriter {
 
     /// Makes writes supersede those that this node wrote before its clock was set back. It reads the data to be
     /// overwritten and raises the timestamp if that data is from the future. Other rows get the correct time.
-    func supersedingFutureWrites(_ workItems: [PartitionWork], _ context: RequestContext) async throws -> [PartitionWork] {
+    func supersedingFutureWrites(_ workItems: [PartitionWork], _ context: RequestContext) async throws
+        -> [PartitionWork]
+    {
         guard coordination.view.clock.data.latestFutureTimestamp != nil else { return workItems }
         var written: [PartitionWork] = []
         for work in workItems {
             // Counter deltas add up regardless of their timestamps, but a deletion must be later than they are.
             let timestampMatters: Bool = !work.table.isCounter || work.steps.allSatisfy { $0.plan.kind == .delete }
-            guard timestampMatters, let time = work.steps.first?.times, work.steps.allSatisfy(\.times.usesDefaultTimestamp)
+            guard timestampMatters, let time = work.steps.first?.times,
+                work.steps.allSatisfy(\.times.usesDefaultTimestamp)
             else {
                 written.append(work)
                 continue
@@ -40,13 +43,15 @@ extension ShardWriter {
 
     /// Returns the first timestamp after the rows that a lightweight transaction deletes without reading them, or
     /// `.min` if no clock is known to be or have been wrong. Runs on the partition's shard.
-    func timestampAfterDeletedRows(_ work: PartitionWork, _ options: PaxosOptions, _ trace: RequestTrace?) async throws -> Int64
+    func timestampAfterDeletedRows(_ work: PartitionWork, _ options: PaxosOptions, _ trace: RequestTrace?) async throws
+        -> Int64
     {
         guard work.deletesRanges else { return .min }
         // The clock notices that it was set back only when it is read.
         _ = dataClock.current
         guard dataClock.latestFutureTimestamp != nil || !dataClock.skew.skewedPeers.isEmpty else { return .min }
-        return try await timestampAfter(work, options.serial == .localSerial ? .localQuorum : .quorum, options.timeout, trace)
+        return try await timestampAfter(
+            work, options.serial == .localSerial ? .localQuorum : .quorum, options.timeout, trace)
     }
 
     /// Returns the first timestamp after all data that a request overwrites, read at the write's consistency level.

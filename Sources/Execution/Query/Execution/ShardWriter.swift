@@ -78,7 +78,9 @@ final class ShardWriter: @unchecked Sendable {
                 group.guardrails.record(violation)
                 throw CQLError.invalid(message: violation.message)
             }
-            if usesServerTimestamp || isConditional || plan.table.transactionalMode != .off { try checkClock(plan.table) }
+            if usesServerTimestamp || isConditional || plan.table.transactionalMode != .off {
+                try checkClock(plan.table)
+            }
             if case .equal(.documentField(let document, let field))? = plan.restrictions.partitionKey.first {
                 bindings.document = try field.parse(document, bindings)
             }
@@ -175,7 +177,8 @@ final class ShardWriter: @unchecked Sendable {
         } else if workItems.count > 1 {
             for position in workItems.indices { try workItems[position].encodeAhead() }
         }
-        context.trace?.add("Determining replicas for \(workItems.count == 1 ? "mutation" : "\(workItems.count) mutations")")
+        context.trace?.add(
+            "Determining replicas for \(workItems.count == 1 ? "mutation" : "\(workItems.count) mutations")")
         if workItems.first?.table.isCounter == true {
             let deadline = Deadline(configuration.timeouts.counterWrite, requested: context.timeout, host.time)
             try await writeCounters(workItems, context.consistency, deadline, context.trace)
@@ -208,7 +211,9 @@ final class ShardWriter: @unchecked Sendable {
         }
     }
 
-    func areOnThisShard(_ workItems: [PartitionWork]) -> Bool { workItems.allSatisfy { slices.shard(of: $0.token) == index } }
+    func areOnThisShard(_ workItems: [PartitionWork]) -> Bool {
+        workItems.allSatisfy { slices.shard(of: $0.token) == index }
+    }
 
     func byShard(_ workItems: [PartitionWork]) -> [[PartitionWork]] {
         var byShard: [[PartitionWork]] = Array(repeating: [], count: group.executors.count)
@@ -248,7 +253,8 @@ final class ShardWriter: @unchecked Sendable {
     /// Applies a partition's changes and returns their commit log position if this node is the only replica. Otherwise
     /// sends them to the replicas.
     private func start(
-        _ work: PartitionWork, _ table: TableStore, _ options: CoordinatedWriteOptions, _ completions: WriteCompletionGroup
+        _ work: PartitionWork, _ table: TableStore, _ options: CoordinatedWriteOptions,
+        _ completions: WriteCompletionGroup
     ) async throws -> LogPosition {
         var plan: ReplicaPlan = try placements.replicaPlan(of: work.table, work.token)
         while plan.isLocalOnly {
@@ -287,7 +293,8 @@ final class ShardWriter: @unchecked Sendable {
         do {
             try coordination.writes.write(
                 mutation.span.bytes, to: table, plan, options.level, options.kind, ticket: options.ticket,
-                timeoutMilliseconds: max(1, options.deadline.remainingMilliseconds(host.time)), observer: completions, tag: 0,
+                timeoutMilliseconds: max(1, options.deadline.remainingMilliseconds(host.time)), observer: completions,
+                tag: 0,
                 trace: options.trace)
         } catch { throw coordination.view.translated(error) }
     }
@@ -304,7 +311,8 @@ final class ShardWriter: @unchecked Sendable {
         }
         defer { locks.leave(work.token) }
         let found: StoredPartition = try await proxy.readReplicas(
-            work.table, work.key, clustering: try work.clusteringKeys(), plan, options.level, options.deadline, options.trace)
+            work.table, work.key, clustering: try work.clusteringKeys(), plan, options.level, options.deadline,
+            options.trace)
         try send(try work.encoded(after: found), table, plan, options, completions)
     }
 

@@ -109,7 +109,9 @@ private final class TableKeyMigration {
         self.key = key
         let parts: [[UInt8]] = try PartitionKey.components(of: key.span.bytes, count: table.partitionKey.count)
         var normalizedParts: [[UInt8]] = []
-        for (part, column) in zip(parts, table.partitionKey) { normalizedParts.append(try column.form.normal(part.span.bytes)) }
+        for (part, column) in zip(parts, table.partitionKey) {
+            normalizedParts.append(try column.form.normal(part.span.bytes))
+        }
         normalizedKey = try Restrictions.partitionKey(normalizedParts, table)
         update = PartitionUpdate(table: table, key: normalizedKey)
         latestTimestamp = .min
@@ -133,7 +135,8 @@ private final class TableKeyMigration {
         guard normalized != clustering, !isMoving else { return }
         // The deletion shares a mutation with the new row, so that the row is never missing.
         update.changeRow(
-            clustering: clustering, marker: nil, deletion: Deletion(timestamp: row.latestTimestamp, localSeconds: now), [],
+            clustering: clustering, marker: nil, deletion: Deletion(timestamp: row.latestTimestamp, localSeconds: now),
+            [],
             timestamp: row.latestTimestamp)
     }
 

@@ -11,7 +11,9 @@ struct TimestampLimit {
 
     /// - Parameter now: the node's clock, in microseconds since 1970.
     @inline(__always)
-    func isExceeded(by timestamp: Int64, now: Int64) -> Bool { timestamp > now && timestamp &- now > maximumLeadMicroseconds }
+    func isExceeded(by timestamp: Int64, now: Int64) -> Bool {
+        timestamp > now && timestamp &- now > maximumLeadMicroseconds
+    }
 
     func violation(_ timestamp: Int64, now: Int64, _ table: CompiledTable) -> GuardrailViolation? {
         guard isExceeded(by: timestamp, now: now) else { return nil }

@@ -38,7 +38,9 @@ final class VectorSearchRead: @unchecked Sendable {
     func run() async throws {
         let scanCommands: [ReadCommand] = read.commands
         do {
-            if try await !readMatching(scanCommands), try await !readNearest(scanCommands) { try await scan(scanCommands) }
+            if try await !readMatching(scanCommands), try await !readNearest(scanCommands) {
+                try await scan(scanCommands)
+            }
         } catch is PlacementMoved { try await scan(scanCommands) }
         read.isComplete = true
     }
@@ -78,7 +80,9 @@ final class VectorSearchRead: @unchecked Sendable {
                     index: target.id, terms: [], partitions: command.partitions, placeLimit: count)
                 indexCommand.nearestTo = vector
                 for response in try await search.responses(to: indexCommand, command) {
-                    guard case .places(let rowKeys, let isExhaustive, let responseHorizon) = response else { return false }
+                    guard case .places(let rowKeys, let isExhaustive, let responseHorizon) = response else {
+                        return false
+                    }
                     isComplete = isComplete && isExhaustive
                     horizon = min(horizon, responseHorizon)
                     let new: [IndexedRowKey] = rowKeys.filter { seen.insert($0).inserted }

@@ -219,7 +219,8 @@ private struct ReadEstimate {
             statistics.estimatedPartitionCount > 0
         else { return nil }
         let rowsPerPartition: Double = Double(statistics.rowCount) / Double(statistics.estimatedPartitionCount)
-        let bytesPerRow: Double = Double(statistics.diskByteCount + statistics.memtableByteCount) / Double(statistics.rowCount)
+        let bytesPerRow: Double =
+            Double(statistics.diskByteCount + statistics.memtableByteCount) / Double(statistics.rowCount)
         let view: ClusterView = reader.coordination.view
         let share: Double = try reader.proxy.placements.entry(of: table).placement.shares[view.local] ?? 1
         let ringRowCount: Double = Double(statistics.rowCount) * Double(reader.group.executors.count) / max(share, 1e-6)

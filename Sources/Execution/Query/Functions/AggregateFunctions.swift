@@ -41,7 +41,8 @@ package enum AggregateFunctions {
                         + "\(signatures(compatible))): use type casts to disambiguate")
             }
             throw .invalid(
-                message: "Invalid call to function \(displayName ?? name.name), none of its type signatures match (known "
+                message:
+                    "Invalid call to function \(displayName ?? name.name), none of its type signatures match (known "
                     + "type signatures: \(signatures(Number.types)))")
         }
     }

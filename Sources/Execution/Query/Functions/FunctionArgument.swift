@@ -88,7 +88,9 @@ package struct FunctionArgument: Sendable {
         case .set(let elements):
             return commonType(elements).map { .set($0, isMultiCell: false) }
         case .map(let entries):
-            guard let key = commonType(entries.map(\.key)), let value = commonType(entries.map(\.value)) else { return nil }
+            guard let key = commonType(entries.map(\.key)), let value = commonType(entries.map(\.value)) else {
+                return nil
+            }
             return .map(key, value, isMultiCell: false)
         case .tuple(let fields):
             if fields.count == 1 { return inferType(fields[0]) }

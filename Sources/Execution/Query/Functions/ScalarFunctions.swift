@@ -11,7 +11,9 @@ package enum ScalarFunctions {
     package static func resolve(
         _ name: QualifiedName, _ arguments: [FunctionArgument], receiver: CQLType?, in callSite: CallSite
     ) throws(CQLError) -> ScalarFunction {
-        guard let function = try find(name, arguments, receiver: receiver) else { throw unknownFunctionError(name, callSite) }
+        guard let function = try find(name, arguments, receiver: receiver) else {
+            throw unknownFunctionError(name, callSite)
+        }
         return function
     }
 
@@ -95,7 +97,8 @@ package enum ScalarFunctions {
     private static func unknownFunctionError(_ name: QualifiedName, _ callSite: CallSite) -> CQLError {
         let displayName: String = name.displayName
         return .invalid(
-            message: callSite == .selection ? "Unknown function '\(displayName)'" : "Unknown function \(displayName) called")
+            message: callSite == .selection
+                ? "Unknown function '\(displayName)'" : "Unknown function \(displayName) called")
     }
 
     /// Returns whether a value of `type` can be used as `target`: the types are equal or binary compatible.

@@ -146,7 +146,9 @@ extension ScalarFunction {
             switch type {
             case .set(let element, _): return CollectionValue.set(values, of: element)
             case .map(let key, _, _):
-                let entries = stride(from: 0, to: values.count - 1, by: 2).map { (key: values[$0], value: values[$0 + 1]) }
+                let entries = stride(from: 0, to: values.count - 1, by: 2).map {
+                    (key: values[$0], value: values[$0 + 1])
+                }
                 return CollectionValue.map(entries, keyType: key)
             case .vector(let element, _):
                 do throws(InvalidValue) {

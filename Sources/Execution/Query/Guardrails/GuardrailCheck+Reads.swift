@@ -14,7 +14,8 @@ extension GuardrailCheck {
         if restrictions.allowsFiltering, !SystemKeyspaceNames.isSystem(table.keyspace) { try use(.allowFiltering) }
         try provide([context.consistency.name], to: .readConsistency)
         let served: [IndexUse] = plan.indexes.filter { use in use.checks.contains { use.index.serves($0) } }
-        let indexes: [CompiledIndex] = served.map(\.index) + [plan.annOrdering?.index, plan.bm25Ordering?.index].compactMap(\.self)
+        let indexes: [CompiledIndex] =
+            served.map(\.index) + [plan.annOrdering?.index, plan.bm25Ordering?.index].compactMap(\.self)
         if !restrictions.namesPartitions, !indexes.isEmpty {
             try use(.unrestrictedIndexQuery)
             for index in indexes where index.definition.family == .attached {

@@ -96,7 +96,9 @@ extension ShardExecutor {
     ) throws -> [String] {
         try chargeRole(context, statementCount: statements.count)
         var steps: [ModificationExecution] = []
-        try writer.partition(statements, kind, isConditional: isConditional, context, into: &workItems) { steps.append($0) }
+        try writer.partition(statements, kind, isConditional: isConditional, context, into: &workItems) {
+            steps.append($0)
+        }
         let warnings: [String] = try checkWrites(steps, to: workItems, context)
         try chargeWrites(workItems, context)
         return warnings

@@ -64,7 +64,8 @@ extension FastBuffers {
                 let bothPaths: UnsafeRawBufferPointer = paths.unsafeBytes
                 guard
                     index == 0
-                        || ByteOrder.compare(.init(rebasing: bothPaths[..<start]), .init(rebasing: bothPaths[start...])) < 0
+                        || ByteOrder.compare(.init(rebasing: bothPaths[..<start]), .init(rebasing: bothPaths[start...]))
+                            < 0
                 else { return false }
                 paths.removeFirst(start)
                 if isMap {

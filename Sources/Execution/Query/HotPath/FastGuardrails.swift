@@ -18,7 +18,9 @@ struct FastGuardrails {
         partitionLimit = settings.rates.limit(of: table, isRead: isRead)
         let listed: [String] =
             settings.lists[isRead ? .readConsistency : .writeConsistency]?.values.flatMap(\.self) ?? []
-        for level in Consistency.allCases where listed.contains(level.name) { guardedLevels |= 1 << UInt32(level.rawValue) }
+        for level in Consistency.allCases where listed.contains(level.name) {
+            guardedLevels |= 1 << UInt32(level.rawValue)
+        }
         if case .select(let plan) = statement.plan {
             pageSize = settings.largestAllowed(.pageSize)
             if plan.restrictions.allowsFiltering, settings.disabledFeatures.contains(.allowFiltering) {

@@ -25,7 +25,9 @@ extension ShardExecutor {
         let shard: Int = slices.shard(of: token)
         if shard != index { return .elsewhere(shard) }
         let plan: ReplicaPlan = statement.ring.plan(of: token)
-        guard plan.canReadLocally(at: level) else { return try readWithPeers(statement, request, plan, token, observer) }
+        guard plan.canReadLocally(at: level) else {
+            return try readWithPeers(statement, request, plan, token, observer)
+        }
         let result: SingleRowResult = try readRow(statement, token)
         if case .needsCursor = result { return .notFast }
         guard store.isLastReadDurable else {
@@ -41,7 +43,8 @@ extension ShardExecutor {
     private func readRow(_ statement: FastStatement, _ token: Token) throws(StorageError) -> SingleRowResult {
         let buffers: FastBuffers = self.buffers
         return try statement.store.readRow(
-            token: token, key: buffers.key.span, clustering: buffers.clustering.span, columns: statement.fetchedColumnIDs,
+            token: token, key: buffers.key.span, clustering: buffers.clustering.span,
+            columns: statement.fetchedColumnIDs,
             scratch: &buffers.row)
     }
 

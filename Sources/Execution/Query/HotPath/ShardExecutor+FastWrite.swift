@@ -80,7 +80,9 @@ extension ShardExecutor {
 
     /// Returns nil if the write needs the general path.
     @inline(never)
-    private func times(_ statement: FastStatement, _ token: Token, _ requestTimestamp: Int64) throws(CQLError) -> WriteTimes? {
+    private func times(_ statement: FastStatement, _ token: Token, _ requestTimestamp: Int64) throws(CQLError)
+        -> WriteTimes?
+    {
         var timestamp: Int64 = requestTimestamp
         var timeToLive = UInt32(clamping: statement.table.definition.options.defaultTimeToLive)
         if !statement.isPlainWrite, try !buffers.readUsingClause(statement, &timestamp, &timeToLive) { return nil }
@@ -91,7 +93,9 @@ extension ShardExecutor {
             return nil
         }
         // By now the clock has detected whether it was set back.
-        if requestTimestamp == QueryParameters.noTimestamp ? dataClock.needsSlowPath : dataClock.isOutvoted { return nil }
+        if requestTimestamp == QueryParameters.noTimestamp ? dataClock.needsSlowPath : dataClock.isOutvoted {
+            return nil
+        }
         return WriteTimes(timestamp: timestamp, timeToLive: timeToLive, nowSeconds: now / 1_000_000)
     }
 }

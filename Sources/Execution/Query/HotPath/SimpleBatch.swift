@@ -52,7 +52,8 @@ extension [UInt8] {
             guard header.last == 0, encodedBytes.count > header.count,
                 ByteOrder.compare(UnsafeRawBufferPointer(rebasing: encodedBytes[..<rowCountOffset]), header) == 0
             else { return false }
-            let rowCount = UInt32(bigEndian: encodedBytes.loadUnaligned(fromByteOffset: rowCountOffset, as: UInt32.self))
+            let rowCount = UInt32(
+                bigEndian: encodedBytes.loadUnaligned(fromByteOffset: rowCountOffset, as: UInt32.self))
             encodedBytes.storeBytes(of: (rowCount + 1).bigEndian, toByteOffset: rowCountOffset, as: UInt32.self)
             return true
         }

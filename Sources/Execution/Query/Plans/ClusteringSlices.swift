@@ -187,13 +187,16 @@ extension Restrictions {
         for (column, value) in zip(columns, values) {
             let next = try Restrictions.appended(value, column, to: equalPrefix, bindings.meter)
             if isLower != column.definition.isDescending {
-                slices.append(ClusteringSlice(start: ClusteringBound.after(next), end: ClusteringBound.after(equalPrefix)))
+                slices.append(
+                    ClusteringSlice(start: ClusteringBound.after(next), end: ClusteringBound.after(equalPrefix)))
             } else {
                 slices.append(ClusteringSlice(start: equalPrefix, end: next))
             }
             equalPrefix = next
         }
-        if bound.isInclusive { slices.append(ClusteringSlice(start: equalPrefix, end: ClusteringBound.after(equalPrefix))) }
+        if bound.isInclusive {
+            slices.append(ClusteringSlice(start: equalPrefix, end: ClusteringBound.after(equalPrefix)))
+        }
         return Restrictions.union(slices)
     }
 

@@ -98,7 +98,8 @@ package struct IndexUse: Sendable {
         if !index.isContainsMode, pattern.hasLeadingWildcard {
             let patternText: String = pattern.hasTrailingWildcard ? "'%<term>%'" : "'%<term>'"
             throw .invalid(
-                message: "\(index.column.name) LIKE \(patternText) \(String(decoding: pattern.text, as: UTF8.self)) is only "
+                message:
+                    "\(index.column.name) LIKE \(patternText) \(String(decoding: pattern.text, as: UTF8.self)) is only "
                     + "supported on properly indexed columns")
         }
         let words: [[UInt8]] = try pattern.words(index.target.analysis)

@@ -27,7 +27,9 @@ struct LikePattern: Equatable {
     }
 
     /// Returns a pattern with the same wildcards and another text.
-    func replacingText(with text: [UInt8]) -> LikePattern { LikePattern(text[...], hasLeadingWildcard, hasTrailingWildcard) }
+    func replacingText(with text: [UInt8]) -> LikePattern {
+        LikePattern(text[...], hasLeadingWildcard, hasTrailingWildcard)
+    }
 
     /// Returns the words that the analysis produces from the text, or the text itself if there is no analysis.
     func words(_ analysis: TextAnalysis?) throws(CQLError) -> [[UInt8]] {

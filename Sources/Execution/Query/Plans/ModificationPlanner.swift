@@ -114,7 +114,9 @@ package struct ModificationPlanner {
                 message: "Slice restrictions are not supported on the clustering columns in UPDATE statements")
         }
         let restrictedCount: Int = restrictions.exactClusteringCount
-        if !isStaticOnly { restrictions.omittedClusteringCount = try omittedClusteringCount { $0.slot < restrictedCount } }
+        if !isStaticOnly {
+            restrictions.omittedClusteringCount = try omittedClusteringCount { $0.slot < restrictedCount }
+        }
         return try finish(
             .update, restrictions, changes, statement.using.timestamp, statement.using.timeToLive, condition,
             namesRows: !isStaticOnly)

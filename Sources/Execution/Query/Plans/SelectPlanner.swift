@@ -246,7 +246,9 @@ package struct SelectPlanner {
         let userSignature: String? = compiled.selector.userFunction.map { ScalarFunctions.signatures([$0]) }
         guard userSignature == nil, compiled.selector.keepsEqualValuesAdjacent else {
             throw .invalid(
-                message: "Only monotonic functions are supported in the GROUP BY clause. Got: \(userSignature ?? compiled.name)")
+                message:
+                    "Only monotonic functions are supported in the GROUP BY clause. Got: \(userSignature ?? compiled.name)"
+            )
         }
         return (compiled.selector, column)
     }

@@ -285,7 +285,8 @@ package struct WhereAnalyzer {
         case .set(let element, _) where !ofKeys: type = element
         case .map(let key, let value, _): type = ofKeys ? key : value
         default:
-            throw .invalid(message: "Cannot use \(operatorText) on non-\(ofKeys ? "map" : "collection") column \(column.name)")
+            throw .invalid(
+                message: "Cannot use \(operatorText) on non-\(ofKeys ? "map" : "collection") column \(column.name)")
         }
         let name: String = "\(ofKeys ? "key" : "value")(\(column.name))"
         return (try binder.bind(term, to: type, named: name), ByteComparableEncoding(type))

@@ -65,7 +65,8 @@ struct RunningStatementsTable: Sendable {
     /// Ignores the SELECT permission that every role has on this table without a grant.
     private func isGranted(_ permission: PermissionSet) -> Bool {
         guard let principal = context.login?.principal, !principal.isUnrestricted else { return true }
-        return principal.rules.permissions(of: principal.roles, on: RunningStatementsTable.resource).contains(permission)
+        return principal.rules.permissions(of: principal.roles, on: RunningStatementsTable.resource).contains(
+            permission)
     }
 
     private func isOwn(_ statement: any RunningStatement) -> Bool {

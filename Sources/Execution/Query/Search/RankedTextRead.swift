@@ -53,7 +53,8 @@ struct RankedTextRead {
     }
 
     /// Returns false if the index cannot be searched, or if too many entries are needed.
-    private func readTopRows(_ rowCount: Int, of scanCommand: ReadCommand, _ clauses: [TextClause]) async throws -> Bool {
+    private func readTopRows(_ rowCount: Int, of scanCommand: ReadCommand, _ clauses: [TextClause]) async throws -> Bool
+    {
         let run: SelectRun = search.read.run
         var count: Int = indexAppliesAllFilters ? rowCount : 2 * rowCount + internalLimit(40, small: 0)
         var seen: Set<[UInt8]> = []
@@ -79,7 +80,9 @@ struct RankedTextRead {
         }
     }
 
-    private func entries(of scanCommand: ReadCommand, _ clauses: [TextClause], _ count: Int) async throws -> [RankedRowKey]? {
+    private func entries(of scanCommand: ReadCommand, _ clauses: [TextClause], _ count: Int) async throws
+        -> [RankedRowKey]?
+    {
         var command: IndexCommand = IndexCommand(
             index: target.id, terms: [], partitions: scanCommand.partitions, placeLimit: count)
         command.text = TextSearch(.best(scorer.scoring), clauses: clauses)

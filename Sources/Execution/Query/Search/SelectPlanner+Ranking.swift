@@ -21,8 +21,12 @@ extension SelectPlanner {
         order.sortsRows = true
         for ordering in orderings {
             let column: CompiledColumn = try table.required(ordering.column)
-            if let term = ordering.nearestTo { order.annOrdering = try annOrdering(column, to: term, ordering, statement) }
-            if let term = ordering.rankedBy { order.bm25Ordering = try bm25Ordering(column, by: term, ordering, statement) }
+            if let term = ordering.nearestTo {
+                order.annOrdering = try annOrdering(column, to: term, ordering, statement)
+            }
+            if let term = ordering.rankedBy {
+                order.bm25Ordering = try bm25Ordering(column, by: term, ordering, statement)
+            }
         }
         if order.bm25Ordering == nil, restrictions.namesPartitions, !restrictions.namesOnePartition {
             throw .invalid(

@@ -29,7 +29,8 @@ extension ShardExecutor {
         {
             canonical = same
         }
-        let ids: [StatementID] = canonical.id == keyspaceScopedID ? [keyspaceScopedID] : [canonical.id, keyspaceScopedID]
+        let ids: [StatementID] =
+            canonical.id == keyspaceScopedID ? [keyspaceScopedID] : [canonical.id, keyspaceScopedID]
         let shared = canonical
         let byteCount: Int = StatementCache.byteCount(of: shared)
         guard byteCount <= statements.byteLimit else {

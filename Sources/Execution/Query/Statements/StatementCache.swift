@@ -121,7 +121,9 @@ package struct StatementCache {
 
     private mutating func remove(at entryIndex: Int32) {
         unlink(entryIndex)
-        for slot in memoIndexes.indices where memoIndexes[slot] == entryIndex { memoIndexes[slot] = StatementCache.none }
+        for slot in memoIndexes.indices where memoIndexes[slot] == entryIndex {
+            memoIndexes[slot] = StatementCache.none
+        }
         for id in entries[Int(entryIndex)].ids { entryIndexes[id] = nil }
         byteCount -= entries[Int(entryIndex)].byteCount
         entries[Int(entryIndex)].statement = nil

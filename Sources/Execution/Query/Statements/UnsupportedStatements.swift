@@ -11,7 +11,8 @@ enum UnsupportedStatements {
         switch statement {
         case .dropTrigger(let drop):
             if drop.ifExists { return nil }
-            let table: String = QualifiedName(keyspace: drop.table.keyspace ?? keyspace, name: drop.table.name).displayName
+            let table: String = QualifiedName(keyspace: drop.table.keyspace ?? keyspace, name: drop.table.name)
+                .displayName
             return .invalid(message: "Trigger '\(drop.name)' on '\(table)' doesn't exist")
         case .createTrigger(let trigger):
             return .invalid(message: "Trigger class '\(trigger.triggerClass)' couldn't be loaded")

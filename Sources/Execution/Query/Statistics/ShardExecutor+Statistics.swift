@@ -40,7 +40,9 @@ extension ShardExecutor {
                 nanoseconds: host.time.monotonicNanoseconds &- start)
             return value
         } catch {
-            if let failureKind = RequestStatistics.FailureKind(StorageFailure.cqlError(error)) { requests.record(failureKind, kind) }
+            if let failureKind = RequestStatistics.FailureKind(StorageFailure.cqlError(error)) {
+                requests.record(failureKind, kind)
+            }
             throw error
         }
     }

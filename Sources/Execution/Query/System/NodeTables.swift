@@ -18,7 +18,10 @@ enum NodeTables {
     private static func indexes(_ context: SystemContext) -> [ComputedRows.Row] {
         context.schema.sortedKeyspaces.flatMap(\.visibleTables).flatMap { table -> [ComputedRows.Row] in
             table.indexes.map { columnIndex in
-                ["table_name": NativeValue.text(table.keyspace), "index_name": NativeValue.text(columnIndex.index.name)]
+                [
+                    "table_name": NativeValue.text(table.keyspace),
+                    "index_name": NativeValue.text(columnIndex.index.name),
+                ]
             }
         }
     }

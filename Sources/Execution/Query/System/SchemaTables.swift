@@ -22,7 +22,7 @@ enum SchemaTables {
             ComputedRows(SchemaKeyspaceTables.types) { context in
                 keyspaces(context).flatMap { $0.sortedTypes.map { row($0) } }
             },
-        ComputedRows(SchemaKeyspaceTables.triggers) { _ in [] },
+            ComputedRows(SchemaKeyspaceTables.triggers) { _ in [] },
         ] + FunctionTables.all
 
     private static func keyspaces(_ context: SystemContext) -> [KeyspaceDefinition] {

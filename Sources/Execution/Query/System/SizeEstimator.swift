@@ -13,7 +13,8 @@ struct SizeEstimator {
     let group: ShardGroup
 
     /// Returns at least the estimates that `commands` request.
-    func estimates(_ commands: [ReadCommand], of estimatesTable: CompiledTable, in schema: Schema) async throws -> [SizeEstimate]
+    func estimates(_ commands: [ReadCommand], of estimatesTable: CompiledTable, in schema: Schema) async throws
+        -> [SizeEstimate]
     {
         let scope: Schema = SchemaScope.of(commands, in: schema, table: estimatesTable)
         let (topology, local): (Topology, NodeID) = (view.topology, view.local)

@@ -7,7 +7,8 @@ import Environment
 /// Unconditional writes to tables with a `transactional_mode`. They keep their semantics but run as one serial step.
 extension ShardWriter {
     /// - Parameter kind: nil for a single statement.
-    func writeSerially(_ workItems: [PartitionWork], _ kind: BatchStatement.Kind?, _ context: RequestContext) async throws
+    func writeSerially(_ workItems: [PartitionWork], _ kind: BatchStatement.Kind?, _ context: RequestContext)
+        async throws
         -> QueryResult
     {
         let options: PaxosOptions = try paxosOptions(context)
@@ -29,14 +30,16 @@ extension ShardWriter {
             }
         } catch {
             let batch: WriteType = kind == .logged ? .batch : .unloggedBatch
-            throw ShardWriter.asPlainFailure(coordination.view.translated(error), workItems.count == 1 ? .simple : batch)
+            throw ShardWriter.asPlainFailure(
+                coordination.view.translated(error), workItems.count == 1 ? .simple : batch)
         }
         return QueryResult(.void, warnings: warnings)
     }
 
     private func commit(_ workItems: [PartitionWork], _ options: PaxosOptions, _ trace: RequestTrace?) async throws {
         if workItems.count > 1, !limits.acceptsTransactions { throw TransactionPlanner.disabled }
-        try TransactionRun.check(partitionCount: workItems.count, keyByteCount: workItems.reduce(0) { $0 + $1.key.count })
+        try TransactionRun.check(
+            partitionCount: workItems.count, keyByteCount: workItems.reduce(0) { $0 + $1.key.count })
         let (budget, now): (TransactionBudget, Int64) = (TransactionBudget(host.time), host.time.wallSeconds)
         let deleted: [DeletedTimes] = workItems.map { _ in DeletedTimes() }
         let partitions: [TransactionRequest.Partition] = try zip(workItems, deleted).map { work, times in

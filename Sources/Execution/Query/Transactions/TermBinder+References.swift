@@ -10,7 +10,8 @@ extension TermBinder {
         let (expression, referenceType): (Expression, CQLType) = try bind(reference)
         guard ScalarFunctions.isAssignable(referenceType, to: type) else {
             throw .invalid(
-                message: "Type error: cannot assign \(Term.reference(reference).cqlText) (type \(referenceType.cqlName)) to "
+                message:
+                    "Type error: cannot assign \(Term.reference(reference).cqlText) (type \(referenceType.cqlName)) to "
                     + "\(name) (type \(type.cqlName)); convert it with CAST")
         }
         markers.transaction?.recordUse(of: try value(of: reference))

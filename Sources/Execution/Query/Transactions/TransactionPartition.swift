@@ -43,7 +43,8 @@ struct TransactionPartition {
 
     func request(nowSeconds: Int64, _ budget: TransactionBudget) throws -> TransactionRequest.Partition {
         let clusteringKeys: [[UInt8]] = rows + (try work(of: steps.flatMap(\.self)).clusteringKeys())
-        var reads: [PartitionRead] = [budget.read(rows: clusteringKeys, of: key, in: table, nowSeconds: nowSeconds)] + ranges
+        var reads: [PartitionRead] =
+            [budget.read(rows: clusteringKeys, of: key, in: table, nowSeconds: nowSeconds)] + ranges
         for (branchSteps, times) in zip(steps, deletedTimes) {
             reads += try times.reads(of: work(of: branchSteps), nowSeconds: nowSeconds)
         }
@@ -71,12 +72,14 @@ struct TransactionPartition {
     ///   - minimumTimestamp: the timestamp to use, unless the overwritten data has a later one.
     /// - Returns: the mutation, which may be empty, and the statements with all their values.
     func write(
-        branch: Int, over existing: StoredPartition, _ snapshot: PartitionSnapshot, _ bindings: Bindings, minimumTimestamp: Int64,
+        branch: Int, over existing: StoredPartition, _ snapshot: PartitionSnapshot, _ bindings: Bindings,
+        minimumTimestamp: Int64,
         _ entropy: any Entropy
     ) throws -> (mutation: [UInt8], executed: [ModificationExecution]) {
         var branchWork: PartitionWork = work(of: steps[branch])
         if branchWork.steps.isEmpty { return ([], []) }
-        var timestamp: Int64 = max(minimumTimestamp, try deletedTimes[branch].time(after: snapshot.pages[0], of: branchWork))
+        var timestamp: Int64 = max(
+            minimumTimestamp, try deletedTimes[branch].time(after: snapshot.pages[0], of: branchWork))
         var (current, written): (StoredPartition, StoredPartition) = (existing, StoredPartition())
         var isEmpty: Bool = true
         for (index, step) in steps[branch].enumerated() {

@@ -124,7 +124,8 @@ final class TransactionRun: @unchecked Sendable {
 
     private func add(_ write: TransactionPlan.Write, to branch: Int) throws {
         var workItems: [PartitionWork] = []
-        try executor.writer.partition([(write.plan, bindings.values)], nil, isConditional: true, context, into: &workItems)
+        try executor.writer.partition(
+            [(write.plan, bindings.values)], nil, isConditional: true, context, into: &workItems)
         for work in workItems {
             let step: ModificationExecution = work.steps[0]
             let selectedSlices: [ClusteringSlice] = try step.plan.restrictions.slices(work.table, step.bindings)
@@ -274,7 +275,9 @@ final class TransactionRun: @unchecked Sendable {
     }
 
     /// The rows of each SELECT.
-    private func results(_ storedPartitions: [StoredPartition], _ snapshots: [PartitionSnapshot], warnings: inout [String]) throws
+    private func results(
+        _ storedPartitions: [StoredPartition], _ snapshots: [PartitionSnapshot], warnings: inout [String]
+    ) throws
         -> [QueryRows]
     {
         let deadline: Deadline = budget.evaluationDeadline()
@@ -282,7 +285,8 @@ final class TransactionRun: @unchecked Sendable {
         return try selects.map { (select: TransactionSelect, sources: [Source]) in
             let pages: [[MergedPage]] = try sources.map { (source: Source) -> [MergedPage] in
                 switch source {
-                case .row(let index, let clustering): [try partitions[index].page(of: clustering, in: storedPartitions[index])]
+                case .row(let index, let clustering):
+                    [try partitions[index].page(of: clustering, in: storedPartitions[index])]
                 case .range(let index, let read): snapshots[index].pages[read]
                 }
             }

@@ -48,7 +48,9 @@ package struct AccessRules: Hashable, Sendable {
 
     /// Revokes all permissions on a dropped resource and its descendants.
     package mutating func revokeAll(_ resource: AccessResource) {
-        for grantedResource in grants.keys where grantedResource.chain.contains(resource) { grants[grantedResource] = nil }
+        for grantedResource in grants.keys where grantedResource.chain.contains(resource) {
+            grants[grantedResource] = nil
+        }
     }
 
     /// Returns the role and all roles it is a direct or indirect member of, sorted.

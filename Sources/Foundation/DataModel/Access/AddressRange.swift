@@ -10,7 +10,9 @@ package struct AddressRange: Hashable, Sendable, CustomStringConvertible {
         guard let address = InternetAddressText.bytes(String(parts[0])) else { return nil }
         var count: Int = address.count * 8
         if parts.count == 2 {
-            guard let prefixLength = Int(parts[1]), parts[1].first?.isNumber ?? false, (0...count).contains(prefixLength) else {
+            guard let prefixLength = Int(parts[1]), parts[1].first?.isNumber ?? false,
+                (0...count).contains(prefixLength)
+            else {
                 return nil
             }
             count = prefixLength

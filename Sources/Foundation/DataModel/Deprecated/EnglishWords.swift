@@ -119,7 +119,9 @@ enum EnglishWords {
         }
 
         mutating func removeFinalLetter() {
-            if let start = startOfSuffix("e"), measure(start) > 1 || measure(start) == 1 && !endsShort(start) { replaceSuffix(start) }
+            if let start = startOfSuffix("e"), measure(start) > 1 || measure(start) == 1 && !endsShort(start) {
+                replaceSuffix(start)
+            }
             if endsInDouble, letters.last == UInt8(ascii: "l"), measure(letters.count) > 1 { letters.removeLast() }
         }
     }

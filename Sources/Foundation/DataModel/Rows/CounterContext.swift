@@ -100,7 +100,9 @@ public enum CounterContext {
                 isDone = true
             }
             let shard = UUID(high: high, low: low)
-            writeShard(shard, clock: isLocalShard ? clock &+ 1 : clock, count: isLocalShard ? count &+ delta : count, to: &writer)
+            writeShard(
+                shard, clock: isLocalShard ? clock &+ 1 : clock, count: isLocalShard ? count &+ delta : count,
+                to: &writer)
             if isLocalShard { isDone = true }
         }
         if !isDone { writeShard(node, clock: 1, count: delta, to: &writer) }

@@ -130,7 +130,8 @@ private struct CellOutput {
         if a.flags.contains(.columnDeletion) {
             let leftDeletion = Deletion(timestamp: a.timestamp, localSeconds: a.seconds)
             let rightDeletion = Deletion(timestamp: b.timestamp, localSeconds: b.seconds)
-            return leftDeletion.merged(with: rightDeletion) == leftDeletion ? add(a, left, &writer) : add(b, right, &writer)
+            return leftDeletion.merged(with: rightDeletion) == leftDeletion
+                ? add(a, left, &writer) : add(b, right, &writer)
         }
         if a.flags.contains(.counter), b.flags.contains(.counter), !a.isTombstone, !b.isTombstone {
             return try addCounters(a, left, b, right, &writer)

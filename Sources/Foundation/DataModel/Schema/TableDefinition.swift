@@ -54,7 +54,8 @@ public struct TableDefinition: Hashable, Sendable {
         self.shared = Shared(
             Content(
                 keyspace: keyspace, name: name, id: id, partitionKey: sortedByPosition(.partitionKey),
-                clustering: sortedByPosition(.clustering), statics: sortedByName(.static), regulars: sortedByName(.regular),
+                clustering: sortedByPosition(.clustering), statics: sortedByName(.static),
+                regulars: sortedByName(.regular),
                 droppedColumns: droppedColumns, options: options, nextColumnID: nextColumnID))
     }
 

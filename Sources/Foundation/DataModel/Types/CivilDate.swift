@@ -128,7 +128,8 @@ struct DateScanner {
         let isNegative: Bool = accept("-")
         let hasSign: Bool = isNegative || accept("+")
         let minimumDigitCount: Int = isStrict ? 2 : 1
-        guard let year = digits(4...(isStrict && !hasSign ? 4 : 9)), accept("-"), let month = digits(minimumDigitCount...2),
+        guard let year = digits(4...(isStrict && !hasSign ? 4 : 9)), accept("-"),
+            let month = digits(minimumDigitCount...2),
             accept("-"), let day = digits(minimumDigitCount...2)
         else { return nil }
         let date = CivilDate(year: isNegative ? -year : year, month: month, day: day)

@@ -82,7 +82,8 @@ public enum ComparableDecoder {
         var reserved: ReservedBytes = reserved
         reserved.put(UInt32(truncatingIfNeeded: key.count &- 1))
         if key.count == 9, kind == .timestamp || kind == .bigint {
-            reserved.put(kind.fromSortable(UInt64(bigEndian: key.loadUnaligned(fromByteOffset: 1, as: UInt64.self)) ^ mask))
+            reserved.put(
+                kind.fromSortable(UInt64(bigEndian: key.loadUnaligned(fromByteOffset: 1, as: UInt64.self)) ^ mask))
         } else if key.count == 5, kind == .int || kind == .date {
             let bits = UInt32(bigEndian: key.loadUnaligned(fromByteOffset: 1, as: UInt32.self))
             reserved.put(kind.fromSortable(bits ^ UInt32(truncatingIfNeeded: mask)))

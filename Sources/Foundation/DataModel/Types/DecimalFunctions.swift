@@ -19,7 +19,8 @@ package enum DecimalFunctions {
         let argument: BigInteger = fixedPoint.fixed(number)
         let power: Int64 = fixedPoint.flooredQuotient(argument, fixedPoint.logarithmOfTen)
         let rest: BigInteger = argument - fixedPoint.logarithmOfTen * BigInteger(power)
-        return DecimalValue(fixedPoint.exponential(rest), scale: fixedPoint.digitCount - Int(power)).rounded(toDigits: digitCount)
+        return DecimalValue(fixedPoint.exponential(rest), scale: fixedPoint.digitCount - Int(power)).rounded(
+            toDigits: digitCount)
     }
 
     /// The natural logarithm.
@@ -42,7 +43,8 @@ package enum DecimalFunctions {
         let fixedPoint = FixedPoint(digitCount: digitCount + guardDigitCount)
         let logarithmOfTen = DecimalValue(fixedPoint.logarithmOfTen, scale: fixedPoint.digitCount)
         let places: Int = digitCount + guardDigitCount / 2 - fixed.leadingExponent
-        return try fixed.divided(by: logarithmOfTen, scale: places, roundsHalfToEven: true).rounded(toDigits: digitCount)
+        return try fixed.divided(by: logarithmOfTen, scale: places, roundsHalfToEven: true).rounded(
+            toDigits: digitCount)
     }
 
     private static func check(_ number: DecimalValue) throws(ArithmeticFailure) {

@@ -63,7 +63,9 @@ package struct DecimalValue: Hashable, Sendable {
     }
 
     package func valueBytes() throws(ArithmeticFailure) -> [UInt8] {
-        guard let storedScale = Int32(exactly: scale) else { throw ArithmeticFailure(scale > 0 ? "Underflow" : "Overflow") }
+        guard let storedScale = Int32(exactly: scale) else {
+            throw ArithmeticFailure(scale > 0 ? "Underflow" : "Overflow")
+        }
         return CQLType.bytes(storedScale) + unscaled.twosComplement
     }
 
@@ -166,7 +168,8 @@ package struct DecimalValue: Hashable, Sendable {
         if other.isZero { throw ArithmeticFailure("Division by zero") }
         let commonScale: Int = max(scale, other.scale)
         if isZero || leadingExponent < other.leadingExponent { return self }
-        guard commonScale - scale <= DecimalValue.maximumDigitCount, commonScale - other.scale <= DecimalValue.maximumDigitCount
+        guard commonScale - scale <= DecimalValue.maximumDigitCount,
+            commonScale - other.scale <= DecimalValue.maximumDigitCount
         else { throw ArithmeticFailure("the quotient has more than \(DecimalValue.maximumDigitCount) digits") }
         let dividend: BigInteger = unscaled.multiplied(byPowerOfTen: commonScale - scale)
         let divisor: BigInteger = other.unscaled.multiplied(byPowerOfTen: commonScale - other.scale)
@@ -176,7 +179,8 @@ package struct DecimalValue: Hashable, Sendable {
         let stripped: Int = DecimalValue(quotient, scale: 0)
             .strippingZeros(downTo: min(0, scale - other.scale)).scale
         let resultScale: Int = max(scale, other.scale + stripped)
-        return DecimalValue(rest.quotientAndRemainder(dividingBy: .powerOfTen(commonScale - resultScale)).quotient, scale: resultScale)
+        return DecimalValue(
+            rest.quotientAndRemainder(dividingBy: .powerOfTen(commonScale - resultScale)).quotient, scale: resultScale)
     }
 
     // MARK: Rounding

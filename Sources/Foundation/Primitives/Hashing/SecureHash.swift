@@ -87,9 +87,11 @@ public enum SHA2 {
             let early: Word = words[index - 15]
             let late: Word = words[index - 2]
             let first: Word =
-                rotatedRight(early, rotations.early.0) ^ rotatedRight(early, rotations.early.1) ^ early >> Word(rotations.early.2)
+                rotatedRight(early, rotations.early.0) ^ rotatedRight(early, rotations.early.1) ^ early
+                >> Word(rotations.early.2)
             let second: Word =
-                rotatedRight(late, rotations.late.0) ^ rotatedRight(late, rotations.late.1) ^ late >> Word(rotations.late.2)
+                rotatedRight(late, rotations.late.0) ^ rotatedRight(late, rotations.late.1) ^ late
+                >> Word(rotations.late.2)
             words.append(words[index - 16] &+ first &+ words[index - 7] &+ second)
         }
         var v: [Word] = state

@@ -28,8 +28,10 @@ final class MachineNetwork: Network, @unchecked Sendable {
         }
         let isInUse: Bool = interface.listeners.contains { $0.occupies(address) }
         if address.port != 0, isInUse { throw .addressInUse(address) }
-        let boundAddress = SocketAddress(host: address.host, port: address.port == 0 ? interface.freePort() : address.port)
-        let listener = SimulatedListener(address: boundAddress, loops: loops, interface: interface, makeHandler: makeHandler)
+        let boundAddress = SocketAddress(
+            host: address.host, port: address.port == 0 ? interface.freePort() : address.port)
+        let listener = SimulatedListener(
+            address: boundAddress, loops: loops, interface: interface, makeHandler: makeHandler)
         interface.listeners.append(listener)
         world.record("listen \(interface.name) \(boundAddress)")
         return listener
@@ -44,10 +46,14 @@ final class MachineNetwork: Network, @unchecked Sendable {
         guard let clientLane = (loop as? SimulatedLoop)?.lane else { throw .closed }
         let network: SimulatedNetwork = world.network
         let limit: UInt64 = timeout.wholeNanoseconds
-        guard let target = network.interface(of: address.host, from: interface) else { throw await timeOut(address, limit) }
+        guard let target = network.interface(of: address.host, from: interface) else {
+            throw await timeOut(address, limit)
+        }
         let outboundNanoseconds: UInt64 = network.latencyNanoseconds(from: interface.number, to: target.number)
         let returnNanoseconds: UInt64 = network.latencyNanoseconds(from: target.number, to: interface.number)
-        guard isReachable(target), outboundNanoseconds &+ returnNanoseconds <= limit else { throw await timeOut(address, limit) }
+        guard isReachable(target), outboundNanoseconds &+ returnNanoseconds <= limit else {
+            throw await timeOut(address, limit)
+        }
         await world.sleep(nanoseconds: outboundNanoseconds, on: process.clockLane)
 
         // The peer's state may have changed while the request was in flight.
@@ -78,7 +84,9 @@ final class MachineNetwork: Network, @unchecked Sendable {
         if process.hasEnded { await neverReturn() }
         await world.sleep(nanoseconds: 100_000, on: process.clockLane)
         if host == "localhost" { return [.loopback(port: portNumber)] }
-        if let named = world.network.interface(named: host) { return [SocketAddress(host: named.host, port: portNumber)] }
+        if let named = world.network.interface(named: host) {
+            return [SocketAddress(host: named.host, port: portNumber)]
+        }
         let parts: [UInt8] = host.split(separator: ".", omittingEmptySubsequences: false).compactMap { UInt8($0) }
         guard parts.count == 4, host.utf8.filter({ $0 == UInt8(ascii: ".") }).count == 3 else {
             throw .unknownHost(host)

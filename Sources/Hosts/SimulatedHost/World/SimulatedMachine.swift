@@ -69,7 +69,8 @@ package final class SimulatedMachine: @unchecked Sendable {
         self.time = time
         let interface = MachineInterface(number: number, name: name, host: host)
         world.network.attach(interface)
-        self.host = SimulatedMachine.makeHost(world: world, process: process, disk: disk, time: time, interface: interface)
+        self.host = SimulatedMachine.makeHost(
+            world: world, process: process, disk: disk, time: time, interface: interface)
         disk.stopMachine = { [weak self] in self?.crashFromDiskFault() }
     }
 
@@ -141,7 +142,8 @@ package final class SimulatedMachine: @unchecked Sendable {
     }
 
     private static func makeHost(
-        world: SimulatedWorld, process: ProcessLifetime, disk: SimulatedDisk, time: SimulatedTime, interface: MachineInterface
+        world: SimulatedWorld, process: ProcessLifetime, disk: SimulatedDisk, time: SimulatedTime,
+        interface: MachineInterface
     ) -> Host {
         var loops: [any Loop] = []
         for (index, lane) in process.loopLanes.enumerated() {
@@ -153,7 +155,8 @@ package final class SimulatedMachine: @unchecked Sendable {
             network: MachineNetwork(interface: interface, process: process, world: world),
             background: SimulatedBackground(world: world), loops: loops,
             passwords: SimulatedPasswordHashing(time: time),
-            objects: SimulatedObjectService(objects: world.objects, machine: interface.name, process: process, time: time))
+            objects: SimulatedObjectService(
+                objects: world.objects, machine: interface.name, process: process, time: time))
     }
 }
 

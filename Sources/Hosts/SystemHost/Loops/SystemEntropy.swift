@@ -15,7 +15,8 @@ final class SystemEntropy: Entropy {
     func next() -> UInt64 {
         buffer.withLock { buffer in
             if buffer.remainingCount == 0 {
-                if buffer.words.withUnsafeMutableBytes({ words in words.baseAddress.map { getentropy($0, words.count) } }
+                if buffer.words.withUnsafeMutableBytes({ words in words.baseAddress.map { getentropy($0, words.count) }
+                    }
                 ) != 0 {
                     var generator = SystemRandomNumberGenerator()
                     return generator.next()

@@ -200,7 +200,11 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
             "a handler consumes at most the bytes that it received")
         pendingInput.moveReaderIndex(forwardBy: consumedByteCount)
         if pendingInput.readableBytes == 0 {
-            if pendingInput.capacity > SystemConnection.retainedByteCount { pendingInput = ByteBuffer() } else { pendingInput.clear() }
+            if pendingInput.capacity > SystemConnection.retainedByteCount {
+                pendingInput = ByteBuffer()
+            } else {
+                pendingInput.clear()
+            }
         } else {
             // Discarding consumed bytes copies the unread ones, so do it only when at least half of the buffered bytes
             // are consumed.

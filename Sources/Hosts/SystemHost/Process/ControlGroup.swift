@@ -25,7 +25,9 @@ package struct ControlGroup: Sendable {
                 }
                 if controllers.contains("cpu") {
                     let directory: String = "/sys/fs/cgroup/cpu" + path
-                    let (quota, period) = (read(directory + "/cpu.cfs_quota_us"), read(directory + "/cpu.cfs_period_us"))
+                    let (quota, period) = (
+                        read(directory + "/cpu.cfs_quota_us"), read(directory + "/cpu.cfs_period_us")
+                    )
                     if let quota, let period { cpuLimits += ControlGroup.count(quota, period) }
                 }
                 if controllers.contains("memory") {

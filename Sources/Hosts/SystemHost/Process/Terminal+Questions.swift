@@ -14,7 +14,8 @@ extension Terminal {
         defer { if terminal >= 0 { close(terminal) } }
         // Standard input may be a terminal that is not the controlling terminal, as in some containers.
         guard terminal >= 0 || isTerminal(.input) else { return nil }
-        let (input, output): (Int32, Int32) = terminal >= 0 ? (terminal, terminal) : (Stream.input.rawValue, Stream.error.rawValue)
+        let (input, output): (Int32, Int32) =
+            terminal >= 0 ? (terminal, terminal) : (Stream.input.rawValue, Stream.error.rawValue)
         guard isSecret else {
             write(question, at: output)
             return line(at: input)

@@ -41,7 +41,9 @@ extension ClusterSession {
         let controlDataCenter: String = nodes.first { $0.address == control.connection.address }?.dataCenter ?? ""
         let obsolete: [NodePool] = state.withLock { state in
             if state.isClosed { return [] }
-            if state.localDataCenter.isEmpty { state.localDataCenter = options.routing.localDataCenter ?? controlDataCenter }
+            if state.localDataCenter.isEmpty {
+                state.localDataCenter = options.routing.localDataCenter ?? controlDataCenter
+            }
             state.topology = topology
             let local: String = state.localDataCenter
             let addresses: [SocketAddress] = topology.nodes.filter {
@@ -53,7 +55,9 @@ extension ClusterSession {
                     state.pools.removeValue(forKey: address) ?? NodePool(address: address, options: options, host: host)
             }
             // Sort, so that the order does not depend on hashing.
-            let obsoletePools: [NodePool] = state.pools.values.sorted { $0.address.description < $1.address.description }
+            let obsoletePools: [NodePool] = state.pools.values.sorted {
+                $0.address.description < $1.address.description
+            }
             state.pools = currentPools
             return obsoletePools
         }

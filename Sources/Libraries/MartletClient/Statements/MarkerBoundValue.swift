@@ -28,7 +28,9 @@ struct MarkerBoundValue: CQLEncodable {
 
 extension CQLStatement {
     /// The first words of statements that accept names but no bind values.
-    private static let verbsWithoutValues: Set<String> = ["alter", "create", "drop", "grant", "revoke", "truncate", "use"]
+    private static let verbsWithoutValues: Set<String> = [
+        "alter", "create", "drop", "grant", "revoke", "truncate", "use",
+    ]
 
     /// The values for the markers of the prepared statement.
     ///

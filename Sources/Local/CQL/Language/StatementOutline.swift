@@ -83,7 +83,8 @@ private struct OutlineScan {
                     previous = .word
                     continue
                 }
-                let isSeparated: Bool = previous == .opening || previous == .word && Lexer.isWhitespace(byte(start &- 1))
+                let isSeparated: Bool =
+                    previous == .opening || previous == .word && Lexer.isWhitespace(byte(start &- 1))
                 guard gap != nil, isSeparated, isAtEndOfValue else { return nil }
                 previous = .closing
                 return (gap, start)

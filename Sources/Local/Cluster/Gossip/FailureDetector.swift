@@ -186,7 +186,9 @@ package struct FailureDetector: Sendable {
 
     /// Checks all peers for silence. Must be called every half second.
     package mutating func tick(at now: UInt64) -> [Action] {
-        if let lastTickNanoseconds, now > lastTickNanoseconds, now - lastTickNanoseconds >= FailureDetector.pauseNanoseconds {
+        if let lastTickNanoseconds, now > lastTickNanoseconds,
+            now - lastTickNanoseconds >= FailureDetector.pauseNanoseconds
+        {
             graceEndNanoseconds = now + FailureDetector.pauseGraceNanoseconds
         }
         lastTickNanoseconds = now

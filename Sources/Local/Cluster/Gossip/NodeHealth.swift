@@ -45,7 +45,8 @@ package struct NodeHealth: Hashable, Sendable, CustomStringConvertible {
     package static func reason(incomplete tables: [String], isFilling: Bool = false) -> String? {
         if tables.isEmpty { return nil }
         let names: String = tables.count > namedTableLimit ? "\(tables.count) tables" : tables.joined(separator: ", ")
-        return "\(isFilling ? fetchingRangesPrefix : "has incomplete data of") \(names) (see nodetool verify --status there)"
+        return
+            "\(isFilling ? fetchingRangesPrefix : "has incomplete data of") \(names) (see nodetool verify --status there)"
     }
 
     /// Whether the node has lost data of a keyspace. If it does not name its tables, every keyspace counts.
@@ -75,7 +76,8 @@ package struct NodeHealth: Hashable, Sendable, CustomStringConvertible {
     /// Parses the value that a peer published. Unknown impairments come from a newer release and are ignored.
     package init(_ text: String) {
         for line in text.split(separator: "\n") {
-            guard let colon = line.firstIndex(of: ":"), let impairment = Impairment(rawValue: String(line[..<colon])) else {
+            guard let colon = line.firstIndex(of: ":"), let impairment = Impairment(rawValue: String(line[..<colon]))
+            else {
                 continue
             }
             reasons[impairment] = String(line[line.index(after: colon)...].drop { $0 == " " })

@@ -63,13 +63,15 @@ package struct PhiAccrualDetector: Sendable {
     /// Returns phi. The probability of the current silence is 10^-phi.
     package func phi(at now: UInt64) -> Double {
         guard now > lastArrivalNanoseconds else { return 0 }
-        return Double(now - lastArrivalNanoseconds) / max(PhiAccrualDetector.shortestMeanNanoseconds, meanIntervalNanoseconds)
+        return Double(now - lastArrivalNanoseconds)
+            / max(PhiAccrualDetector.shortestMeanNanoseconds, meanIntervalNanoseconds)
             * PhiAccrualDetector.scale
     }
 
     /// Returns the time since the newest known heartbeat was created.
     package func ageNanoseconds(at now: UInt64) -> UInt64 {
-        let age: Int64 = PhiAccrualDetector.clockOffset(newestHeartbeatMilliseconds, now) &- min(clockOffset, previousClockOffset)
+        let age: Int64 =
+            PhiAccrualDetector.clockOffset(newestHeartbeatMilliseconds, now) &- min(clockOffset, previousClockOffset)
         return age > 0 ? UInt64(age) : 0
     }
 

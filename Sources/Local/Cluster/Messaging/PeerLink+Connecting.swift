@@ -112,7 +112,8 @@ extension PeerLink {
         guard role == .outgoing, state == .open, unansweredSinceNanoseconds != 0 else { return }
         let silence: UInt64 = now &- unansweredSinceNanoseconds
         if silence >= PeerLink.silenceThresholdNanoseconds { shard.noteSilence(of: peer) }
-        guard silence >= (lane == .bulk ? PeerLink.bulkSilenceLimitNanoseconds : PeerLink.silenceLimitNanoseconds) else { return }
+        guard silence >= (lane == .bulk ? PeerLink.bulkSilenceLimitNanoseconds : PeerLink.silenceLimitNanoseconds)
+        else { return }
         close(.unreachable(peer))
     }
 

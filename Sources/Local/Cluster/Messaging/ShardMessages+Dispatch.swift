@@ -88,7 +88,9 @@ extension ShardMessages {
     ) {
         let requestLink: Int32 = requests.link(of: header.id)
         // Only the node that the request was sent to may respond.
-        guard requestLink >= 0, requestLink == index || links[requestLink]?.peer == node, let removed = requests.remove(header.id) else {
+        guard requestLink >= 0, requestLink == index || links[requestLink]?.peer == node,
+            let removed = requests.remove(header.id)
+        else {
             counter.counts.lateResponses &+= 1
             return
         }
@@ -135,7 +137,9 @@ extension ShardMessages {
     /// Responds with a failure: a code that the verb defines, and a message.
     public func fail(_ replyAddress: ReplyAddress, code: UInt16, reason: String) {
         guard ownsConnection(replyAddress) else {
-            siblings.first { $0.ownsConnection(replyAddress) }?.run { $0.fail(replyAddress, code: code, reason: reason) }
+            siblings.first { $0.ownsConnection(replyAddress) }?.run {
+                $0.fail(replyAddress, code: code, reason: reason)
+            }
             return
         }
         guard let link = beginReply(replyAddress, MessageHeader.response | MessageHeader.failure) else { return }
@@ -150,7 +154,8 @@ extension ShardMessages {
     }
 
     private func beginReply(_ replyAddress: ReplyAddress, _ flags: UInt8) -> PeerLink? {
-        guard replyAddress.expectsResponse, let link = links[replyAddress.link], link.serial == replyAddress.serial else {
+        guard replyAddress.expectsResponse, let link = links[replyAddress.link], link.serial == replyAddress.serial
+        else {
             return nil
         }
         guard now < replyAddress.deadlineNanoseconds else {

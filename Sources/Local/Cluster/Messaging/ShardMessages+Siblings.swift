@@ -36,7 +36,9 @@ extension ShardMessages {
 
     /// Responds to a request that arrived on any loop.
     public func reply(_ replyAddress: ReplyAddress, _ body: RawSpan) {
-        guard ownsConnection(replyAddress) else { return post(nil, .none, replyAddress, body, to: Int(replyAddress.loopIndex)) }
+        guard ownsConnection(replyAddress) else {
+            return post(nil, .none, replyAddress, body, to: Int(replyAddress.loopIndex))
+        }
         guard let link = beginReply(replyAddress) else { return }
         if !body.isEmpty { link.output.write(body) }
         link.end()
@@ -52,7 +54,8 @@ extension ShardMessages {
         let start: Int = batch.bodies.count
         batch.bodies.write(body)
         batch.entries.append(
-            CrossShardBatch.Entry(verb: verb, sender: sender, replyAddress: replyAddress, body: start..<batch.bodies.count))
+            CrossShardBatch.Entry(
+                verb: verb, sender: sender, replyAddress: replyAddress, body: start..<batch.bodies.count))
     }
 
     @inline(never)

@@ -252,7 +252,8 @@ extension MetadataLog {
         while true {
             let missing: [NodeID] = otherMembers.filter { confirmedEpochs[$0] ?? 0 < epoch }
             let awaited: [NodeID] = missing.filter(isAlive)
-            guard !awaited.isEmpty, !isStopped, host.time.monotonicNanoseconds < deadline, let last = recentEdits.last else {
+            guard !awaited.isEmpty, !isStopped, host.time.monotonicNanoseconds < deadline, let last = recentEdits.last
+            else {
                 return missing
             }
             await announce(last, to: awaited)

@@ -11,7 +11,8 @@ extension MetadataLog {
 
     /// Returns this voter's response to `metadataPrepare` or `metadataAccept`.
     func vote(_ message: IncomingMessage) async throws -> [UInt8] {
-        let request: VoteRequest = try MetadataLog.decodeOrReject { () throws(DecodingError) in try VoteRequest(message) }
+        let request: VoteRequest = try MetadataLog.decodeOrReject { () throws(DecodingError) in try VoteRequest(message)
+        }
         try checkCluster(request.clusterID)
         if let known = metadata?.epoch, request.epoch > known + 1 {
             // If catching up from the proposer fails, this node responds below that it is behind.
@@ -77,7 +78,9 @@ extension MetadataLog {
         for edit in recentEdits where edit.epoch > known {
             edits.append(edit)
             byteCount += edit.byteCount
-            if edits.count == MetadataMessages.maximumEditCount || byteCount > MetadataMessages.maximumFetchByteCount { break }
+            if edits.count == MetadataMessages.maximumEditCount || byteCount > MetadataMessages.maximumFetchByteCount {
+                break
+            }
         }
         return .edits(edits, epoch: metadata.epoch)
     }

@@ -181,7 +181,8 @@ package final class Topology: Sendable {
                 }
                 let nodes = PlacedNodes(
                     natural: natural, pending: pending, isHandedOver: mask != 0 && !pending.isEmpty,
-                    omitsDead: !dead.isEmpty && projectedRings.ring(0).replicas(of: token, rule).contains(where: dead.contains))
+                    omitsDead: !dead.isEmpty
+                        && projectedRings.ring(0).replicas(of: token, rule).contains(where: dead.contains))
                 let set: ReplicaSet = known[nodes] ?? makeSet(nodes, strategy, key.keyspace)
                 known[nodes] = set
                 return set

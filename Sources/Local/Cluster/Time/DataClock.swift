@@ -69,7 +69,9 @@ public final class DataClock: Sendable {
     public func next(atWall wall: Int64, after latest: inout Int64) -> Int64 {
         let now: Int64 = wall &+ correction.load(ordering: .relaxed)
         let candidate: Int64 = max(now, max(latest, lastGlobal.load(ordering: .relaxed)) &+ 1)
-        guard !needsSlowPath, !wasSetBack(max(candidate &- 1, last.load(ordering: .relaxed)), now) else { return next() }
+        guard !needsSlowPath, !wasSetBack(max(candidate &- 1, last.load(ordering: .relaxed)), now) else {
+            return next()
+        }
         if candidate > lastAssigned.load(ordering: .acquiring) {
             let leased: Int64 = max(candidate, now &+ DataClock.leaseMicroseconds)
             last.max(leased, ordering: .relaxed)

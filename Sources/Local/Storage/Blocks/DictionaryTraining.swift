@@ -69,7 +69,9 @@ struct DictionaryTraining {
         }
         guard ZDICT_isError(count) == 0 else { return nil }
         dictionary.removeLast(dictionary.count - count)
-        let (without, with): (Int, Int) = (compressedByteCount(validationSamples, nil), compressedByteCount(validationSamples, dictionary))
+        let (without, with): (Int, Int) = (
+            compressedByteCount(validationSamples, nil), compressedByteCount(validationSamples, dictionary)
+        )
         return Double(with) <= Double(without) * DictionaryTraining.maximumSizeRatio ? dictionary : nil
     }
 

@@ -47,7 +47,8 @@ public final class CommitLog: Sendable {
         }
         let firstSegment: UInt64 = replayed.lastSegment + 1
         let segments = LogSegments(
-            options, host: host, firstID: firstSegment, location: location, health: health, onSpacePressure: onSpacePressure)
+            options, host: host, firstID: firstSegment, location: location, health: health,
+            onSpacePressure: onSpacePressure)
         try await segments.prepareFirst()
         let start: LogPosition = max(replayed.lastPosition, flushed).startOfNextRun
         let shards: [CommitLogShard] = host.loops.map {

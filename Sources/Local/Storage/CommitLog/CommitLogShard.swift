@@ -247,7 +247,8 @@ public final class CommitLogShard: @unchecked Sendable {
 
     // MARK: Batch and group
 
-    private func bufferRecord(_ mutation: RawSpan, _ position: LogPosition, _ checksumMask: UInt32) throws(StorageError) {
+    private func bufferRecord(_ mutation: RawSpan, _ position: LogPosition, _ checksumMask: UInt32) throws(StorageError)
+    {
         let recordByteCount: Int = LogFormat.recordHeaderByteCount &+ mutation.byteCount
         guard bufferedCount == 0 || buffered.count &+ recordByteCount <= outbox.limit else { throw .overloaded }
         writeRecord(mutation, position, checksumMask)

@@ -168,7 +168,9 @@ package struct LogReplay: ~Copyable {
         while offset + ChunkHeader.byteCount <= window.byteCount {
             try await window.load(ChunkHeader.byteCount, at: offset)
             guard let header = window.header(at: offset, segment: id) else {
-                if !isInUnreadableRegion { recordUnreadable(SegmentOffset(segment: id, offset: offset), "a chunk is missing") }
+                if !isInUnreadableRegion {
+                    recordUnreadable(SegmentOffset(segment: id, offset: offset), "a chunk is missing")
+                }
                 isInUnreadableRegion = true
                 offset += LogFormat.chunkAlignment
                 continue

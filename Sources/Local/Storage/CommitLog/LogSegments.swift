@@ -86,7 +86,9 @@ final class LogSegments: Sendable {
         do throws(StorageError) {
             return try activateSpare(after: full, holds: holds)
         } catch {
-            if let allocationFailure = withLock({ $0.allocationFailure }) { health.setWriteRejection(.log, allocationFailure) }
+            if let allocationFailure = withLock({ $0.allocationFailure }) {
+                health.setWriteRejection(.log, allocationFailure)
+            }
             throw error
         }
     }
@@ -248,7 +250,10 @@ final class LogSegments: Sendable {
         state.rollTimesNanoseconds.removeAll { now &- $0 > LogSegments.retentionNanoseconds }
         let maximumSpareCount: Int = min(
             LogSegments.spareLimit.count, options.totalByteCount / options.segmentByteCount / 4)
-        return max(1, min(maximumSpareCount, state.rollTimesNanoseconds.count { now &- $0 <= LogSegments.spareLimit.nanoseconds }))
+        return max(
+            1,
+            min(maximumSpareCount, state.rollTimesNanoseconds.count { now &- $0 <= LogSegments.spareLimit.nanoseconds })
+        )
     }
 
     /// Prepares a spare segment unless there are enough, and returns whether it did. The oldest clean segment is
@@ -272,7 +277,9 @@ final class LogSegments: Sendable {
                 file = try await host.disk.openLog(path, byteCount: options.segmentByteCount, access: access)
             }
             // Skip this for an idle commit log, to save memory.
-            if options.isPeriodic, withLock({ !$0.rollTimesNanoseconds.isEmpty }) { await file.makeReady(0..<file.byteCount) }
+            if options.isPeriodic, withLock({ !$0.rollTimesNanoseconds.isEmpty }) {
+                await file.makeReady(0..<file.byteCount)
+            }
             // The directory entry must be durable before the segment holds any acknowledged write.
             try await host.disk.syncDirectory(options.directory)
         } catch {
@@ -302,10 +309,12 @@ final class LogSegments: Sendable {
     /// Schedules another check for surplus segments, for when the commit log may have become idle.
     private func scheduleSurplusCheck() {
         withLock { state in
-            guard state.clean.count > 1, !state.rollTimesNanoseconds.isEmpty, state.surplusTimer == nil, !state.isClosed else {
+            guard state.clean.count > 1, !state.rollTimesNanoseconds.isEmpty, state.surplusTimer == nil, !state.isClosed
+            else {
                 return
             }
-            state.surplusTimer = host.loops[0].schedule(after: .nanoseconds(LogSegments.retentionNanoseconds)) { [self] in
+            state.surplusTimer = host.loops[0].schedule(after: .nanoseconds(LogSegments.retentionNanoseconds)) {
+                [self] in
                 withLock { $0.surplusTimer = nil }
                 work.signal()
             }
@@ -368,7 +377,8 @@ final class LogSegments: Sendable {
             let tables: [DirtyTable] = state.ledger.oldestDirtyTables()
             let isAlreadyRequested: Bool =
                 state.lastFlushRequest.segment == segment && tables.allSatisfy(state.lastFlushRequest.tables.contains)
-            if isAlreadyRequested, !isDiskFull, now &- state.lastFlushRequest.nanoseconds < LogSegments.flushRequestIntervalNanoseconds
+            if isAlreadyRequested, !isDiskFull,
+                now &- state.lastFlushRequest.nanoseconds < LogSegments.flushRequestIntervalNanoseconds
             {
                 return []
             }

@@ -54,7 +54,8 @@ struct CompactionSpace {
 
     private func freeByteCount(needing neededByteCount: Int) async throws(StorageError) -> Int {
         var free: Int = try await freeByteCount()
-        for pause in Self.backoffDelays where neededByteCount > Self.usable(of: free) && shard.directory.hasRetiredFiles {
+        for pause in Self.backoffDelays where neededByteCount > Self.usable(of: free) && shard.directory.hasRetiredFiles
+        {
             do { try await shard.host.time.sleep(for: pause) } catch { throw .cancelled }
             free = try await freeByteCount()
         }

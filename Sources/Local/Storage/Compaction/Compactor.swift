@@ -93,7 +93,8 @@ final class Compactor: @unchecked Sendable {
             let output: LiveSSTable? = try await open(part, of: compaction)
             let isOnlyPiece: Bool = part.isLast && compaction.doneEnd == nil
             if let output {
-                await shard.maintenance.indexBuilder.index([output], of: table, mergedFrom: isOnlyPiece ? compaction.inputs : [])
+                await shard.maintenance.indexBuilder.index(
+                    [output], of: table, mergedFrom: isOnlyPiece ? compaction.inputs : [])
             }
             if running.isCancelled {
                 await shard.directory.discard(output.map { [$0] } ?? [], of: table)
@@ -146,8 +147,10 @@ final class Compactor: @unchecked Sendable {
     {
         guard let output = part.output else { return nil }
         let firstWriteSeconds: Int64 = compaction.inputs.map(\.entry.firstWriteSeconds).min() ?? .min
-        return try await shard.directory.open(output, tokens: compaction.tokens(of: part), firstWriteSeconds: firstWriteSeconds)
-            .succeeding(compaction.inputs)
+        return try await shard.directory.open(
+            output, tokens: compaction.tokens(of: part), firstWriteSeconds: firstWriteSeconds
+        )
+        .succeeding(compaction.inputs)
     }
 
     /// Makes a finished piece live and removes its token range from the inputs.
@@ -183,7 +186,9 @@ final class Compactor: @unchecked Sendable {
         let remainingGenerations: Set<UInt64> = Set(rest.map(\.generation))
         shard.directory.retire(inputs.filter { !remainingGenerations.contains($0.generation) })
         shard.directory.release(
-            inputs.filter { file in remainingGenerations.contains(file.generation) && !rest.contains { $0.table === file.table } })
+            inputs.filter { file in
+                remainingGenerations.contains(file.generation) && !rest.contains { $0.table === file.table }
+            })
         compaction.inputs = rest
         compaction.doneEnd = part.end
     }

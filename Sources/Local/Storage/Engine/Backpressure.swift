@@ -76,7 +76,8 @@ package final class Backpressure: @unchecked Sendable {
         rateTimer = nil
         guard !shard.isClosed else { return }
         let mutationByteCount: Int = shard.budget.mutationByteCount
-        shard.budget.updateCompactionBackpressure(depth: compactionDepth, writtenByteCount: mutationByteCount - lastMutationByteCount)
+        shard.budget.updateCompactionBackpressure(
+            depth: compactionDepth, writtenByteCount: mutationByteCount - lastMutationByteCount)
         lastMutationByteCount = mutationByteCount
         guard shard.budget.compactionBackpressure.bytesPerSecond != nil else {
             return shard.health.report(.writesUnthrottled(shard: shard.index))

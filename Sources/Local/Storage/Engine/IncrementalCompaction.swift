@@ -18,8 +18,12 @@ struct IncrementalCompaction {
             var (share, freed): (Double, Int) = (0, 0)
             for file in inputs where file.entry.tokens.overlaps(tokens) {
                 let inputTokens: ClosedRange<Token> = file.entry.tokens
-                share += Double(sizes[file.generation] ?? file.byteCount) * inputTokens.clamped(to: tokens).width / inputTokens.width
-                if tokens.contains(inputTokens.upperBound), !shared.contains(file.generation) { freed += file.byteCount }
+                share +=
+                    Double(sizes[file.generation] ?? file.byteCount) * inputTokens.clamped(to: tokens).width
+                    / inputTokens.width
+                if tokens.contains(inputTokens.upperBound), !shared.contains(file.generation) {
+                    freed += file.byteCount
+                }
             }
             (end, byteCount, freedByteCount) = (tokens.upperBound, Int(share), freed)
         }
@@ -53,7 +57,8 @@ struct IncrementalCompaction {
         let areInputsIntact: Bool = inputs.allSatisfy {
             $0.table.toleratedCorruption == nil && table.rangeState.corruptSSTables[$0.generation] == nil
         }
-        let count: Int = areInputsIntact ? table.compaction.strategy.pieceCount(density: density, table.compactionContext) : 1
+        let count: Int =
+            areInputsIntact ? table.compaction.strategy.pieceCount(density: density, table.compactionContext) : 1
         let ends: [Token] = IncrementalCompaction.ends(of: count, in: shard.tokens, within: span)
         let starts: [Token] = [first] + ends.dropLast().map { Token(ordinal: $0.ordinal + 1) }
         let shared: [LiveSSTable] = inputs.filter { (file: LiveSSTable) in

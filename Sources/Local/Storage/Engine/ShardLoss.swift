@@ -90,7 +90,9 @@ struct ShardLoss {
         let outcome: LogReplay.Outcome = try await LogReplay.run(lenientOptions, host: host, known: known) {
             (_: LogReplay.Batch) async throws(StorageError) in
         }
-        if let missingLogError = outcome.missingLogError, options.commitFailurePolicy != .ignore { throw missingLogError }
+        if let missingLogError = outcome.missingLogError, options.commitFailurePolicy != .ignore {
+            throw missingLogError
+        }
         return outcome.lastPosition
     }
 }

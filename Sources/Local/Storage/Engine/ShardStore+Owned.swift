@@ -35,7 +35,9 @@ extension ShardStore {
     /// Marks those of `files` that may contain unowned tokens as cleanup candidates.
     func addCleanupCandidates(_ files: [LiveSSTable], of table: TableStore) {
         guard let owned = table.rangeState.owned else { return }
-        let withUnownedRows: [LiveSSTable] = files.filter { file in file.table.tokens.map { !owned.contains($0) } ?? false }
+        let withUnownedRows: [LiveSSTable] = files.filter { file in
+            file.table.tokens.map { !owned.contains($0) } ?? false
+        }
         table.rangeState.cleanupCandidates.formUnion(withUnownedRows.map(\.generation))
     }
 
@@ -66,7 +68,9 @@ extension ShardStore {
     }
 
     /// Returns those of `files` that contain partitions with unowned tokens.
-    private func withUnownedRows(_ files: [LiveSSTable], _ owned: TokenRanges) async throws(StorageError) -> [LiveSSTable] {
+    private func withUnownedRows(_ files: [LiveSSTable], _ owned: TokenRanges) async throws(StorageError)
+        -> [LiveSSTable]
+    {
         var found: [LiveSSTable] = []
         for file in files {
             guard let tokens = file.table.tokens else { continue }

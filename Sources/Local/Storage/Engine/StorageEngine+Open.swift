@@ -106,7 +106,8 @@ extension StorageEngine {
         folders.loss = ShardLoss(options: options, host: host, tables: tables, origin: origin, logLoss: logLoss)
         let (layout, manifests) = try await folders.open(shardCount: host.loops.count)
         try await orphans.requireOwnLog()
-        return OpenedFolders(folders: folders, layout: layout, manifests: manifests, messages: message.map { [$0] } ?? [])
+        return OpenedFolders(
+            folders: folders, layout: layout, manifests: manifests, messages: message.map { [$0] } ?? [])
     }
 
     /// Replaces the tables that were recreated while the node was down, and starts background work.
@@ -165,10 +166,13 @@ extension StorageEngine {
             if recovery.isFull { try await recovery.flush() }
         }
         if let corruption = outcome.corruptions.first {
-            let isRecoverable: Bool = outcome.missingLogError == nil && !recovery.tables.contains { logLoss($0) == .final }
+            let isRecoverable: Bool =
+                outcome.missingLogError == nil && !recovery.tables.contains { logLoss($0) == .final }
             guard isRecoverable || options.commitFailurePolicy == .ignore else { throw corruption }
             try await recovery.recordCommitLogLoss(of: recovery.tables.filter { logLoss($0) == .healable }, corruption)
-            if isRecoverable { messages.append("the data lost from the commit log will be restored from other replicas") }
+            if isRecoverable {
+                messages.append("the data lost from the commit log will be restored from other replicas")
+            }
         }
         // In periodic mode, a power failure can lose acknowledged writes that other replicas already have.
         if !outcome.corruptions.isEmpty || (known != nil && logOptions.isPeriodic) {

@@ -35,8 +35,10 @@ extension StorageEngine {
         let recordedOrigin: DataOrigin? = ownOrigin(of: cluster)
         try await record(
             DataOrigin(
-                cluster: cluster, openedSeconds: isReplayPending ? recordedOrigin?.openedSeconds ?? .min : openedSeconds,
-                schemaEpoch: max(schemaEpoch, recordedOrigin?.schemaEpoch ?? 0), layout: layoutNumber, nextGenerations: generations
+                cluster: cluster,
+                openedSeconds: isReplayPending ? recordedOrigin?.openedSeconds ?? .min : openedSeconds,
+                schemaEpoch: max(schemaEpoch, recordedOrigin?.schemaEpoch ?? 0), layout: layoutNumber,
+                nextGenerations: generations
             ))
     }
 

@@ -56,7 +56,9 @@ extension TableStore {
             if requests.isEmpty, let (kind, files) = duplicateTextRequest(among: rest) { addRequest(kind, files) }
         }
         if requests.isEmpty, rangeState.owned != nil {
-            for file in unclaimed where rangeState.cleanupCandidates.contains(file.generation) { addRequest(.clean, [file]) }
+            for file in unclaimed where rangeState.cleanupCandidates.contains(file.generation) {
+                addRequest(.clean, [file])
+            }
         }
         compaction.cachedRequests = requests
         return requests

@@ -174,8 +174,8 @@ public final class TableStore: @unchecked Sendable {
         shard.mustBeOnLoop()
         var sources: [any SourceCursor] = frozen.map { $0.memtable.makeCursor(command) }
         if let memtable { sources.append(memtable.makeCursor(command)) }
-        for file in sstables where isIncluded(file.entry.deletions) && rangeState.corruptSSTables[file.generation] == nil
-        {
+        for file in sstables
+        where isIncluded(file.entry.deletions) && rangeState.corruptSSTables[file.generation] == nil {
             if file.canHold(command, shard.cache) { sources.append(file.table.makeCursor(command, cache: shard.cache)) }
         }
         return ReadCursor(sources: sources, isReversed: command.isReversed)

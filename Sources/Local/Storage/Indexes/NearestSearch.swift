@@ -113,7 +113,9 @@ struct NearestSearch {
 
     /// Returns the `count` nearest row keys, in ring order.
     private func answer(_ nearest: [NeighborCandidate], _ count: Int, isTruncated: Bool) -> IndexResponse {
-        let rowKeys: [(bytes: [UInt8], rowKey: IndexedRowKey)] = nearest.prefix(count).map { ($0.rowKey.bytes, $0.rowKey) }
+        let rowKeys: [(bytes: [UInt8], rowKey: IndexedRowKey)] = nearest.prefix(count).map {
+            ($0.rowKey.bytes, $0.rowKey)
+        }
         let isComplete: Bool = !isTruncated && nearest.count <= count
         return .places(
             rowKeys.sorted { ByteOrder.precedes($0.bytes, $1.bytes) }.map(\.rowKey),
@@ -217,7 +219,8 @@ struct NearestSearch {
             }
             idleCount = isNearer ? 0 : idleCount + 1
             let isRemote: Bool =
-                minimumRejectedDistance.isFinite && minimumRejectedDistance > neighbors.bound * NearestSearch.remote.factor
+                minimumRejectedDistance.isFinite
+                && minimumRejectedDistance > neighbors.bound * NearestSearch.remote.factor
                 && distances[list] > remoteCentroidDistance
             remoteCount = isRemote && !isNearer && queryVector.similarity != .dotProduct ? remoteCount + 1 : 0
             let weightedIdleCount: Int = idleCount + remoteCount * (NearestSearch.remote.weight - 1)
@@ -270,7 +273,8 @@ struct NearestSearch {
     private mutating func search(_ group: VectorGroup, _ residual: QueryResidual) -> Bool {
         var nearer: [(index: Int, distance: Float)] = []
         if group.form == .quantized {
-            minimumRejectedDistance = min(minimumRejectedDistance, residual.append(group, within: neighbors.bound, to: &nearer))
+            minimumRejectedDistance = min(
+                minimumRejectedDistance, residual.append(group, within: neighbors.bound, to: &nearer))
         } else {
             for index in 0..<group.count {
                 let distance: Float = group.numbers(index).map { queryVector.distance(to: $0) } ?? .infinity

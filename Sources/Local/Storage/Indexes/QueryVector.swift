@@ -98,7 +98,8 @@ struct QueryResidual {
                         minimum = distance < minimum ? distance : minimum
                         continue
                     }
-                    near.append((first + offset, distance.isNaN ? .infinity : isDotProduct ? distance : max(0, distance)))
+                    near.append(
+                        (first + offset, distance.isNaN ? .infinity : isDotProduct ? distance : max(0, distance)))
                 }
             }
         }

@@ -24,7 +24,9 @@ struct VectorCluster: Sendable {
             of: sample, dimension: dimension, count: VectorLists.count(of: count), seed: seed)
         var sorter: VectorSorter = VectorSorter(lists, await VectorGroup.Form.chosen(for: sample, in: lists))
         await VectorCluster.visit(chunks, dimension, similarity, every: 1) { sorter.add($0, at: $1) }
-        (self.chunkCount, self.lists, self.groups) = (chunks.count, lists, sorter.removeGroups().map { $0.map(\.value) })
+        (self.chunkCount, self.lists, self.groups) = (
+            chunks.count, lists, sorter.removeGroups().map { $0.map(\.value) }
+        )
     }
 
     /// Skips invalid vectors, which no search returns.

@@ -177,7 +177,8 @@ package final class MemtableCursor: SourceCursor {
         if slices.count == 1, slices[0] == .everything { return all.ranges }
         var selected: [RangeDeletion] = []
         for slice in slices {
-            for range in all.intersecting(start: slice.start, end: slice.end) where range.start != selected.last?.start {
+            for range in all.intersecting(start: slice.start, end: slice.end) where range.start != selected.last?.start
+            {
                 selected.append(range)
             }
         }

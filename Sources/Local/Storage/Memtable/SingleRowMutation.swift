@@ -21,7 +21,8 @@ struct SingleRowMutation {
         let flags: UInt8 = unsafe start.load(fromByteOffset: offset, as: UInt8.self)
         let rowCount = UInt32(bigEndian: unsafe start.loadUnaligned(fromByteOffset: offset &+ 1, as: UInt32.self))
         guard flags == 0, rowCount == 1 else { return nil }
-        let clusteringByteCount = Int(UInt32(bigEndian: unsafe start.loadUnaligned(fromByteOffset: offset &+ 5, as: UInt32.self)))
+        let clusteringByteCount = Int(
+            UInt32(bigEndian: unsafe start.loadUnaligned(fromByteOffset: offset &+ 5, as: UInt32.self)))
         offset &+= 9
         guard bytes.count &- offset >= clusteringByteCount &+ 4 else { return nil }
         self.clustering = unsafe UnsafeRawBufferPointer(start: start + offset, count: clusteringByteCount)
@@ -30,7 +31,9 @@ struct SingleRowMutation {
         offset &+= 4
         // Only the range tombstone count may follow the body.
         guard bytes.count &- offset == bodyByteCount &+ 4 else { return nil }
-        guard unsafe start.loadUnaligned(fromByteOffset: offset &+ bodyByteCount, as: UInt32.self) == 0 else { return nil }
+        guard unsafe start.loadUnaligned(fromByteOffset: offset &+ bodyByteCount, as: UInt32.self) == 0 else {
+            return nil
+        }
         self.body = unsafe UnsafeRawBufferPointer(start: start + offset, count: bodyByteCount)
         self.key = unsafe UnsafeRawBufferPointer(start: start + headByteCount, count: keyByteCount)
         self.token = Token(Int64(bigEndian: unsafe start.loadUnaligned(fromByteOffset: 16, as: Int64.self)))

@@ -97,7 +97,8 @@ package struct PartitionLane {
             while unsafe first.prefixes[last] < bound { last &+= 1 }
         }
         let items = unsafe UnsafeBufferPointer(start: first.items + index, count: last &- index)
-        let collected: (count: Int, position: LogPosition) = PartitionLane.collectRows(of: items, at: batch.now, batch.end)
+        let collected: (count: Int, position: LogPosition) = PartitionLane.collectRows(
+            of: items, at: batch.now, batch.end)
         var next = TreePosition(leaf: first.address, index: index &+ collected.count)
         ordinal = ArenaTree.item(at: &next) == nil ? 0 : unsafe TreeNode(next.leaf).prefixes[next.index]
         (leaf, index, lastPosition) = (next.leaf, next.index, max(lastPosition, collected.position))

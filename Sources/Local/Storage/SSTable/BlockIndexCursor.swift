@@ -101,6 +101,7 @@ struct BlockIndexCursor {
         }
         interruptedPath = nil
         path = steps
-        return .moved(steps.last.map { BlockLocation($0.position.body) } ?? BlockLocation(offset: -1, storedByteCount: 0))
+        return .moved(
+            steps.last.map { BlockLocation($0.position.body) } ?? BlockLocation(offset: -1, storedByteCount: 0))
     }
 }

@@ -90,7 +90,8 @@ final class BlockTreeWriter {
         self.output = output
         self.format = format
         self.blockByteCount = blockByteCount
-        self.indexByteCount = format == .first ? blockByteCount : min(blockByteCount, BlockTreeWriter.indexByteCountLimit)
+        self.indexByteCount =
+            format == .first ? blockByteCount : min(blockByteCount, BlockTreeWriter.indexByteCountLimit)
         self.data = format == .first ? BlockBuilder() : PackedBlockBuilder(hasRows: hasRows)
     }
 

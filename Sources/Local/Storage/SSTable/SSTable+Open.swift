@@ -60,7 +60,8 @@ extension SSTable {
         }
         return SSTable(
             path: path, file: file, format: footer.format, clip: clip, statistics: statistics, rows: rows,
-            deletions: deletions, filter: filter, dictionary: try await metadata.readDictionary(), toleratedCorruption: toleratedCorruption)
+            deletions: deletions, filter: filter, dictionary: try await metadata.readDictionary(),
+            toleratedCorruption: toleratedCorruption)
     }
 }
 

@@ -12,7 +12,8 @@ extension SSTable {
             let start: Int = try await offset(before: tokens.lowerBound.ordinal, &fetcher)
             let end: Int = try await offset(after: tokens.upperBound, &fetcher)
             let dataByteCount: Int = try await offset(after: .maximum, &fetcher)
-            return dataByteCount > 0 ? Int(Double(byteCount) * min(1, Double(max(0, end - start)) / Double(dataByteCount))) : byteCount
+            return dataByteCount > 0
+                ? Int(Double(byteCount) * min(1, Double(max(0, end - start)) / Double(dataByteCount))) : byteCount
         } catch .damaged {
             // The corruption is reported or skipped when the rows are read.
             return byteCount
@@ -31,7 +32,8 @@ extension SSTable {
             switch try indexCursor.seek(ordinal, start, start, &fetcher) {
             case .blocked: try await fetcher.load()
             case .end: return 0
-            case .moved(let block): return block.offset + (indexCursor.ordinal ?? 0 < ordinal ? block.storedByteCount : 0)
+            case .moved(let block):
+                return block.offset + (indexCursor.ordinal ?? 0 < ordinal ? block.storedByteCount : 0)
             }
         }
     }

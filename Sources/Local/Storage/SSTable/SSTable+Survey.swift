@@ -55,7 +55,9 @@ extension SSTable {
     }
 
     /// Returns the data block at the position of `indexCursor`, or nil if it is corrupt.
-    private func block(at indexCursor: BlockIndexCursor, _ fetcher: inout BlockFetcher) async throws(StorageError) -> Block? {
+    private func block(at indexCursor: BlockIndexCursor, _ fetcher: inout BlockFetcher) async throws(StorageError)
+        -> Block?
+    {
         guard let location = indexCursor.location else { return nil }
         do throws(StorageError) {
             if let block = try fetcher.block(location) { return block }

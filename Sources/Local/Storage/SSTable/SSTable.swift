@@ -39,7 +39,8 @@ public final class SSTable: Sendable {
     private static let nextID = Atomic<UInt64>(1)
 
     init(
-        path: String, file: any DiskFile, format: SSTableFormat, clip: ClosedRange<Token>, statistics: SSTableStatistics,
+        path: String, file: any DiskFile, format: SSTableFormat, clip: ClosedRange<Token>,
+        statistics: SSTableStatistics,
         rows: BlockTree, deletions: BlockTree?, filter: StoredFilter, dictionary: BlockDictionary?,
         toleratedCorruption: StorageError? = nil, lostInSalvage: TokenRanges = .none
     ) {

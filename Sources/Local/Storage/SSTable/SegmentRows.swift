@@ -68,7 +68,8 @@ struct SegmentRows: ~Copyable {
         let keySpace: UnsafeMutableRawBufferPointer = batch.freeKeySpace
         guard let start = keySpace.baseAddress else { return }
         let (first, now): (UnsafeMutablePointer<RowBatch.Row>, Int64) = (unsafe batch.storage + batch.count, batch.now)
-        let maximumRowCount: Int = min(rowCount &- nextIndex, batch.limit &- batch.count, keySpace.count / Key.scalarCount)
+        let maximumRowCount: Int = min(
+            rowCount &- nextIndex, batch.limit &- batch.count, keySpace.count / Key.scalarCount)
         var (count, destination): (Int, UnsafeMutableRawPointer) = (0, start)
         while count < maximumRowCount {
             let row = BlockRow(at: pointer)

@@ -21,7 +21,9 @@ final class FileSegment: TextSegment {
         _ file: SSTable, _ segmentNumber: Int, _ summary: SegmentSummary, within visible: ClosedRange<Token>,
         _ cache: BlockCache
     ) {
-        (self.file, self.segmentNumber, self.summary, self.visible, self.cache) = (file, segmentNumber, summary, visible, cache)
+        (self.file, self.segmentNumber, self.summary, self.visible, self.cache) = (
+            file, segmentNumber, summary, visible, cache
+        )
     }
 
     var corruption: StorageError { FileSegment.corruption(of: file) }
@@ -89,7 +91,8 @@ final class FileSegment: TextSegment {
         // No term is empty or longer than this.
         let last: [UInt8] = prefix + repeatElement(0xFF, count: StoredTerm.byteLimit + 2)
         let terms: IndexTerms = .range(
-            start: TextEntries.key(segmentNumber, prefix.isEmpty ? [0] : prefix), end: TextEntries.key(segmentNumber, last))
+            start: TextEntries.key(segmentNumber, prefix.isEmpty ? [0] : prefix),
+            end: TextEntries.key(segmentNumber, last))
         let cursor: ReadCursor = ReadCursor(
             sources: [file.makeCursor(ReadCommand(partitions: terms.partitions), cache: cache)], isReversed: false)
         while !budget.isAborted {
@@ -210,7 +213,9 @@ final class FileSegment: TextSegment {
     private func loadChunkTable() async throws(StorageError) -> RetainedBytes {
         if let chunkTable { return chunkTable }
         let chunkCount: Int = (summary.documentCount + summary.documentsPerChunk - 1) / summary.documentsPerChunk
-        guard let table = try await FileSegment.value(TextEntries.key(segmentNumber), TextEntries.onlyRow, of: file, cache),
+        guard
+            let table = try await FileSegment.value(
+                TextEntries.key(segmentNumber), TextEntries.onlyRow, of: file, cache),
             table.bytes.count == chunkCount * TextEntries.chunkEntryByteCount
         else { throw corruption }
         chunkTable = table

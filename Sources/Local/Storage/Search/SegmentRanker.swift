@@ -112,7 +112,9 @@ struct SegmentRanker {
 
     /// Whether the score of a document is at least `minimumScore`. If so, all cursors have been moved to it.
     @inline(__always)
-    private func reaches(_ minimumScore: Double, _ document: Int, _ all: UnsafeMutableBufferPointer<PostingCursor>) -> Bool {
+    private func reaches(_ minimumScore: Double, _ document: Int, _ all: UnsafeMutableBufferPointer<PostingCursor>)
+        -> Bool
+    {
         var sum: Double = 0
         for index in optionalCount..<all.count where unsafe all[index].document == document {
             sum += unsafe all[index].score

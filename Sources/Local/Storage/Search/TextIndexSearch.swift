@@ -74,7 +74,9 @@ struct TextIndexSearch {
     }
 
     /// Reads the unindexed texts, up to a limit. Reading is cheap compared with analyzing them.
-    private mutating func unindexedTexts(byteLimit: Int) async throws(StorageError) -> ([UnindexedText], hasAllTexts: Bool) {
+    private mutating func unindexedTexts(byteLimit: Int) async throws(StorageError) -> (
+        [UnindexedText], hasAllTexts: Bool
+    ) {
         let cursor: ReadCursor = ReadCursor(sources: view.rows, isReversed: false)
         var texts: [UnindexedText] = []
         var (stepCount, byteCount, rowKeyByteCount): (Int, Int, Int) = (0, 0, 0)

@@ -108,7 +108,8 @@ package struct BM25: Hashable, Sendable {
         self.terms = query.terms
         self.weights = zip(query.repetitions, statistics.frequencies).map { (repetitions: Int, frequency: Int) in
             let nonMatchingCount: Double = max(0, Double(statistics.documentCount) - Double(frequency))
-            return Double(repetitions) * ElementaryFunctions.logarithm(1 + (nonMatchingCount + 0.5) / (Double(frequency) + 0.5))
+            return Double(repetitions)
+                * ElementaryFunctions.logarithm(1 + (nonMatchingCount + 0.5) / (Double(frequency) + 0.5))
         }
         self.averageLength = max(1, Double(statistics.tokenCount) / Double(max(1, statistics.documentCount)))
     }

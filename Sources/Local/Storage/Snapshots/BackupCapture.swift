@@ -98,7 +98,9 @@ package struct CheckedFileReader {
         let start: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
         while hasMoreIndexEntries, (upcoming?.offset ?? -1) < scanner.offset {
             do throws(StorageError) {
-                switch upcoming == nil ? try indexCursor.seek(0, start, start, &fetcher) : try indexCursor.next(&fetcher) {
+                switch upcoming == nil
+                    ? try indexCursor.seek(0, start, start, &fetcher) : try indexCursor.next(&fetcher)
+                {
                 case .end: hasMoreIndexEntries = false
                 case .blocked: try await fetcher.load()
                 case .moved(let location): upcoming = location

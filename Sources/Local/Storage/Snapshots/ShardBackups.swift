@@ -89,11 +89,14 @@ final class ShardBackups: @unchecked Sendable {
     /// data.
     ///
     /// - Parameter linksPerSecond: the maximum links per second, or nil for no limit.
-    func linkFiles(of table: TableStore, into directory: String, linksPerSecond: Int? = nil) async throws(StorageError) {
+    func linkFiles(of table: TableStore, into directory: String, linksPerSecond: Int? = nil) async throws(StorageError)
+    {
         // This list retains the SSTables, so that compaction cannot delete one before it is linked.
         let files: [LiveSSTable] = table.sstables
         for (fileIndex, file) in files.enumerated() {
-            if let linksPerSecond, fileIndex > 0 { try await pause(.nanoseconds(1_000_000_000 / Int64(linksPerSecond))) }
+            if let linksPerSecond, fileIndex > 0 {
+                try await pause(.nanoseconds(1_000_000_000 / Int64(linksPerSecond)))
+            }
             do throws(DiskError) {
                 try await host.disk.link(
                     file.table.path, to: "\(directory)/\(SnapshotFileName.of(file, shard: index))")

@@ -133,12 +133,14 @@ package final class FileIngest: @unchecked Sendable {
                 try await shard.directory.ensureManifest()
                 linkedGeneration = shard.directory.allocateGeneration()
                 do throws(DiskError) {
-                    try await shard.host.disk.link(path, to: shard.directory.folder + "/" + SSTableName.file(linkedGeneration))
+                    try await shard.host.disk.link(
+                        path, to: shard.directory.folder + "/" + SSTableName.file(linkedGeneration))
                     try await shard.host.disk.syncDirectory(shard.directory.folder)
                 } catch { throw StorageError(error) }
             }
             let entry = ShardManifest.File(
-                generation: linkedGeneration, byteCount: UInt64(offer.byteCount), tokens: offer.tokens.clamped(to: shard.tokens))
+                generation: linkedGeneration, byteCount: UInt64(offer.byteCount),
+                tokens: offer.tokens.clamped(to: shard.tokens))
             ingest.files.append(
                 try await LiveSSTable.open(entry, folder: shard.directory.folder, disk: shard.host.disk))
             ingest.fingerprints[linkedGeneration] = offer.fingerprint

@@ -24,7 +24,8 @@ extension ShardStore {
         let outcome: TableIngest.Outcome = ingest.outcome
         guard outcome == .live, !files.isEmpty else { return outcome }
         // No earlier repair has seen imported rows, however old their timestamps are.
-        let files: [LiveSSTable] = origin == .import ? files.map { $0.withFirstWrite(at: host.time.wallSeconds) } : files
+        let files: [LiveSSTable] =
+            origin == .import ? files.map { $0.withFirstWrite(at: host.time.wallSeconds) } : files
         await backups.backUp(files, of: table)
         defer { onFilesAdded?(table) }
         defer { if origin == .import { observer?.imported(into: table) } }

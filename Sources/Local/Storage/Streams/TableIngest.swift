@@ -250,7 +250,8 @@ final class ShardIngest: @unchecked Sendable {
                 await shard.directory.removeUnlisted(generation)
                 continue
             }
-            let entry = ShardManifest.File(generation: generation, byteCount: UInt64(file.byteCount), tokens: visibleTokens)
+            let entry = ShardManifest.File(
+                generation: generation, byteCount: UInt64(file.byteCount), tokens: visibleTokens)
             files.append(LiveSSTable(file, entry: entry))
         }
     }

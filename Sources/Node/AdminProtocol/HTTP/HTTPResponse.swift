@@ -108,8 +108,12 @@ package struct HTTPResponseParser: Sendable {
             let status = Int(String(decoding: parts[1], as: UTF8.self)), (100...599).contains(status)
         else { return .malformed("The response is not HTTP.") }
         let receivedByteCount: Int = bytes.count - head.byteCount
-        guard (length ?? receivedByteCount) <= maximumBodyByteCount else { return .malformed("The response is too long.") }
-        if let length, receivedByteCount < length { return isAtEnd ? .malformed("The response is truncated.") : .incomplete }
+        guard (length ?? receivedByteCount) <= maximumBodyByteCount else {
+            return .malformed("The response is too long.")
+        }
+        if let length, receivedByteCount < length {
+            return isAtEnd ? .malformed("The response is truncated.") : .incomplete
+        }
         if length == nil, !isAtEnd { return .incomplete }
         let end: Int = head.byteCount + (length ?? receivedByteCount)
         var response = HTTPResponse(

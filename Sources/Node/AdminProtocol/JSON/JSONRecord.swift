@@ -53,7 +53,9 @@ package struct JSONRecord {
     }
 
     package func decimal(_ name: String) throws(MalformedReport) -> Double {
-        guard case .number(let digits)? = self[name], let number = Double(digits) else { throw typeMismatch(name, "a number") }
+        guard case .number(let digits)? = self[name], let number = Double(digits) else {
+            throw typeMismatch(name, "a number")
+        }
         return number
     }
 

@@ -53,7 +53,8 @@ extension JSONValue {
             }
         }
         let reservedWords: [String] = ["true", "false", "null", "yes", "no", "on", "off", "y", "n"]
-        guard isPlain, let first = name.utf8.first, first > UInt8(ascii: "9"), !reservedWords.contains(name.lowercased())
+        guard isPlain, let first = name.utf8.first, first > UInt8(ascii: "9"),
+            !reservedWords.contains(name.lowercased())
         else { return quoted(name) }
         return name
     }

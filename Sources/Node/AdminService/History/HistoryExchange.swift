@@ -39,8 +39,10 @@ struct HistoryExchange: Sendable {
         // A smaller difference may be the time in transit.
         guard lagSeconds.magnitude >= MetricHistory.sampleSeconds else { return excerpt }
         let since: UInt64 = UInt64(clamping: Int64(clamping: query.sinceSeconds) &- lagSeconds)
-        let shiftedQuery: HistoryQuery = HistoryQuery(node: query.node, stepSeconds: query.stepSeconds, sinceSeconds: since)
-        return try await request(shiftedQuery, from: node).shifted(bySeconds: lagSeconds, stepSeconds: query.stepSeconds)
+        let shiftedQuery: HistoryQuery = HistoryQuery(
+            node: query.node, stepSeconds: query.stepSeconds, sinceSeconds: since)
+        return try await request(shiftedQuery, from: node).shifted(
+            bySeconds: lagSeconds, stepSeconds: query.stepSeconds)
     }
 
     private func request(_ query: HistoryQuery, from node: NodeID) async throws(MessageFailure) -> HistoryExcerpt {

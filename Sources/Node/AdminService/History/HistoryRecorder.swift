@@ -54,7 +54,8 @@ struct HistoryRecorder: Sendable {
 
     private var exchange: HistoryExchange {
         HistoryExchange(
-            messenger: services.messages.service, liveness: services.gossip.liveness, members: members, failures: failures,
+            messenger: services.messages.service, liveness: services.gossip.liveness, members: members,
+            failures: failures,
             log: services.log)
     }
 
@@ -108,7 +109,9 @@ struct HistoryRecorder: Sendable {
     }
 
     private func recordLocalEvent(_ kind: HistoryEvent.Kind, _ predicate: String) {
-        if let localMember: Member = members.first(where: { $0.id == local }) { store.note(kind, localMember, predicate) }
+        if let localMember: Member = members.first(where: { $0.id == local }) {
+            store.note(kind, localMember, predicate)
+        }
     }
 
     private func load() async {

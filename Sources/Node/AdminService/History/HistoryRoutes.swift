@@ -44,10 +44,12 @@ struct HistoryRoutes: Sendable {
         let step: UInt64 = MetricHistory.tiers.first { $0.spanSeconds >= range }?.stepSeconds ?? 0
         let members: [Member] = metadata.members.filter { $0.state != .left }
         let exchange: HistoryExchange = HistoryExchange(
-            messenger: services.messages.service, liveness: services.gossip.liveness, members: members, failures: failures,
+            messenger: services.messages.service, liveness: services.gossip.liveness, members: members,
+            failures: failures,
             log: services.log, clock: services.host.time
         )
-        let pending = RequestFanOut<Member, Answer>("fetch a metric history", to: members, of: services.host) { member in
+        let pending = RequestFanOut<Member, Answer>("fetch a metric history", to: members, of: services.host) {
+            member in
             await Self.ask(HistoryQuery(node: member.id, stepSeconds: step, sinceSeconds: since), exchange)
         }
         let endpoints: [EndpointState] = await services.gossip.endpoints()

@@ -47,7 +47,9 @@ struct MetricSampler: Sendable {
     /// Finishes the interval and starts the next. Returns nil if the request counters cannot be read.
     mutating func sample(_ services: Node.Services, _ failures: HistoryFailures) async -> MetricSample? {
         let time: any TimeSource = services.host.time
-        let current: RequestStatistics? = await failures.attempt(.sample, services.log) { try await statistics.requests() }
+        let current: RequestStatistics? = await failures.attempt(.sample, services.log) {
+            try await statistics.requests()
+        }
         guard let current else { return nil }
         // The middle of the interval determines its timestamp, so the timer may fire early or late.
         var sample: MetricSample = MetricSample(

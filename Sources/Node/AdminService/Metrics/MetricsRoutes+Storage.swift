@@ -35,7 +35,8 @@ extension MetricsRoutes {
                 "martlet_storage_verify_bytes", .gauge,
                 "SSTable bytes read and remaining in the current background verification pass.")
             writer.sample(MetricsWriter.Labels(["state": "read"]), scrubProgress.doneByteCount)
-            writer.sample(MetricsWriter.Labels(["state": "left"]), scrubProgress.byteCount - scrubProgress.doneByteCount)
+            writer.sample(
+                MetricsWriter.Labels(["state": "left"]), scrubProgress.byteCount - scrubProgress.doneByteCount)
         }
         writer.family("martlet_disk_free_bytes", .gauge, "Free disk space.")
         let storage: StorageOptions = services.configuration.storage

@@ -83,7 +83,8 @@ final class MetricsRoutes: Sendable {
         return newLabels
     }
 
-    private func writeNode(_ writer: inout MetricsWriter, _ services: any MetricsServices, _ metadata: ClusterMetadata) async
+    private func writeNode(_ writer: inout MetricsWriter, _ services: any MetricsServices, _ metadata: ClusterMetadata)
+        async
     {
         let version = MetricsWriter.Labels(["release": ServerVersions.release, "host_id": "\(services.local.hostID)"])
         writer.family("martlet_node_info", .gauge, "The node's release and host ID.")
@@ -126,7 +127,8 @@ final class MetricsRoutes: Sendable {
         }
     }
 
-    private func writeClients(_ writer: inout MetricsWriter, _ services: any MetricsServices) async throws(AdminFailure) {
+    private func writeClients(_ writer: inout MetricsWriter, _ services: any MetricsServices) async throws(AdminFailure)
+    {
         let history: ClientHistory = await services.clientHistory()
         let requests: RequestStatistics = try await statistics.requests()
         writer.family("martlet_client_connections", .gauge, "Open client connections.")

@@ -8,7 +8,8 @@ extension Node.Services {
     /// Waits until no node is still fetching ranges of these keyspaces that it gained without streaming, since it would
     /// reject a repair or rebuild. Does not wait while any node is down, because the fetch might never finish.
     func waitForNewRanges(of keyspaces: [String], _ operation: Operation) async throws {
-        while let clusterMetadata = metadata.current, let node = await fillingMember(of: keyspaces, in: clusterMetadata) {
+        while let clusterMetadata = metadata.current, let node = await fillingMember(of: keyspaces, in: clusterMetadata)
+        {
             try operation.checkCancellation()
             operation.note(
                 "Waiting for \(node.internode.hostText) to fetch its new ranges; see nodetool verify --status there. "

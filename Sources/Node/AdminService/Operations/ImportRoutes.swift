@@ -34,7 +34,8 @@ struct ImportRoutes: Sendable {
         let namesNoTable: Bool = request.parameter("keyspace") == nil && request.parameter("table") == nil
         let targetTable: TableDefinition? = namesNoTable ? nil : try source.chosenTable(request)
         if let targetTable, targetTable.isView {
-            throw .invalid("\(targetTable.keyspace).\(targetTable.name) is a materialized view. Import its base table instead.")
+            throw .invalid(
+                "\(targetTable.keyspace).\(targetTable.name) is a materialized view. Import its base table instead.")
         }
         if targetTable?.isChangeLog == true { throw .invalid("A change log cannot be imported. Name its base table.") }
         let paths: [String] = request.parameters("directory")
@@ -49,7 +50,9 @@ struct ImportRoutes: Sendable {
             if let targetTable, folders.allSatisfy(\.cassandra.isEmpty), !services.hasFeed(targetTable.id),
                 let replicas = services.settledReplicas(of: targetTable)
             {
-                for folder in folders { try await SnapshotColumns.require(of: folder, in: targetTable, on: services.host.disk) }
+                for folder in folders {
+                    try await SnapshotColumns.require(of: folder, in: targetTable, on: services.host.disk)
+                }
                 let files: [SSTableFolder.MartletFile] = folders.flatMap(\.martlet)
                 let start: UInt64 = services.host.time.monotonicNanoseconds
                 try await ImportRoutes.link(files, into: targetTable, verifies: verifies, services)
@@ -58,7 +61,8 @@ struct ImportRoutes: Sendable {
                     throw AdminFailure.unavailable(
                         "The ring changed during the import, so new replicas may lack rows. Import again.")
                 }
-                var warnings: [String] = try await services.backups.archiver.confirmImport(into: targetTable, since: start)
+                var warnings: [String] = try await services.backups.archiver.confirmImport(
+                    into: targetTable, since: start)
                 if let warning = ImportRoutes.warning(for: targetTable, services) { warnings.append(warning) }
                 return .record([
                     "files": .integer(files.count),
@@ -95,7 +99,8 @@ struct ImportRoutes: Sendable {
 
     /// Adds SSTables to this node as they are.
     private static func link(
-        _ files: [SSTableFolder.MartletFile], into table: TableDefinition, verifies: Bool, _ services: any ImportServices
+        _ files: [SSTableFolder.MartletFile], into table: TableDefinition, verifies: Bool,
+        _ services: any ImportServices
     ) async throws {
         let hold: ImportHold = services.importHold(of: table.id)
         try await hold.begin()

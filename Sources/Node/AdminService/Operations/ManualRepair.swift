@@ -23,7 +23,8 @@ struct ManualRepair: Sendable {
 
     /// - Throws: `.invalid` for invalid options, so that they are rejected before any waiting.
     init(
-        _ options: RepairOptions, _ tables: [RepairTable], _ services: any RepairServices, _ coordinator: RepairCoordinator
+        _ options: RepairOptions, _ tables: [RepairTable], _ services: any RepairServices,
+        _ coordinator: RepairCoordinator
     ) throws(AdminFailure) {
         self.options = options
         self.services = services
@@ -57,7 +58,9 @@ struct ManualRepair: Sendable {
             pollCount += 1
             let pollsUntilCheckpoint: Int =
                 ManualRepair.pollsPerCheckpoint + report.doneRangeCount / ManualRepair.checkpointRangesPerPoll
-            if isRunning, pollCount < pollsUntilCheckpoint || report.doneRangeCount == checkpoint.doneRangeCount { continue }
+            if isRunning, pollCount < pollsUntilCheckpoint || report.doneRangeCount == checkpoint.doneRangeCount {
+                continue
+            }
             pollCount = 0
             (checkpoint.rangeCount, checkpoint.doneRangeCount) = (report.rangeCount, report.doneRangeCount)
             checkpoint.progress = job.progress

@@ -220,7 +220,8 @@ struct MembershipRoutes: Sendable {
             // If the abort is rejected, the change continues and its outcome is reported.
             if operation.isStopRequested {
                 do { try await MembershipRoutes.abort(id, ring) } catch {
-                    operation.note(MembershipRoutes.withAddresses("Could not stop: \(error)", services.metadata.current))
+                    operation.note(
+                        MembershipRoutes.withAddresses("Could not stop: \(error)", services.metadata.current))
                 }
             }
             let end: RingChangeOutcome = try await ring.end(of: id) { progress in

@@ -60,7 +60,8 @@ extension RepairReport {
 
     private static func json(of differing: RepairFindings.DifferingTable, _ metadata: ClusterMetadata?) -> JSONValue {
         let definition: TableDefinition? = metadata?.schema.table(differing.table.keyspace, differing.table.name)
-        let columns: [ColumnDefinition] = definition.flatMap { $0.id == differing.table.id ? $0.partitionKey : nil } ?? []
+        let columns: [ColumnDefinition] =
+            definition.flatMap { $0.id == differing.table.id ? $0.partitionKey : nil } ?? []
         let keys: [String] = differing.sampleKeys.map { key in
             let text: String = PartitionKeyText.text(of: key, columns)
             guard text.unicodeScalars.count > keyLengthLimit else { return text }

@@ -141,7 +141,9 @@ struct RepairRoutes: Sendable {
         return chosen
     }
 
-    private func repairOptions(_ request: HTTPRequest, _ metadata: ClusterMetadata) throws(AdminFailure) -> RepairOptions {
+    private func repairOptions(_ request: HTTPRequest, _ metadata: ClusterMetadata) throws(AdminFailure)
+        -> RepairOptions
+    {
         var options = RepairOptions(keyspace: request.parameter("keyspace") ?? "")
         options.tables = request.parameters("table") + request.parameters("tables")
         if let text = request.parameter("kind") {

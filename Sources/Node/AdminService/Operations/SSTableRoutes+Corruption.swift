@@ -94,7 +94,8 @@ extension SSTableRoutes {
                 ])
         }
         return .record([
-            "window_seconds": .integer(Int(scrubProgress.windowSeconds)), "read_bytes": .integer(scrubProgress.doneByteCount),
+            "window_seconds": .integer(Int(scrubProgress.windowSeconds)),
+            "read_bytes": .integer(scrubProgress.doneByteCount),
             "bytes": .integer(scrubProgress.byteCount),
             "all_read_since_ms": .optional(scrubProgress.readSinceMicroseconds.map { Int($0 / 1_000) }),
             "found": .integer(scrubProgress.corruptionCount), "whole_again": .integer(engine.health.healedCount),

@@ -225,7 +225,8 @@ struct SSTableRoutes: Sendable {
             ]
             guard let found = kindsByName[kindName] else {
                 throw .invalid(
-                    "Cannot stop \(kindName): the operation types are \(kindsByName.keys.sorted().joined(separator: ", ")).")
+                    "Cannot stop \(kindName): the operation types are \(kindsByName.keys.sorted().joined(separator: ", "))."
+                )
             }
             kind = found
         }

@@ -38,7 +38,9 @@ struct SwitchRoutes: Sendable {
                 .record(["running": .boolean(try await self.source.current().services.gossip.isGossipRunning())])
             },
             .change("/gossip/enable") { (_) throws(AdminFailure) in try self.servicesUnlessDraining().gossip.start() },
-            .change("/gossip/disable") { (_) throws(AdminFailure) in await (try self.servicesUnlessDraining()).gossip.stop() },
+            .change("/gossip/disable") { (_) throws(AdminFailure) in
+                await (try self.servicesUnlessDraining()).gossip.stop()
+            },
             .get("/backup") { (_) throws(AdminFailure) in
                 .record(["running": .boolean(self.settings.current[.incrementalBackups])])
             },

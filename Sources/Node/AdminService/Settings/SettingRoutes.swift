@@ -45,7 +45,8 @@ struct SettingRoutes: Sendable {
                     JSONValue.Member(name: "root", value: .string(levels.defaultLevel.rawValue))
                 ]
                 for component in LogLevels.components {
-                    members.append(JSONValue.Member(name: component, value: .string(levels.level(of: component).rawValue)))
+                    members.append(
+                        JSONValue.Member(name: component, value: .string(levels.level(of: component).rawValue)))
                 }
                 return .record(["levels": .object(members)])
             },

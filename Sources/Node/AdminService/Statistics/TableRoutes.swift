@@ -92,7 +92,9 @@ final class TableRoutes: Sendable {
         var firstIndex = 0
         while firstIndex < measurements.count {
             let keyspace: String = measurements[firstIndex].table.keyspace
-            let keyspaceTables: [TableMeasurements] = measurements[firstIndex...].prefix { $0.table.keyspace == keyspace }.map { $0 }
+            let keyspaceTables: [TableMeasurements] = measurements[firstIndex...].prefix {
+                $0.table.keyspace == keyspace
+            }.map { $0 }
             members.append(JSONValue.Member(name: keyspace, value: TableRoutes.keyspaceJSON(keyspaceTables)))
             firstIndex += keyspaceTables.count
         }
@@ -100,7 +102,8 @@ final class TableRoutes: Sendable {
     }
 
     /// Adds the metrics that do not come from storage: speculative retries and repair coverage.
-    private func withCoordination(_ measurements: [TableMeasurements]) async throws(AdminFailure) -> [TableMeasurements] {
+    private func withCoordination(_ measurements: [TableMeasurements]) async throws(AdminFailure) -> [TableMeasurements]
+    {
         let group: ShardGroup = try source.current().services.group
         let counts: [UUID: Int] = try await withAdminFailure {
             var sums: [UUID: Int] = [:]

@@ -185,7 +185,9 @@ private struct Ownership {
             }
             chosen = keyspace
         } else {
-            let userKeyspaces: [KeyspaceDefinition] = shared.sortedKeyspaces.filter { !SystemKeyspaceNames.isSystem($0.name) }
+            let userKeyspaces: [KeyspaceDefinition] = shared.sortedKeyspaces.filter {
+                !SystemKeyspaceNames.isSystem($0.name)
+            }
             if let first = userKeyspaces.first, userKeyspaces.contains(where: { $0.replication != first.replication }) {
                 shares = nil
                 note =

@@ -68,8 +68,10 @@ struct NodeStatus: NodeReporting {
         return NodeReport(
             id: services.local.hostID.description, clusterName: metadata.clusterName,
             endpoint: Endpoint(internode), native: Endpoint(localMember?.native ?? services.clientListener.address),
-            datacenter: services.local.dataCenter, rack: services.local.rack, state: RingState(localMember?.state ?? .joining),
-            isGossiping: await services.gossip.isGossipRunning(), isServingClients: await services.clientListener.isOpen,
+            datacenter: services.local.dataCenter, rack: services.local.rack,
+            state: RingState(localMember?.state ?? .joining),
+            isGossiping: await services.gossip.isGossipRunning(),
+            isServingClients: await services.clientListener.isOpen,
             loadByteCount: await NodeLoad.byteCount(of: services.engine, metadata.schema),
             generation: Int(services.local.generation),
             uptimeSeconds: Int(uptime.nanoseconds / 1_000_000_000),

@@ -56,11 +56,13 @@ final class StopAdvisor: StopAdvising {
     /// Returns the nodes that are considered up but do not respond to a ping.
     private func silentNodes(_ services: any StopServices) async -> Set<NodeID> {
         let others: [NodeID] = services.gossip.liveness.alive.filter { $0 != NodeID(services.local.hostID) }
-        return await services.messages.service.silentNodes(among: others, within: StopAdvisor.pingTimeout, services.host)
+        return await services.messages.service.silentNodes(
+            among: others, within: StopAdvisor.pingTimeout, services.host)
     }
 
     private func advice(
-        _ services: any StopServices, _ metadata: ClusterMetadata, _ conditions: [NodeID: NodeHealth], silent: Set<NodeID>
+        _ services: any StopServices, _ metadata: ClusterMetadata, _ conditions: [NodeID: NodeHealth],
+        silent: Set<NodeID>
     ) -> StopAdvice {
         let local = NodeID(services.local.hostID)
         // Stopping a node that is drained or owns no tokens does not affect availability.

@@ -34,7 +34,8 @@ extension SystemViewRows {
                 row["verified_at"] = retention.verifiedAtSeconds.map { .timestamp($0 &* 1_000) }
                 row["waits_for"] =
                     retention.waitsFor.isEmpty
-                    ? nil : .text(retention.waitsFor.map { NodeRepair.name(of: $0, in: metadata) }.joined(separator: ","))
+                    ? nil
+                    : .text(retention.waitsFor.map { NodeRepair.name(of: $0, in: metadata) }.joined(separator: ","))
                 rows.append(row)
             }
         }

@@ -79,7 +79,9 @@ struct ArchiveCoverage {
 
     /// Explains why a node does not cover a time.
     func reason(_ node: NodeID, at time: Int64) -> String {
-        guard let nodeChains = chains[node], let last = nodeChains.last else { return "node \(node) has archived nothing" }
+        guard let nodeChains = chains[node], let last = nodeChains.last else {
+            return "node \(node) has archived nothing"
+        }
         let name: String = "node \(last.first.address)"
         let next: Chain? = nodeChains.first { $0.first.keys.start + ArchiveLog.writeSpreadMicroseconds >= time }
         switch next?.first.origin {

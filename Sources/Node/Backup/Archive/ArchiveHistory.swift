@@ -75,8 +75,10 @@ struct ArchiveHistory {
     func firstGap(after base: BackupManifest, in requested: BackupScope, holes: [ArchiveCoverage.Hole] = []) -> Gap {
         let coverage: ArchiveCoverage = ArchiveCoverage(logs, base: base, holes: holes)
         let baseStart: Int64 = base.startedMicroseconds
-        let times: [Int64] = Set(coverage.changes + versions.map(\.microseconds) + [baseStart]).filter { $0 >= baseStart }
-            .sorted()
+        let times: [Int64] = Set(coverage.changes + versions.map(\.microseconds) + [baseStart]).filter {
+            $0 >= baseStart
+        }
+        .sorted()
         var gaps: [Gap] = unarchivedChanges(after: base, in: requested)
         for (index, time) in times.enumerated() {
             guard let reason = gapReason(at: time, in: requested, coverage) else { continue }
@@ -112,8 +114,11 @@ struct ArchiveHistory {
             case .truncation: break
             }
         }
-        for truncation in truncations where truncation.first <= base.capturedMicroseconds && truncation.last >= base.startedMicroseconds {
-            add(truncation.name, at: base.startedMicroseconds, "the \(truncation.name) was truncated while the backup began")
+        for truncation in truncations
+        where truncation.first <= base.capturedMicroseconds && truncation.last >= base.startedMicroseconds {
+            add(
+                truncation.name, at: base.startedMicroseconds,
+                "the \(truncation.name) was truncated while the backup began")
         }
         let atBase: ArchivePlacement? = versions.last { $0.epoch <= base.epoch }.flatMap { placements[$0.placement] }
         var known: Set<UUID> = Set(atBase?.restored.map(\.id) ?? [])

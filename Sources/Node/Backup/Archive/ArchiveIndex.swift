@@ -38,7 +38,9 @@ struct ArchiveIndex {
             var history: ArchiveHistory = ArchiveHistory(archiveLogs)
             var seen: Set<UUID> = []
             for digest in history.versions.map(\.placement) where seen.insert(digest).inserted {
-                guard let bytes = try await ArchiveIndex.definition(digest, of: archiveLogs, in: repository) else { continue }
+                guard let bytes = try await ArchiveIndex.definition(digest, of: archiveLogs, in: repository) else {
+                    continue
+                }
                 // If the placement cannot be decoded, its times are reported as a gap with that cause.
                 history.placements[digest] = try? ArchivePlacement(bytes: bytes)
             }

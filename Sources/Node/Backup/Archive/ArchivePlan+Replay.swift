@@ -13,7 +13,8 @@ extension ArchivePlan {
     /// - Throws: if the other replicas do not cover those segments.
     @discardableResult
     func replay(
-        _ repository: BackupRepository, tables neededTokens: [UUID: TokenRanges], _ apply: (ReplayBatch) async throws -> Void
+        _ repository: BackupRepository, tables neededTokens: [UUID: TokenRanges],
+        _ apply: (ReplayBatch) async throws -> Void
     ) async throws -> [String] {
         var filter: ReplayFilter = ReplayFilter(catalog.tables, tokens: neededTokens, times: times)
         var losses: [Loss] = []

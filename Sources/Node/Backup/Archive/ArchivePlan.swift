@@ -76,7 +76,8 @@ struct ArchivePlan: Sendable {
                 "\(errorPrefix): \(subject) taken of it between the start of the archive and then. \(advice)")
         }
         throw BackupError.invalid(
-            "\(errorPrefix): the archive has a gap from \(ArchiveLog.text(gap.from)) (\(gap.reason)).\(problem) \(advice)")
+            "\(errorPrefix): the archive has a gap from \(ArchiveLog.text(gap.from)) (\(gap.reason)).\(problem) \(advice)"
+        )
     }
 
     /// Reads the logs once all running nodes have archived up to `time`, or should have.
@@ -102,7 +103,8 @@ struct ArchivePlan: Sendable {
         let catalog: BackupCatalog = try await ArchivePlan.catalog(at: time, history, repository).limited(to: scope)
         let saved: Schema = try await BackupContents(of: base, in: repository).catalog.schema
         let coverage: ArchiveCoverage = ArchiveCoverage(history.logs, base: nil)
-        let times: Range<Int64> = (min(time, base.startedMicroseconds) - ArchiveLog.writeSpreadMicroseconds)..<(time + 1)
+        let times: Range<Int64> =
+            (min(time, base.startedMicroseconds) - ArchiveLog.writeSpreadMicroseconds)..<(time + 1)
         self.base = base.id
         self.catalog = catalog
         self.scope = scope

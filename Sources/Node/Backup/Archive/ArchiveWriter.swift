@@ -204,7 +204,9 @@ final class ArchiveWriter: @unchecked Sendable {
             if let segment { try await repository.put(key, segment) }
             segment = nil
             for entry in versions {
-                for (digest, bytes) in [(entry.version.catalog, entry.catalog), (entry.version.placement, entry.placement)]
+                for (digest, bytes) in [
+                    (entry.version.catalog, entry.catalog), (entry.version.placement, entry.placement),
+                ]
                 where !storedDigests.contains(digest) {
                     try await repository.put(next.keys.definition(digest), bytes)
                     storedDigests.insert(digest)

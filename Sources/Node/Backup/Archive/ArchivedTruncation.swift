@@ -29,8 +29,11 @@ struct ArchivedTruncation {
                 var truncation: ArchivedTruncation =
                     found.removeValue(forKey: key)
                     ?? ArchivedTruncation(table: event.table, name: event.name, stamp: event.stamp)
-                (truncation.first, truncation.last) = (min(truncation.first, event.microseconds), max(truncation.last, event.microseconds))
-                truncation.recorded.append(Cutoff(node: log.keys.node, tokens: event.tokens, microseconds: event.microseconds))
+                (truncation.first, truncation.last) = (
+                    min(truncation.first, event.microseconds), max(truncation.last, event.microseconds)
+                )
+                truncation.recorded.append(
+                    Cutoff(node: log.keys.node, tokens: event.tokens, microseconds: event.microseconds))
                 found[key] = truncation
             }
         }

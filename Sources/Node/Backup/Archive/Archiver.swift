@@ -116,7 +116,8 @@ package final class Archiver: @unchecked Sendable {
         let added: [ArchiveWriter] = zip(schedules, archiveIDs).filter { _, id in !writers.contains { $0.id == id } }
             .map { makeWriter($0.0, metadata) }
         let isUnchanged: Bool =
-            appliedMetadata?.schema.epoch == metadata.schema.epoch && appliedMetadata?.placementEpoch == metadata.placementEpoch
+            appliedMetadata?.schema.epoch == metadata.schema.epoch
+            && appliedMetadata?.placementEpoch == metadata.placementEpoch
             && appliedMetadata?.access == metadata.access
         writers = writers.filter { archiveIDs.contains($0.id) } + added
         finishing += dropped
@@ -130,7 +131,9 @@ package final class Archiver: @unchecked Sendable {
     private func makeWriter(_ schedule: BackupSchedule, _ metadata: ClusterMetadata) -> ArchiveWriter {
         var origin: ArchiveLog.Origin = isUploading ? .scheduled : .restarted
         var start: Int64 = context.now
-        if let end = stoppedAtMicroseconds[schedule.archiveID], end <= start + ArchiveBuffer.clockToleranceMicroseconds / 2 {
+        if let end = stoppedAtMicroseconds[schedule.archiveID],
+            end <= start + ArchiveBuffer.clockToleranceMicroseconds / 2
+        {
             (origin, start) = (.continued, end)
         } else if metadata.member(context.local) == nil {
             origin = .joined

@@ -22,7 +22,9 @@ struct FileObjectUpload: ObjectUpload {
     }
 
     static func isAbandoned(_ temporaryName: String, atSeconds now: Int64) -> Bool {
-        guard let createdSeconds = Int64(temporaryName.dropFirst(prefix.count).prefix { $0 != "-" }) else { return false }
+        guard let createdSeconds = Int64(temporaryName.dropFirst(prefix.count).prefix { $0 != "-" }) else {
+            return false
+        }
         return createdSeconds < now - abandonedAfterSeconds
     }
 

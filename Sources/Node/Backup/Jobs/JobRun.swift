@@ -55,7 +55,9 @@ final class JobRun: Sendable {
             } catch {
                 if Task.isCancelled || error is CancellationError { return }
                 let failure: BackupError = BackupError(error)
-                guard failure.kind == .unavailable, let pause = remainingDelays.popFirst() else { return await fail(failure) }
+                guard failure.kind == .unavailable, let pause = remainingDelays.popFirst() else {
+                    return await fail(failure)
+                }
                 note("waiting to retry: \(failure)")
                 do { try await context.host.time.sleep(for: .seconds(pause)) } catch { return }
                 state.withLock { $0.attempt += 1 }

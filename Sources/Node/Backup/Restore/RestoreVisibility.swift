@@ -22,7 +22,9 @@ final class RestoreVisibility: Sendable {
         let time: any TimeSource = context.host.time
         let start: UInt64 = time.monotonicNanoseconds
         while case let warnings = try await ask(about: job, timeout: .seconds(3)), !warnings.isEmpty {
-            if .nanoseconds(time.monotonicNanoseconds &- start) > RestoreVisibility.confirmationTimeout { return warnings }
+            if .nanoseconds(time.monotonicNanoseconds &- start) > RestoreVisibility.confirmationTimeout {
+                return warnings
+            }
             try await time.sleep(for: .milliseconds(100))
         }
         return []

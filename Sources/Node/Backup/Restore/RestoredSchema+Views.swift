@@ -28,7 +28,8 @@ extension RestoredSchema {
             for var view in saved.views(of: original) {
                 if base.name != original.name || usedNames.contains(view.name) {
                     // Leave space for the number that makes the name unique.
-                    let preferredName: Substring = "\(base.name)_\(view.name)".prefix(SchemaNames.maximumTableNameLength - 8)
+                    let preferredName: Substring = "\(base.name)_\(view.name)".prefix(
+                        SchemaNames.maximumTableNameLength - 8)
                     view.name = SchemaNames.freeName(String(preferredName), usedNames.union(reserved))
                 }
                 usedNames.insert(view.name)

@@ -16,7 +16,8 @@ struct BackupDriver {
         if job.isCommitting {
             manifest = try BackupManifest(json: job.checkpoint)
         } else {
-            manifest = try await collect(try BackupPlan(run.request.scope, in: metadata, startedMicroseconds: startedMicroseconds))
+            manifest = try await collect(
+                try BackupPlan(run.request.scope, in: metadata, startedMicroseconds: startedMicroseconds))
             // Commit the manifest first, so that a former driver that resumes can only write the same one.
             try await run.change { job, _ in (job.checkpoint, job.isCommitting) = (manifest.json, true) }
         }

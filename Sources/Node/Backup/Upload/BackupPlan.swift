@@ -99,7 +99,8 @@ struct BackupPlan {
     func requireNoTruncation(between parts: [BackupPart]) throws(BackupError) {
         for table in catalog.tables {
             let stamps: Set<Int64> = Set(parts.compactMap { $0.table(table.id)?.truncation })
-            if stamps.count > 1, stamps.contains(where: { $0 > startedMicroseconds - BackupPlan.truncationMicroseconds })
+            if stamps.count > 1,
+                stamps.contains(where: { $0 > startedMicroseconds - BackupPlan.truncationMicroseconds })
             {
                 throw .unavailable("The table \(table.keyspace).\(table.name) is being truncated.")
             }

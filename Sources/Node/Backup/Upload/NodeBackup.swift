@@ -63,7 +63,8 @@ struct NodeBackup {
                     + "\(captured.table.name) for \(captured.owned.subtracting(complete).summary).")
         }
         let part: BackupPart = BackupPart(
-            node: context.local, startedMicroseconds: startedMicroseconds, capturedMicroseconds: capturedMicroseconds, sentByteCount: sentByteCount,
+            node: context.local, startedMicroseconds: startedMicroseconds, capturedMicroseconds: capturedMicroseconds,
+            sentByteCount: sentByteCount,
             warnings: warnings, tables: tables)
         let key: String = uploader.layout.part(of: task.job.id, unique: context.newID())
         return try await task.repository.put(key, document: part).json
@@ -113,7 +114,9 @@ struct NodeBackup {
     }
 
     /// Returns the current metadata. Throws if its placement or table definitions differ from the driver's.
-    private func requireUnchangedMetadata(_ catalog: BackupCatalog, _ order: BackupOrder) throws(BackupError) -> ClusterMetadata {
+    private func requireUnchangedMetadata(_ catalog: BackupCatalog, _ order: BackupOrder) throws(BackupError)
+        -> ClusterMetadata
+    {
         let metadata: ClusterMetadata = try context.current()
         guard metadata.placementEpoch == order.placementEpoch else { throw .unavailable("The ring is changing.") }
         for table in catalog.tables where metadata.schema.table(table.keyspace, table.name) != table {

@@ -163,7 +163,11 @@ extension Session {
         for shard in outgoing.beginSending() {
             guard let requests = outgoing.dequeue(for: shard) else { continue }
             let batch = ForwardedBatch(self, to: executor.group.executors[shard])
-            if shard == executor.index { batch.run(requests) } else { batch.executor.loop.execute { batch.run(requests) } }
+            if shard == executor.index {
+                batch.run(requests)
+            } else {
+                batch.executor.loop.execute { batch.run(requests) }
+            }
         }
     }
 
@@ -180,7 +184,9 @@ extension Session {
             forwarded.statement = nil
             forwarded.body.removeAll(keepingAtMost: ForwardedRequest.poolLimits.byteCount)
             forwarded.reply.removeAll(keepingAtMost: ForwardedRequest.poolLimits.byteCount)
-            if sessions.spareRequests.count < ForwardedRequest.poolLimits.count { sessions.spareRequests.append(forwarded) }
+            if sessions.spareRequests.count < ForwardedRequest.poolLimits.count {
+                sessions.spareRequests.append(forwarded)
+            }
         }
         scheduleFlush()
     }

@@ -108,9 +108,11 @@ struct RequestRun {
         // A conditional write's result columns vary, so they are always sent and the client must not cache them.
         let clientCachesMetadata: Bool = version.hasResultMetadataID && !statement.isModification
         let isSkipped: Bool = request.parameters.skipsMetadata
-        let hasStaleMetadataID: Bool = !statement.matchesResultMetadataID(body.span.bytes.bytes(of: request.resultMetadataID))
+        let hasStaleMetadataID: Bool = !statement.matchesResultMetadataID(
+            body.span.bytes.bytes(of: request.resultMetadataID))
         return reply(
-            result, isSkipped: isSkipped, isChanged: clientCachesMetadata && (hasStaleMetadataID || isSkipped && result.hasOwnMetadata))
+            result, isSkipped: isSkipped,
+            isChanged: clientCachesMetadata && (hasStaleMetadataID || isSkipped && result.hasOwnMetadata))
     }
 
     private func prepared(_ body: [UInt8], _ idField: WireValue) throws -> PreparedStatement {

@@ -62,7 +62,8 @@ extension Session: DurabilityWaiter, FastObserver {
             statement: statement.number)
         return run(
             statement,
-            FastRequest(decoded.parameters, body: body, version: version, hasOwnMetadata: hasStaleMetadataID, tag: tag.bits))
+            FastRequest(
+                decoded.parameters, body: body, version: version, hasOwnMetadata: hasStaleMetadataID, tag: tag.bits))
     }
 
     /// Returns false if the request must take the general path, which also reports any error in it.

@@ -85,7 +85,9 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
                 break
             }
             if let envelope = splitter.nextUsual(bytes, &used) {
-                if used >= prefetchedOffset, used < bytes.count { prefetchedOffset = prefetchRequests(after: used, in: bytes) }
+                if used >= prefetchedOffset, used < bytes.count {
+                    prefetchedOffset = prefetchRequests(after: used, in: bytes)
+                }
                 handle(envelope)
             } else if !handleNextInput(bytes, &used) {
                 break

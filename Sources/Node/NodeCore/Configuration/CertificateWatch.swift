@@ -37,7 +37,8 @@ struct CertificateWatch: Sendable {
 
     private func report(_ message: CertificateLogPolicy.Message?, of expiry: NodeCertificates.CertificateExpiry) {
         var metadata: Logger.Metadata = [
-            "port": "\(expiry.port)", "setting": "\(expiry.setting)", "end.date": "\(CivilDate.text(ofSeconds: expiry.seconds))",
+            "port": "\(expiry.port)", "setting": "\(expiry.setting)",
+            "end.date": "\(CivilDate.text(ofSeconds: expiry.seconds))",
         ]
         switch message {
         case nil: break
@@ -87,7 +88,8 @@ struct CertificateLogPolicy {
     /// - Parameter now: seconds since the Unix epoch.
     mutating func checkExpiry(_ expiry: NodeCertificates.CertificateExpiry, at now: Int64) -> Message? {
         guard expiry.seconds - now < CertificateLogPolicy.warningSeconds else { return nil }
-        if let last = warnings[expiry.port], last.expiry == expiry.seconds, now - last.at < CertificateLogPolicy.warningInterval
+        if let last = warnings[expiry.port], last.expiry == expiry.seconds,
+            now - last.at < CertificateLogPolicy.warningInterval
         {
             return nil
         }

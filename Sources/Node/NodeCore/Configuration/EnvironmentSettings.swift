@@ -105,7 +105,8 @@ package struct EnvironmentSettings: Sendable {
                 EnvironmentSettings.set(setting, value, from: name, into: &configuration, &errors)
             }
         }
-        for (name, reason) in EnvironmentSettings.ignoredVariables where variables.contains(where: { $0.name == name }) {
+        for (name, reason) in EnvironmentSettings.ignoredVariables where variables.contains(where: { $0.name == name })
+        {
             notices.append("The environment variable \(name) has no effect: \(reason).")
         }
         let known: [String] =

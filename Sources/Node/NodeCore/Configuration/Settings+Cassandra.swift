@@ -73,7 +73,8 @@ extension Settings {
             ],
             advice: "the only cache is the SSTable block cache: see file_cache_size."),
         UnsupportedKeys(
-            names: ["native_transport_max_threads", "available_processors"], prefixes: ["concurrent_", "stream_entire_"],
+            names: ["native_transport_max_threads", "available_processors"],
+            prefixes: ["concurrent_", "stream_entire_"],
             advice: "requests run on shards, one for each CPU core: see shards."),
         UnsupportedKeys(
             names: ["memtable", "memtable_offheap_space"], prefixes: ["memtable_"],
@@ -87,7 +88,8 @@ extension Settings {
         UnsupportedKeys(
             names: ["native_transport_port_ssl"],
             advice: "one port serves both: see client_encryption_options.optional."),
-        UnsupportedKeys(names: ["ssl_storage_port"], advice: "one port serves both: see server_encryption_options.optional."),
+        UnsupportedKeys(
+            names: ["ssl_storage_port"], advice: "one port serves both: see server_encryption_options.optional."),
         UnsupportedKeys(
             names: ["disk_failure_policy", "disk_access_mode", "disk_optimization_strategy"],
             prefixes: ["trickle_fsync", "file_cache_", "buffer_pool_"],

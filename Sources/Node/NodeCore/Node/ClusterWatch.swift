@@ -131,7 +131,8 @@ final class ClusterWatch: Sendable {
     /// so it is briefly assumed to have this node's version. That keeps drivers from waiting needlessly.
     func peers(_ schema: Schema) -> [PeerDescription] {
         state.withLock { state in
-            let isFresh: Bool = time.monotonicNanoseconds &- state.schemaChangedAtNanoseconds < ClusterWatch.gossipDelayNanoseconds
+            let isFresh: Bool =
+                time.monotonicNanoseconds &- state.schemaChangedAtNanoseconds < ClusterWatch.gossipDelayNanoseconds
             return state.members.filter { $0.id != local && $0.state.isOwner }.map { member in
                 let peer: Peer = state.peers[member.id] ?? Peer()
                 let isBehind: Bool = peer.epoch < state.schemaEpoch && !(isFresh && peer.isAlive)

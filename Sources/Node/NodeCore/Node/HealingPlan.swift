@@ -55,7 +55,8 @@ struct HealingPlan: Sendable {
     ///   - formerOwners: all members with the table's unstreamed ranges that they retain; empty for a system table.
     ///   - gained: when this node became a replica of the tokens that it has not streamed.
     init(
-        _ lost: TokenRanges, _ placements: [Placement], local: NodeID, declaredDead: Set<NodeID>, formerOwners: [Holder],
+        _ lost: TokenRanges, _ placements: [Placement], local: NodeID, declaredDead: Set<NodeID>,
+        formerOwners: [Holder],
         gained: TokenTimeMap, in topology: Topology, isAlive: (NodeID) -> Bool
     ) {
         self.gained = gained
@@ -84,7 +85,8 @@ struct HealingPlan: Sendable {
                 }
                 let former: [Holder] = formerOwners.compactMap { node, kept, partial -> Holder? in
                     let common = TokenRanges(tokens.runs.flatMap { kept.clamped(to: $0).runs })
-                    return node == local || declaredDead.contains(node) || common.isEmpty ? nil : (node, common, partial)
+                    return node == local || declaredDead.contains(node) || common.isEmpty
+                        ? nil : (node, common, partial)
                 }
                 pieces.append(
                     Piece(

@@ -35,7 +35,8 @@ package final class HealthReporter: Sendable {
             log.error(
                 "This node is degraded", metadata: ["lack": "\(impairment.rawValue)", "reason": "\(reason)"])
         } else if reason == nil {
-            log.notice("This node has recovered from a degraded condition", metadata: ["lack": "\(impairment.rawValue)"])
+            log.notice(
+                "This node has recovered from a degraded condition", metadata: ["lack": "\(impairment.rawValue)"])
         }
     }
 }

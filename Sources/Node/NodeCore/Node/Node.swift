@@ -78,7 +78,8 @@ package final class Node: Sendable {
     ) async throws -> Node {
         // Contradictory guardrails must stop a node before it joins a cluster.
         _ = try configuration.guardrails()
-        return try await NodeStart(configuration, host, logs, requestRestart: requestRestart, die: die).run(admin, transport)
+        return try await NodeStart(configuration, host, logs, requestRestart: requestRestart, die: die).run(
+            admin, transport)
     }
 
     /// Reloads the certificates for new connections. On failure, logs an error and keeps the old ones.

@@ -19,7 +19,8 @@ extension NodeStart {
         }
         guard configuration[.replaceAddressFirstBoot].isEmpty else { return { _ in false } }
         return { metadata in
-            !metadata.hasUserKeyspaces && metadata.changes.isEmpty && metadata.nameConflict(of: node, called: name) == nil
+            !metadata.hasUserKeyspaces && metadata.changes.isEmpty
+                && metadata.nameConflict(of: node, called: name) == nil
         }
     }
 
@@ -67,7 +68,8 @@ extension NodeStart {
         }
     }
 
-    private func addressedNode(_ text: String, _ metadata: ClusterMetadata, _ membership: ClusterMembership) async throws
+    private func addressedNode(_ text: String, _ metadata: ClusterMetadata, _ membership: ClusterMembership)
+        async throws
         -> Member
     {
         let address: SocketAddress = try await NodeAddresses.resolve(text, configuration[.storagePort], host)
@@ -107,7 +109,11 @@ extension NodeStart {
         for _ in 0..<NodeStart.maximumCheckCount {
             try await host.time.sleep(for: .seconds(1))
             let isSeenAlive: Bool = await ring.witness.isSeenAlive(member.id)
-            if isSeenAlive { silentCheckCount = 0 } else { silentCheckCount = await respondsToPing(member, membership) ? 0 : silentCheckCount + 1 }
+            if isSeenAlive {
+                silentCheckCount = 0
+            } else {
+                silentCheckCount = await respondsToPing(member, membership) ? 0 : silentCheckCount + 1
+            }
             if silentCheckCount == NodeStart.requiredSilentCheckCount { return }
         }
         throw ConfigurationError(

@@ -17,7 +17,8 @@ extension NodeStart {
 
     /// Creates the component that runs ring changes and takes part in those of other nodes.
     func makeRing(
-        _ local: LocalNode, _ membership: ClusterMembership, _ data: DataServices, _ streams: NodeStreams, _ repair: NodeRepair
+        _ local: LocalNode, _ membership: ClusterMembership, _ data: DataServices, _ streams: NodeStreams,
+        _ repair: NodeRepair
     ) -> RingOperations {
         let hints: HintStore = data.hints
         let leave = DecommissionDrain(
@@ -52,7 +53,8 @@ extension NodeStart {
     }
 
     func makeStreams(
-        _ local: LocalNode, _ membership: ClusterMembership, _ data: DataServices, _ engine: StorageEngine, _ repair: NodeRepair
+        _ local: LocalNode, _ membership: ClusterMembership, _ data: DataServices, _ engine: StorageEngine,
+        _ repair: NodeRepair
     ) -> NodeStreams {
         let metadata: MetadataLog = membership.metadata
         let applied: AppliedEpoch = membership.follower.applied
@@ -84,7 +86,9 @@ extension NodeStart {
     }
 
     /// Returns once this node owns its tokens and has their data.
-    func acquireTokens(_ local: LocalNode, _ membership: ClusterMembership, _ ring: RingOperations, _ changes: NodeChanges)
+    func acquireTokens(
+        _ local: LocalNode, _ membership: ClusterMembership, _ ring: RingOperations, _ changes: NodeChanges
+    )
         async throws
     {
         let id = NodeID(local.hostID)
@@ -230,7 +234,8 @@ actor DecommissionDrain {
         }
         let amount: String =
             byteCount == 0 && !backlog.isEmpty ? "hint files that cannot be opened" : "\(byteCount) bytes of hints"
-        let backlogSummary: String = "\(amount) and \(batchCount?.description ?? "unreadable") batches remain to be delivered"
+        let backlogSummary: String =
+            "\(amount) and \(batchCount?.description ?? "unreadable") batches remain to be delivered"
         if now < wait.endNanoseconds { return backlogSummary }
         if isRefusing {
             log.warning(

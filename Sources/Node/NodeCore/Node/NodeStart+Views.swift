@@ -17,7 +17,8 @@ extension NodeStart {
     }
 
     func beginViews(_ services: Node.Services) async throws {
-        try await services.views.begin { [group = services.group, hostID = services.local.hostID] keyspace, view, status in
+        try await services.views.begin {
+            [group = services.group, hostID = services.local.hostID] keyspace, view, status in
             let table: String = "system_distributed.view_build_status"
             let text: String =
                 status == nil

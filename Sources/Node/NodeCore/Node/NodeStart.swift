@@ -32,7 +32,8 @@ struct NodeStart {
     let die: (@Sendable () -> Void)?
 
     init(
-        _ configuration: NodeConfiguration, _ host: Host, _ logs: NodeLog, requestRestart: (@Sendable () -> Void)? = nil,
+        _ configuration: NodeConfiguration, _ host: Host, _ logs: NodeLog,
+        requestRestart: (@Sendable () -> Void)? = nil,
         die: (@Sendable () -> Void)? = nil
     ) {
         self.requestRestart = requestRestart
@@ -106,7 +107,8 @@ struct NodeStart {
             hints: data.hints, delivery: data.delivery, repair: repair, clocks: clocks, watch: watch,
             condition: data.condition, ring: ring, streams: streams, healer: healer, views: views,
             group: group, authenticator: authenticator, statements: statements, sessions: sessions,
-            clientListener: transport.makeListener(at: membership.configuredNative, security: security, statements: statements),
+            clientListener: transport.makeListener(
+                at: membership.configuredNative, security: security, statements: statements),
             audit: AuditSwitch(statements, sessions, at: membership.internode, on: host, logs),
             backups: startJobs(of: backups), log: log)
         return try await serve(services, membership, admin, context, data.changes)
@@ -171,7 +173,9 @@ struct NodeStart {
         shutdownSequence.add(.streams) { await services.streams.stop() }
     }
 
-    private func acquireRanges(_ membership: ClusterMembership, _ services: Node.Services, _ changes: NodeChanges) async throws {
+    private func acquireRanges(_ membership: ClusterMembership, _ services: Node.Services, _ changes: NodeChanges)
+        async throws
+    {
         try await waitUntilStaleRowsAreGone(services)
         healWhileJoining(services)
         try await acquireTokens(services.local, membership, services.ring, changes)
@@ -180,8 +184,10 @@ struct NodeStart {
     }
 
     /// Starts the background tasks that run for the life of the node.
-    private func begin(_ services: Node.Services, _ membership: ClusterMembership, _ admin: any NodeManagement) -> Node {
-        services.repair.begin(membership.messages.service, services.gossip.liveness, host, configuration.continuousRepair)
+    private func begin(_ services: Node.Services, _ membership: ClusterMembership, _ admin: any NodeManagement) -> Node
+    {
+        services.repair.begin(
+            membership.messages.service, services.gossip.liveness, host, configuration.continuousRepair)
         let load = NodeLoad(of: services.engine, membership.metadata, through: services.gossip, on: host)
         shutdownSequence.add(.load) { await load.stop() }
         let seedWatch = SeedWatch(
@@ -207,7 +213,9 @@ struct NodeStart {
     }
 
     /// Connects the admin service, so that operators can observe the node before it accepts clients.
-    private func connectAdmin(_ admin: any NodeManagement, _ services: Node.Services, _ context: NodeContext) async throws {
+    private func connectAdmin(_ admin: any NodeManagement, _ services: Node.Services, _ context: NodeContext)
+        async throws
+    {
         context.runBackup.bind { [backups = services.backups] plan, request in
             try await BackupCommands(backups, request.login?.principal).execute(plan, request.cancellation)
         }
@@ -451,7 +459,8 @@ struct NodeStart {
             await services.drainClients()
         }
         try await services.clientListener.open()
-        log.info("Starting listening for CQL clients", metadata: ["client.address": "\(services.clientListener.address)"])
+        log.info(
+            "Starting listening for CQL clients", metadata: ["client.address": "\(services.clientListener.address)"])
         try await membership.metadata.setNativeAddress(at: try await native(services.clientListener.address))
         // An operator may have closed the port meanwhile.
         if await services.clientListener.isOpen { services.gossip.publish(.nativeReady, "true") }

@@ -190,7 +190,9 @@ package final class RangeHealer: Sendable {
 
     private func attempt(_ file: QuarantinedSSTable, _ mode: Mode) async throws -> LossOutcome {
         let tableShard = TableShard(file)
-        while !state.withLock({ $0.busy.insert(tableShard).inserted }) { try await services.host.time.sleep(for: .seconds(1)) }
+        while !state.withLock({ $0.busy.insert(tableShard).inserted }) {
+            try await services.host.time.sleep(for: .seconds(1))
+        }
         defer { state.withLock { _ = $0.busy.remove(tableShard) } }
         do {
             let lossOutcome: LossOutcome = isQuarantined(file) ? try await heal(file, mode) : .healed
@@ -349,7 +351,8 @@ package final class RangeHealer: Sendable {
                 fetched, of: $0, services.repair.watermarks,
                 nowSeconds: services.host.time.wallSeconds)
         }
-        return HealingProof(runs: runs ?? [], hadIncompleteSource: state.withLock { $0.tainted.contains(TableShard(file)) })
+        return HealingProof(
+            runs: runs ?? [], hadIncompleteSource: state.withLock { $0.tainted.contains(TableShard(file)) })
     }
 
     /// Streams from the live sources. Returns false if cancelled.
@@ -406,7 +409,8 @@ package final class RangeHealer: Sendable {
         let formerOwners: [HealingPlan.Holder] = own.flatMap { services.formerOwners($0.keyspace) }
         let isLivenessKnown: Bool = services.isLivenessKnown()
         return HealingPlan(
-            lost, placements, local: services.local, declaredDead: services.declaredDead(), formerOwners: formerOwners, gained: gained,
+            lost, placements, local: services.local, declaredDead: services.declaredDead(), formerOwners: formerOwners,
+            gained: gained,
             in: topology, isAlive: { !isLivenessKnown || services.gossip.liveness.isAlive($0) })
     }
 

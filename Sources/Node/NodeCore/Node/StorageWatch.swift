@@ -183,7 +183,8 @@ final class StorageWatch: Sendable {
             ["table.name": "\(table)", "reason": "\(StorageFailure.message(error))"])
     }
 
-    private func logLimited(_ level: Logger.Level, _ message: Logger.Message, key: String, _ metadata: Logger.Metadata) {
+    private func logLimited(_ level: Logger.Level, _ message: Logger.Message, key: String, _ metadata: Logger.Metadata)
+    {
         let suppressed: Int? = state.withLock { state in
             if state.limiters.count > StorageWatch.limiterCountLimit { state.limiters = [:] }
             return state.limiters[key, default: LogLimiter(intervalNanoseconds: StorageWatch.intervalNanoseconds)]

@@ -28,7 +28,9 @@ struct UpgradeWatch {
             do throws(CancellationError) {
                 try await services.host.time.sleep(for: UpgradeWatch.period)
             } catch { return }
-            guard let current = services.metadata.current, current.formats < services.configuration.formats else { continue }
+            guard let current = services.metadata.current, current.formats < services.configuration.formats else {
+                continue
+            }
             let status: UpgradeStatus = await services.upgradeStatus(current)
             guard let next = status.next, let due = status.dueSeconds(after: services.upgradeDelay) else {
                 seen = nil

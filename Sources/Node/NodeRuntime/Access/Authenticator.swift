@@ -83,7 +83,9 @@ package final class Authenticator: Sendable {
     /// Checks a password. Concurrent identical logins share one check: drivers open many connections after a restart.
     ///
     /// - Parameter storedHash: the role's password hash; nil if the role does not exist or has no password.
-    private func check(_ password: [UInt8], _ name: String, _ storedHash: String?, _ address: SocketAddress) async -> Check {
+    private func check(_ password: [UInt8], _ name: String, _ storedHash: String?, _ address: SocketAddress) async
+        -> Check
+    {
         guard password.count <= Authenticator.maximumByteCount, name.utf8.count <= Authenticator.maximumByteCount else {
             return .incorrect
         }

@@ -126,7 +126,8 @@ package final class NodeMessages: Sendable {
 
     /// Logs a connection security problem that will not resolve on retry.
     private static func warn(
-        of fault: SecurityFault, _ peerMetadata: Logger.Metadata, _ listeners: Listeners, _ time: any TimeSource, _ log: Logger
+        of fault: SecurityFault, _ peerMetadata: Logger.Metadata, _ listeners: Listeners, _ time: any TimeSource,
+        _ log: Logger
     ) {
         let now: UInt64 = time.monotonicNanoseconds
         guard let suppressed = listeners.securityWarnings.withLock({ $0.admits(now) }) else { return }

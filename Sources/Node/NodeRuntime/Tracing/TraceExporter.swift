@@ -89,7 +89,8 @@ package final class TraceExporter: Sendable {
         var retryCount: Int = 0
         while true {
             let response: HTTPResponse = try await collector.send(body, to: endpoint.path, query: endpoint.query)
-            guard TraceExporter.retryableStatuses.contains(response.status), retryCount < TraceExporter.retryLimit else {
+            guard TraceExporter.retryableStatuses.contains(response.status), retryCount < TraceExporter.retryLimit
+            else {
                 return response
             }
             retryCount += 1

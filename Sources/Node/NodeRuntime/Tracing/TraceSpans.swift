@@ -27,7 +27,8 @@ struct TraceSpans: Sendable {
     }
 
     private func spans(of trace: CompletedTrace) -> [JSONValue] {
-        let traceID: String = trace.request.parent?.traceID ?? Self.hexString(trace.id.high) + Self.hexString(trace.id.low)
+        let traceID: String =
+            trace.request.parent?.traceID ?? Self.hexString(trace.id.high) + Self.hexString(trace.id.low)
         let coordinatorSpanID: String = makeID()
         let state: String? = trace.request.parent?.state
         let byNode: [SocketAddress: [TraceEvent]] = Dictionary(grouping: trace.events, by: \.source)
@@ -50,14 +51,17 @@ struct TraceSpans: Sendable {
             name: verb.isEmpty ? trace.request.request : verb.uppercased(), kind: Self.spanKindServer,
             from: trace.startedMicroseconds, to: trace.startedMicroseconds + trace.durationMicroseconds, attributes,
             byNode[trace.source] ?? [], isFailure: trace.request.errorCode != nil)
-        let replicaSpans: [JSONValue] = byNode.filter { $0.key != trace.source }.sorted { "\($0.key)" < "\($1.key)" }.map {
-            node, events in
-            let times: [Int64] = events.map(\.wallMicroseconds)
-            return Self.span(
-                SpanContext(trace: traceID, span: makeID(), parent: coordinatorSpanID, state: state), name: "replica \(node.hostText)",
-                kind: Self.spanKindServer,
-                from: times.min() ?? 0, to: times.max() ?? 0, [Self.attribute("server.address", node.hostText)], events)
-        }
+        let replicaSpans: [JSONValue] = byNode.filter { $0.key != trace.source }.sorted { "\($0.key)" < "\($1.key)" }
+            .map {
+                node, events in
+                let times: [Int64] = events.map(\.wallMicroseconds)
+                return Self.span(
+                    SpanContext(trace: traceID, span: makeID(), parent: coordinatorSpanID, state: state),
+                    name: "replica \(node.hostText)",
+                    kind: Self.spanKindServer,
+                    from: times.min() ?? 0, to: times.max() ?? 0, [Self.attribute("server.address", node.hostText)],
+                    events)
+            }
         return [coordinatorSpan] + replicaSpans
     }
 

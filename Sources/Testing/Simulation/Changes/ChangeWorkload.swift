@@ -34,7 +34,9 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
     var schema: [String] { FeedTable.allCases.map(\.definition) }
 
     func act(_ client: WorkloadClient) async {
-        guard activeReadCount < ChangeWorkload.activeReadLimit, client.generator.oneIn(2) else { return await write(client) }
+        guard activeReadCount < ChangeWorkload.activeReadLimit, client.generator.oneIn(2) else {
+            return await write(client)
+        }
         activeReadCount += 1
         defer { activeReadCount -= 1 }
         var cursor: FeedCursor = cursors.remove(at: client.generator.below(cursors.count))
@@ -175,5 +177,7 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
         return [low, high]
     }
 
-    private func noteFaults() { checker.isFaultFree = cluster.faultTimeline.isFaultFree(from: 0, to: clock.nanoseconds) }
+    private func noteFaults() {
+        checker.isFaultFree = cluster.faultTimeline.isFaultFree(from: 0, to: clock.nanoseconds)
+    }
 }

@@ -99,7 +99,9 @@ package struct FeedWrite: Sendable {
             row.key["p"].integer == Int64(partition), row.key["c"].integer == Int64(clustering)
         else { return false }
         var timestampedParts: [FeedJSON] = row.details["cells"].elements
-        for cell in timestampedParts where row.data[cell["column"].text ?? ""].integer != cell["value"].integer { return false }
+        for cell in timestampedParts where row.data[cell["column"].text ?? ""].integer != cell["value"].integer {
+            return false
+        }
         if table == .counters { return true }
         let hasPostimage: Bool = table == .images && row.operation != "snapshot" && operation != .delete
         guard row.before.isNull, hasPostimage ? row.after["v"].integer == Int64(number) : row.after.isNull else {

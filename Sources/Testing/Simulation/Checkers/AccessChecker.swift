@@ -89,7 +89,8 @@ package struct AccessChecker: Sendable {
             guard case .logIn(user, let password) = login.action, login.result == .permitted,
                 login.node == attempt.node, login.invoked < attempt.invoked
             else { return false }
-            return currentPasswords.contains(password) && passwords(during: login).intersection(currentPasswords).count > 1
+            return currentPasswords.contains(password)
+                && passwords(during: login).intersection(currentPasswords).count > 1
         }
     }
 
@@ -108,7 +109,9 @@ package struct AccessChecker: Sendable {
         let knownSinceNanoseconds: [UInt64] = knownSince[node] ?? []
         let indexes: [Int] = statementIndexes[fact] ?? []
         // Statements that finished before this moment are superseded.
-        let floor: Moment? = indexes.last { knownSinceNanoseconds[$0] < start.nanoseconds }.map { statements[$0].invoked }
+        let floor: Moment? = indexes.last { knownSinceNanoseconds[$0] < start.nanoseconds }.map {
+            statements[$0].invoked
+        }
         var values: Set<Int> = []
         for position in indexes where statements[position].invoked < end {
             if let floor, isSettled(statements[position], before: floor) { continue }
@@ -129,7 +132,9 @@ package struct AccessChecker: Sendable {
         let direct: [UInt64] = statements.map { directVisibilityTime($0, at: node, faultTimeline) }
         // The minimum over each statement and all statements sent after it.
         var earliest: [UInt64] = direct + [.max]
-        for position in direct.indices.reversed() { earliest[position] = min(earliest[position], earliest[position + 1]) }
+        for position in direct.indices.reversed() {
+            earliest[position] = min(earliest[position], earliest[position + 1])
+        }
         return statements.indices.map { position in
             guard let returned = statements[position].returned else { return .max }
             let next: Int = statements[position...].firstIndex { $0.invoked > returned } ?? statements.count

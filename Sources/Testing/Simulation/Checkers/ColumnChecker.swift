@@ -54,7 +54,9 @@ package struct ColumnChecker: Sendable {
             var floor: (timestamp: Int64, write: Operation<ColumnAction, ColumnResult>)?
             var seen: (timestamp: Int64, write: Operation<ColumnAction, ColumnResult>)?
             for write in history {
-                guard case .write(let writtenValue, let timestamp) = write.action, write.invoked < returned else { continue }
+                guard case .write(let writtenValue, let timestamp) = write.action, write.invoked < returned else {
+                    continue
+                }
                 if writtenValue == value { seen = (timestamp, write) }
                 guard write.result == .acknowledged, let end = write.returned, end < read.invoked,
                     !drops.contains(where: { mayHaveRemoved($0, write, before: returned) })

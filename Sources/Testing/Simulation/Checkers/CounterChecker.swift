@@ -45,7 +45,9 @@ package struct CounterChecker: Sendable {
                     uncertainIncrements.append(operation)
                 }
             }
-            let amounts: [Int64] = uncertainIncrements.compactMap { if case .add(let amount) = $0.action { amount } else { nil } }
+            let amounts: [Int64] = uncertainIncrements.compactMap {
+                if case .add(let amount) = $0.action { amount } else { nil }
+            }
             guard !CounterChecker.canReach(value - certainSum, with: amounts) else { continue }
             let reason =
                 "a read returned \(value); increments acknowledged before it began are worth \(certainSum), and "

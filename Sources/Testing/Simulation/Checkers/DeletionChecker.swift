@@ -24,7 +24,9 @@ package struct DeletionChecker: Sendable {
         }
         guard let deletion = newest, let deletionTimestamp = deletion.action.timestamp else { return nil }
         for reading in readings {
-            guard case .found(let value, let timestamp) = reading.result, timestamp < deletionTimestamp else { continue }
+            guard case .found(let value, let timestamp) = reading.result, timestamp < deletionTimestamp else {
+                continue
+            }
             let written: RowHistory = history.filter { $0.action == .write(value: value, timestamp: timestamp) }
             let evidence: RowHistory = (written + [deletion]).sorted { $0.invoked < $1.invoked }
             return Violation(

@@ -87,7 +87,9 @@ package struct FeedChecker: Sendable {
     /// Returns whether the reader must abandon its position.
     package mutating func readFailed(_ cursor: FeedCursor, because reason: String, wallMilliseconds: Int64) -> Bool {
         guard FeedChecker.rejections.contains(where: { reason.contains($0) }) else {
-            if isFaultFree, hasCorrectClocks { report(.feedResumes, cursor.name, "a read fails without a fault", [reason]) }
+            if isFaultFree, hasCorrectClocks {
+                report(.feedResumes, cursor.name, "a read fails without a fault", [reason])
+            }
             return false
         }
         let age: Int64 = wallMilliseconds - cursor.timeMilliseconds

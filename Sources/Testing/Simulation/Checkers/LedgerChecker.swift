@@ -125,7 +125,9 @@ package struct LedgerChecker: Sendable {
     }
 
     private func history(of row: Int) -> [String] {
-        var events: [(start: Moment, end: Moment?, message: String)] = wipes.map { ($0.invoked, $0.ended, $0.statement) }
+        var events: [(start: Moment, end: Moment?, message: String)] = wipes.map {
+            ($0.invoked, $0.ended, $0.statement)
+        }
         for (verb, change) in [("insert", inserts[row]), ("delete", deletions[row])] {
             guard let change else { continue }
             events.append((change.invoked, change.acknowledged, "\(verb) row \(row) at \(change.level.name)"))

@@ -33,11 +33,14 @@ package struct QuorumVisibilityChecker: Sendable {
                 if !isWritten(value, timestamp, in: history, before: operation) {
                     return unwrittenValueViolation(operation, subject)
                 }
-                if let floorAtStart, timestamp < floorAtStart.timestamp { return staleReadViolation(operation, floorAtStart, history, subject) }
+                if let floorAtStart, timestamp < floorAtStart.timestamp {
+                    return staleReadViolation(operation, floorAtStart, history, subject)
+                }
                 seenTimestamp = timestamp
             case .absent:
                 if let floorAtStart {
-                    guard let deletion = oldestDeletion(from: floorAtStart.timestamp, in: history, before: operation) else {
+                    guard let deletion = oldestDeletion(from: floorAtStart.timestamp, in: history, before: operation)
+                    else {
                         return staleReadViolation(operation, floorAtStart, history, subject)
                     }
                     seenTimestamp = deletion
@@ -45,7 +48,9 @@ package struct QuorumVisibilityChecker: Sendable {
                     seenTimestamp = nil
                 }
             }
-            if let seenTimestamp, seenTimestamp > floor?.timestamp ?? .min { floor = Floor(timestamp: seenTimestamp, witness: operation) }
+            if let seenTimestamp, seenTimestamp > floor?.timestamp ?? .min {
+                floor = Floor(timestamp: seenTimestamp, witness: operation)
+            }
         }
         return nil
     }

@@ -32,16 +32,21 @@ package enum RateLimitChecker {
             let later: [Request] = admitted.filter { $0.span.lowerBound >= first.span.lowerBound }
             for (index, last) in later.enumerated()
             where index >= allowance(from: first.span.lowerBound, to: last.span.upperBound) {
-                return makeViolation(.rateLimitHolds, "\(index + 1) were admitted at \(perSecond) per second", [first, last])
+                return makeViolation(
+                    .rateLimitHolds, "\(index + 1) were admitted at \(perSecond) per second", [first, last])
             }
         }
         for refused in requests where refused.isRefused {
-            if stored.contains(refused.number) { return makeViolation(.refusedWriteIsNotApplied, "its row exists", [refused]) }
+            if stored.contains(refused.number) {
+                return makeViolation(.refusedWriteIsNotApplied, "its row exists", [refused])
+            }
             let earlier: [Request] = admitted.filter { $0.span.lowerBound <= refused.span.upperBound }
             let wasExhausted: Bool = earlier.indices.contains { index in
                 earlier.count - index >= allowance(from: earlier[index].span.upperBound, to: refused.span.lowerBound)
             }
-            if !wasExhausted { return makeViolation(.rateLimitIsFair, "\(perSecond) per second were not reached", [refused]) }
+            if !wasExhausted {
+                return makeViolation(.rateLimitIsFair, "\(perSecond) per second were not reached", [refused])
+            }
         }
         return nil
     }

@@ -81,7 +81,8 @@ package struct ScanChecker: Sendable {
     }
 
     private func checkScan(
-        _ scan: Operation<TableAction, TableResult>, _ requiredRows: Set<Int>, _ allowedRows: Set<Int>, _ history: TableHistory,
+        _ scan: Operation<TableAction, TableResult>, _ requiredRows: Set<Int>, _ allowedRows: Set<Int>,
+        _ history: TableHistory,
         _ subject: String
     ) -> Violation? {
         switch scan.result {

@@ -74,13 +74,18 @@ package struct TimeChecker: Sendable {
     package func mustWin(_ pair: WritePair) -> Bool {
         let (first, second): (WritePair.Write, WritePair.Write) = (pair.first, pair.second)
         if second.time == .decided { return true }
-        guard let firstOffset = stableOffset(first.node, before: first.started, until: first.ended) else { return false }
+        guard let firstOffset = stableOffset(first.node, before: first.started, until: first.ended) else {
+            return false
+        }
         let isLongAfter: Bool = second.started - first.ended >= TimeChecker.safeGapNanoseconds
-        let areSteady: Bool = clocks.indices.allSatisfy { stableOffset($0, before: first.started, until: second.ended) != nil }
+        let areSteady: Bool = clocks.indices.allSatisfy {
+            stableOffset($0, before: first.started, until: second.ended) != nil
+        }
         if second.time == .sent {
             guard firstOffset < TimeChecker.maximumSkewMicroseconds else { return false }
             if isLongAfter { return true }
-            let isCorrect: Bool = abs(firstOffset) <= TimeChecker.toleranceMicroseconds && hasNoSmallSkew(until: second.ended)
+            let isCorrect: Bool =
+                abs(firstOffset) <= TimeChecker.toleranceMicroseconds && hasNoSmallSkew(until: second.ended)
             return areSteady && (isCorrect || (isQuiet && isMajorityCorrect(from: first.started, to: second.ended)))
         }
         if first.node == second.node { return true }
@@ -89,12 +94,15 @@ package struct TimeChecker: Sendable {
         else { return false }
         if isLongAfter { return true }
         return areSteady
-            && (isQuiet || (abs(firstOffset - secondOffset) <= TimeChecker.toleranceMicroseconds && hasNoSmallSkew(until: second.ended)))
+            && (isQuiet
+                || (abs(firstOffset - secondOffset) <= TimeChecker.toleranceMicroseconds
+                    && hasNoSmallSkew(until: second.ended)))
     }
 
     /// Returns how far a node's clock was ahead, or nil if the offset was not constant for long enough.
     private func stableOffset(_ node: Int, before start: UInt64, until end: UInt64) -> Int64? {
-        let detectionStart: UInt64 = start > TimeChecker.detectionNanoseconds ? start - TimeChecker.detectionNanoseconds : 0
+        let detectionStart: UInt64 =
+            start > TimeChecker.detectionNanoseconds ? start - TimeChecker.detectionNanoseconds : 0
         let offsetRanges: [ClosedRange<Int64>] = clocks[node].ahead(from: detectionStart, to: end)
         guard offsetRanges.count == 1,
             offsetRanges[0].upperBound - offsetRanges[0].lowerBound <= TimeChecker.toleranceMicroseconds

@@ -77,8 +77,10 @@ package final class FaultDriver: @unchecked Sendable {
         case .slowLink(let a, let b, let milliseconds):
             setLink(a, b) { $0.latency.maximum = .milliseconds(milliseconds) }
         case .unreliableMessages(let probability): cluster.unreliability.probability = probability
-        case .clockJump(let node, let milliseconds): changeClock(node) { $0.jump(byMicroseconds: Int64(milliseconds) * 1_000) }
-        case .clockDrift(let node, let partsPerMillion): changeClock(node) { $0.drift(partsPerMillion: Int64(partsPerMillion)) }
+        case .clockJump(let node, let milliseconds):
+            changeClock(node) { $0.jump(byMicroseconds: Int64(milliseconds) * 1_000) }
+        case .clockDrift(let node, let partsPerMillion):
+            changeClock(node) { $0.drift(partsPerMillion: Int64(partsPerMillion)) }
         case .slowDisk(let node, let milliseconds):
             machines[node].disk.faults.latency = SimulatedLatency(
                 minimum: .microseconds(20), maximum: .milliseconds(2), slowProbability: 0.2,
@@ -105,7 +107,8 @@ package final class FaultDriver: @unchecked Sendable {
         case .breakingConnections(let nodes, _): for node in nodes { setLinks(of: node) { $0.resetProbability = 0 } }
         case .slowLink(let a, let b, _): setLink(a, b) { $0.latency = LinkBehavior().latency }
         case .unreliableMessages: cluster.unreliability.probability = 0
-        case .clockJump(let node, let milliseconds): changeClock(node) { $0.jump(byMicroseconds: Int64(-milliseconds) * 1_000) }
+        case .clockJump(let node, let milliseconds):
+            changeClock(node) { $0.jump(byMicroseconds: Int64(-milliseconds) * 1_000) }
         case .clockDrift(let node, _): changeClock(node) { $0.drift(partsPerMillion: 0) }
         case .slowDisk(let node, _): machines[node].disk.faults.latency = DiskFaults().latency
         case .failingDisk(let node, _):

@@ -110,7 +110,9 @@ final class RingMover: @unchecked Sendable {
         let leaving: SimulatedNode = cluster.nodes[node]
         guard let id: UUID = leaving.running?.hostID else { return }
         clock.note("node\(node + 1) goes")
-        let operation: RingCommandHandle = startOperation("decommission", at: leaving) { _ = try await $0.decommission() }
+        let operation: RingCommandHandle = startOperation("decommission", at: leaving) {
+            _ = try await $0.decommission()
+        }
         if generator.oneIn(4) { await abortDecommission(node) }
         for step in 0..<(RingMover.timeoutStepCount * 4) {
             await sleep(1)

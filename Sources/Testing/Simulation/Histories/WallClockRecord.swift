@@ -24,7 +24,8 @@ package struct WallClockRecord: Sendable {
 
     /// Returns the range of seconds that the clock may have shown between two moments, or nil if nothing was recorded.
     package func seconds(from start: UInt64, to end: UInt64) -> ClosedRange<Int64>? {
-        var wallMicroseconds: [Int64] = readings.filter { start <= $0.nanoseconds && $0.nanoseconds <= end }.map(\.microseconds)
+        var wallMicroseconds: [Int64] = readings.filter { start <= $0.nanoseconds && $0.nanoseconds <= end }.map(
+            \.microseconds)
         for moment in [start, end] {
             guard let reading = reading(at: moment) else { return nil }
             wallMicroseconds.append(reading)

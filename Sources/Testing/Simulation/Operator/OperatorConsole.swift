@@ -250,7 +250,9 @@ final class OperatorConsole: @unchecked Sendable {
                     waitReasons.append("\(node.machine.name) is not up: \(node.logLines.last ?? "")")
                     continue
                 }
-                waitReasons += try await ringChanges(at: index).map { "\(node.machine.name): \($0.kind) \($0.waitsFor)" }
+                waitReasons += try await ringChanges(at: index).map {
+                    "\(node.machine.name): \($0.kind) \($0.waitsFor)"
+                }
             }
             guard waitReasons.isEmpty else { return waitReasons.joined(separator: "; ") }
             let processes: [Node] = cluster.present.compactMap { cluster.nodes[$0].running }

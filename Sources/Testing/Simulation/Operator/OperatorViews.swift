@@ -74,6 +74,8 @@ struct OperatorViews {
         let (actual, expected): (Set<String>, Set<String>) = (
             try await rows(of: view.name), try await rows(of: view.base)
         )
-        return actual.symmetricDifference(expected).sorted().map { (actual.contains($0) ? "excess: " : "missing: ") + $0 }
+        return actual.symmetricDifference(expected).sorted().map {
+            (actual.contains($0) ? "excess: " : "missing: ") + $0
+        }
     }
 }

@@ -50,7 +50,9 @@ package final class BackupRun: @unchecked Sendable {
     }
 
     static func settings(_ seed: UInt64, _ options: RunOptions) -> [String: String] {
-        let backupSettings: [String: String] = ["num_tokens": "4", "backup_destinations": "s3://\(BackupSession.bucket)"]
+        let backupSettings: [String: String] = [
+            "num_tokens": "4", "backup_destinations": "s3://\(BackupSession.bucket)",
+        ]
         return SimulationRun.settings(seed).merging(backupSettings) { $1 }.merging(options.settings) { $1 }
     }
 
@@ -159,8 +161,10 @@ package final class BackupRun: @unchecked Sendable {
         if areFaultsOver { return }
         let lastCopyMilliseconds: Int64 = nowMilliseconds - Int64(BackupRunPlan.copySeconds * 1_000)
         if generator.oneIn(2),
-            let id = try await session.listing().first(where: { $0.id != nil && $0.milliseconds.upperBound < lastCopyMilliseconds })?
-                .id
+            let id = try await session.listing().first(where: {
+                $0.id != nil && $0.milliseconds.upperBound < lastCopyMilliseconds
+            })?
+            .id
         {
             _ = try await session.submit("DROP BACKUP '\(id)' IN \(BackupSession.url)")
         } else {
@@ -185,7 +189,9 @@ package final class BackupRun: @unchecked Sendable {
         if listed == nil, plan.truncatesReads { return nil }
         guard let listed,
             [listed.lowerBound, listed.upperBound].allSatisfy({ observedPoint.microseconds.contains($0 * 1_000) })
-        else { throw session.failure(.listedBackupIsIntact, "\(observedPoint)", "it is not listed, or with other times") }
+        else {
+            throw session.failure(.listedBackupIsIntact, "\(observedPoint)", "it is not listed, or with other times")
+        }
         return .backup(id, milliseconds: listed)
     }
 

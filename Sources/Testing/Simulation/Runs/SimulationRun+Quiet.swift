@@ -13,7 +13,9 @@ extension SimulationRun {
 
     func settle() async {
         driver.heal()
-        if let mover, await !retryUntil("the ring stands still", attemptCount: SimulationRun.ringAttemptLimit, { mover.isSettled })
+        if let mover,
+            await !retryUntil(
+                "the ring stands still", attemptCount: SimulationRun.ringAttemptLimit, { mover.isSettled })
         {
             return
         }
@@ -48,7 +50,8 @@ extension SimulationRun {
         violations.append(
             Violation(
                 .clusterRecovers, subject: down.joined(separator: ", "), reason: "the nodes do not start",
-                history: supervisor.failedStarts.suffix(5) + cluster.nodes.flatMap { $0.isUp ? [] : $0.logLines.suffix(5) })
+                history: supervisor.failedStarts.suffix(5)
+                    + cluster.nodes.flatMap { $0.isUp ? [] : $0.logLines.suffix(5) })
         )
         return false
     }

@@ -102,7 +102,8 @@ package final class SimulationRun: @unchecked Sendable {
         let driver = FaultDriver(cluster, supervisor, clock)
         self.driver = driver
         // The weighted list follows the order of the kinds.
-        let selected: [(kind: WorkloadKind, workload: any Workload)] = WorkloadKind.allCases.filter(kinds.contains).map {
+        let selected: [(kind: WorkloadKind, workload: any Workload)] = WorkloadKind.allCases.filter(kinds.contains).map
+        {
             ($0, SimulationRun.make($0, clock, cluster, driver, shape, plan))
         }
         self.workloads = selected.map(\.workload)

@@ -53,7 +53,9 @@ package final class AccessWorkload: Workload, @unchecked Sendable {
         guard sessions.isQuiet else { return false }
         for node in cluster.present {
             for user in AccessDirectory.users {
-                for permission in AccessDirectory.permissions { await sessions.use(permission, user, at: node, client, variant: 2) }
+                for permission in AccessDirectory.permissions {
+                    await sessions.use(permission, user, at: node, client, variant: 2)
+                }
             }
         }
         sessions.close()
@@ -63,7 +65,8 @@ package final class AccessWorkload: Workload, @unchecked Sendable {
     package func violations() -> [Violation] {
         let checker = AccessChecker(
             recorder.history(of: 0), initial: initial.facts, groups: AccessDirectory.groups,
-            nodes: 1...cluster.nodes.count, faultTimeline: cluster.faultTimeline, settlingMilliseconds: settlingMilliseconds)
+            nodes: 1...cluster.nodes.count, faultTimeline: cluster.faultTimeline,
+            settlingMilliseconds: settlingMilliseconds)
         return checker.violation(sessions.attempts).map { [$0] } ?? []
     }
 

@@ -122,7 +122,8 @@ package final class BatchWorkload: Workload, @unchecked Sendable {
             let deletedBatchNumber: Int = removed?.number ?? 0
             tickets.append(
                 recorder.begin(
-                    BatchWorkload.key(deletedBatchNumber, partition), .delete(timestamp: timestamp), client: client.number,
+                    BatchWorkload.key(deletedBatchNumber, partition), .delete(timestamp: timestamp),
+                    client: client.number,
                     node: node + 1))
             statements.append(
                 (

@@ -35,7 +35,9 @@ package final class ConditionalWorkload: Workload, @unchecked Sendable {
 
     package func act(_ client: WorkloadClient) async {
         let slot: Int = client.generator.below(activeKeys.count)
-        if recorder.history(of: activeKeys[slot]).count >= operationLimit { activeKeys[slot] = (activeKeys.max() ?? 0) + 1 }
+        if recorder.history(of: activeKeys[slot]).count >= operationLimit {
+            activeKeys[slot] = (activeKeys.max() ?? 0) + 1
+        }
         let key: Int = activeKeys[slot]
         let lastSeenValue: Int64? = lastSeen[key]
         let action: Register.Action

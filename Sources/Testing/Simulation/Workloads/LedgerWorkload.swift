@@ -119,7 +119,8 @@ final class LedgerWorkload: Workload, @unchecked Sendable {
             let subject = "\(table) on node\(node + 1)"
             var scanViolations: [Violation] = rows.violations(present, scannedAt: level, from: start, subject: subject)
             if scanViolations.isEmpty {
-                scanViolations = column.violations(withColumn, scannedAt: level, from: start, subject: "extra of " + subject)
+                scanViolations = column.violations(
+                    withColumn, scannedAt: level, from: start, subject: "extra of " + subject)
             }
             for violation in scanViolations
             where !reportedViolations.contains(where: { $0.level == level && $0.violation.rule == violation.rule }) {

@@ -242,7 +242,8 @@ package final class RowWorkload: Workload, @unchecked Sendable {
         case 0..<5:
             let timestamp: Int64 = timestamps.next(client)
             await change(
-                [staticKey], .write(value: value, timestamp: timestamp), "UPDATE \(table) SET s = ? WHERE p = ?", [value, p],
+                [staticKey], .write(value: value, timestamp: timestamp), "UPDATE \(table) SET s = ? WHERE p = ?",
+                [value, p],
                 timestamp, client)
         case 5..<8:
             let timestamp: Int64 = timestamps.next(client)
@@ -253,7 +254,8 @@ package final class RowWorkload: Workload, @unchecked Sendable {
         case 8:
             let timestamp: Int64 = timestamps.next(client)
             await change(
-                [staticKey], .delete(timestamp: timestamp), "DELETE s FROM \(table) WHERE p = ?", [p], timestamp, client)
+                [staticKey], .delete(timestamp: timestamp), "DELETE s FROM \(table) WHERE p = ?", [p], timestamp, client
+            )
         case 9..<11:
             await delete(partition, row...max(row, client.generator.below(rowsPerPartition)), client)
         default:

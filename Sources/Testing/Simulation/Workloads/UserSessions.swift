@@ -81,7 +81,8 @@ final class UserSessions: @unchecked Sendable {
     /// - Parameter variant: 0 sends the statement as text, 1 sends a write in a batch, and higher values prepare it.
     /// - Returns: whether there was a connection and a response.
     @discardableResult
-    func use(_ permission: AccessPermission, _ user: String, at node: Int, _ client: WorkloadClient, variant: Int) async -> Bool
+    func use(_ permission: AccessPermission, _ user: String, at node: Int, _ client: WorkloadClient, variant: Int) async
+        -> Bool
     {
         let sessionKey = SessionKey(node: node, user: user)
         guard let connection = connections[sessionKey], connection.isOpen else {
@@ -91,7 +92,8 @@ final class UserSessions: @unchecked Sendable {
         let key = Int32(truncatingIfNeeded: client.generator.below(keyCount))
         let text: String =
             permission.isWrite
-            ? "INSERT INTO sim.\(permission.table) (k, v) VALUES (?, ?)" : "SELECT v FROM sim.\(permission.table) WHERE k = ?"
+            ? "INSERT INTO sim.\(permission.table) (k, v) VALUES (?, ?)"
+            : "SELECT v FROM sim.\(permission.table) WHERE k = ?"
         let values: [(any CQLEncodable)?] = permission.isWrite ? [key, key] : [key]
         var options = QueryOptions(consistency: .one)
         // Supply a timestamp, because a node with a wrong clock does not assign one.

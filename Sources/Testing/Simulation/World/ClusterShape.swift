@@ -46,7 +46,8 @@ package struct ClusterShape: Sendable, Equatable {
     package init(nodeCount: Int, replicationFactor: Int) {
         self.init(
             locations: Array(repeating: NodeLocation(datacenter: "datacenter1", rack: "rack1"), count: nodeCount),
-            factors: [Factor(datacenter: "datacenter1", count: min(replicationFactor, nodeCount))], isDatacenterAware: false)
+            factors: [Factor(datacenter: "datacenter1", count: min(replicationFactor, nodeCount))],
+            isDatacenterAware: false)
     }
 
     /// Two datacenters. If the node count is odd, the first has the extra node.
@@ -77,7 +78,9 @@ package struct ClusterShape: Sendable, Equatable {
         _ generator: inout SeededGenerator, nodeCount: Int, spareCount: Int = 0, isFixed: Bool,
         layout: Layout? = nil
     ) -> ClusterShape {
-        let weightedLayouts: [Layout] = [.plain, .plain, .plain, .plain, .single, .single, .many, .datacenters, .datacenters]
+        let weightedLayouts: [Layout] = [
+            .plain, .plain, .plain, .plain, .single, .single, .many, .datacenters, .datacenters,
+        ]
         var chosen: Layout = generator.pick(weightedLayouts)
         let (extraRackCount, extraNodeCount) = (generator.below(3), generator.below(2))
         if let layout { chosen = layout }
@@ -91,7 +94,8 @@ package struct ClusterShape: Sendable, Equatable {
             // Spares come from both datacenters alternately, so each keeps as many nodes as without spares.
             let replicationFactor: Int = min(3, count / 2)
             return ClusterShape(
-                twoDatacentersOf: count + spareCount, replicationFactor: replicationFactor, rackCount: extraRackCount + 1)
+                twoDatacentersOf: count + spareCount, replicationFactor: replicationFactor,
+                rackCount: extraRackCount + 1)
         }
     }
 

@@ -94,7 +94,8 @@ package struct BenchRun: Sendable {
                 plan: levelPlan, control: site.control, workload: site.workload
             ).bind()
             let phase: LoadPhase = LoadPhase(
-                name: names.joined(separator: " "), site: site, bound: bound, plan: levelPlan, host: host, clocks: clocks,
+                name: names.joined(separator: " "), site: site, bound: bound, plan: levelPlan, host: host,
+                clocks: clocks,
                 stop: stop, logProgress: logProgress, turns: turns)
             variants.append(Variant(phase: phase, checkers: phase.makeCheckers(), warnings: setupWarnings))
         }

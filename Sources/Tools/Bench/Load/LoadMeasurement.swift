@@ -15,8 +15,12 @@ struct LoadMeasurement {
 
     mutating func add(_ turn: ResourceUsage) {
         used.elapsedNanoseconds += turn.elapsedNanoseconds
-        if let nanoseconds = turn.serverNanoseconds { used.serverNanoseconds = (used.serverNanoseconds ?? 0) + nanoseconds }
-        if let nanoseconds = turn.clientNanoseconds { used.clientNanoseconds = (used.clientNanoseconds ?? 0) + nanoseconds }
+        if let nanoseconds = turn.serverNanoseconds {
+            used.serverNanoseconds = (used.serverNanoseconds ?? 0) + nanoseconds
+        }
+        if let nanoseconds = turn.clientNanoseconds {
+            used.clientNanoseconds = (used.clientNanoseconds ?? 0) + nanoseconds
+        }
         let weight: Double = Double(turn.elapsedNanoseconds) / Double(max(1, used.elapsedNanoseconds))
         used.disk = Self.mean(used.disk, turn.disk, weight: weight)
         used.network = Self.mean(used.network, turn.network, weight: weight)

@@ -56,7 +56,8 @@ struct LoadPhase: Sendable {
         let progress = site.group.start { index in
             let load = WorkerLoad(
                 operations: [preloadOperation],
-                sequence: RequestSequence(sequentialFrom: index, step: workers, seed: (plan.seed ?? 1) &+ UInt64(index)),
+                sequence: RequestSequence(
+                    sequentialFrom: index, step: workers, seed: (plan.seed ?? 1) &+ UInt64(index)),
                 inFlight: plan.inFlight, remainingCount: count / workers + (index < count % workers ? 1 : 0))
             load.isPreload = true
             load.routes = site.routes
@@ -79,7 +80,8 @@ struct LoadPhase: Sendable {
         }
         counts.add(await site.group.takeCounts())
         if let (message, occurrences) = counts.errorMessages.max(by: { $0.value < $1.value }) {
-            throw BenchError("\(counts.errorCount) rows could not be written, \(occurrences) of them because: \(message)")
+            throw BenchError(
+                "\(counts.errorCount) rows could not be written, \(occurrences) of them because: \(message)")
         }
         if counts.completedCount < count { throw BenchError("The preload is incomplete: a connection was closed.") }
     }

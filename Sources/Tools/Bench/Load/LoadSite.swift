@@ -33,7 +33,9 @@ struct LoadSite: Sendable {
         }
         let verifyOperation: OperationPlan? = plan.isVerified ? workload.verifyOperation : nil
         let all: [OperationPlan?] =
-            workload.operations + workload.operations.flatMap(\.following) + [workload.preloadOperation, verifyOperation]
+            workload.operations + workload.operations.flatMap(\.following) + [
+                workload.preloadOperation, verifyOperation,
+            ]
         let texts: [String] = all.compactMap { $0 }.flatMap { operation in
             [workload.useStatement(for: operation)].compactMap { $0 } + operation.statements.map(\.text)
         }

@@ -50,7 +50,8 @@ struct PhaseClock {
     func resourceUsage() -> ResourceUsage {
         let elapsed: UInt64 = now &- startNanoseconds
         var used = ResourceUsage(
-            elapsedNanoseconds: elapsed, serverNanoseconds: PhaseClock.difference(serverStartNanoseconds, clocks.server?()),
+            elapsedNanoseconds: elapsed,
+            serverNanoseconds: PhaseClock.difference(serverStartNanoseconds, clocks.server?()),
             clientNanoseconds: PhaseClock.difference(clientStartNanoseconds, clocks.client?()))
         if let devices, let now = clocks.devices?() {
             (used.disk, used.network) = now.use(since: devices, seconds: Double(elapsed) / 1e9)

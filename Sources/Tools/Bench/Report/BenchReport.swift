@@ -328,7 +328,8 @@ extension VerificationCounts {
         ]
         let descriptions: [String] = violations.filter { $0.0 > 0 }.map { "\($0.0) \($0.1)" }
         if checkedCount == 0, descriptions.isEmpty { return "0 rows" }
-        return "\(checkedCount) rows" + (descriptions.isEmpty ? ", all correct" : ": " + descriptions.joined(separator: ", "))
+        return "\(checkedCount) rows"
+            + (descriptions.isEmpty ? ", all correct" : ": " + descriptions.joined(separator: ", "))
     }
 
     fileprivate var json: String {

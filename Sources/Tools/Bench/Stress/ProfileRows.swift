@@ -23,7 +23,9 @@ struct ProfileRows {
         self.values = workload.values(of: columns)
     }
 
-    func row(_ number: UInt64, rowIndex: UInt64) -> Row { values.indices.map { value(of: $0, number, rowIndex: rowIndex) } }
+    func row(_ number: UInt64, rowIndex: UInt64) -> Row {
+        values.indices.map { value(of: $0, number, rowIndex: rowIndex) }
+    }
 
     /// Returns one row of a partition, always the same for a `draw`.
     func sample(_ number: UInt64, draw: Int) -> Row {

@@ -45,7 +45,9 @@ struct StressArguments {
     }
 
     /// Options whose value may contain spaces.
-    private static let freeTextOptions: Set<String> = ["file", "hdrfile", "password", "profile", "revision", "title", "user"]
+    private static let freeTextOptions: Set<String> = [
+        "file", "hdrfile", "password", "profile", "revision", "title", "user",
+    ]
 
     /// Splits an argument that holds several options in one pair of quotes, such as `threads=2 throttle=100/s`.
     private static func parts(of argument: String) -> [String] {
@@ -54,7 +56,8 @@ struct StressArguments {
             let last: String = parts.last ?? ""
             let name: String = last.prefix { $0 != "=" }.lowercased()
             let isContinued: Bool =
-                freeTextOptions.contains(name) && (name == "password" ? !piece.hasPrefix("user=") : !piece.contains("="))
+                freeTextOptions.contains(name)
+                && (name == "password" ? !piece.hasPrefix("user=") : !piece.contains("="))
             if !last.isEmpty, hasUnclosedParenthesis(last) || isContinued {
                 parts[parts.count - 1] += " " + piece
             } else if !piece.isEmpty {
@@ -64,7 +67,9 @@ struct StressArguments {
         return parts
     }
 
-    private static func hasUnclosedParenthesis(_ word: String) -> Bool { word.count { $0 == "(" } > word.count { $0 == ")" } }
+    private static func hasUnclosedParenthesis(_ word: String) -> Bool {
+        word.count { $0 == "(" } > word.count { $0 == ")" }
+    }
 
     /// Whether an option is present; `""` is the command.
     func has(_ option: String) -> Bool { argumentsByOption[option] != nil }

@@ -93,7 +93,9 @@ package struct StressPlan: Sendable {
         let maximumCount: Int64? = try parser.consume("n<", of: "").map { (text) throws(BenchError) in
             try Self.number(text, "n<")
         }
-        let count: Int64? = try parser.consume("n", of: "").map { (text) throws(BenchError) in try Self.number(text, "n") }
+        let count: Int64? = try parser.consume("n", of: "").map { (text) throws(BenchError) in
+            try Self.number(text, "n")
+        }
         if let text = parser.consume("duration", of: "") {
             guard let length = DurationText.parse(text), length > .zero else {
                 throw BenchError("duration must be a time such as 30s, 5m or 1h, not \"\(text)\".")
@@ -137,7 +139,9 @@ package struct StressPlan: Sendable {
     }
 
     private mutating func parseProfile(_ parser: inout StressArguments, _ readFile: ReadFile) throws(BenchError) {
-        guard let path = parser.consume("profile", of: "") else { throw BenchError("user needs a profile: profile=FILE.") }
+        guard let path = parser.consume("profile", of: "") else {
+            throw BenchError("user needs a profile: profile=FILE.")
+        }
         for part in path.split(separator: ",") {
             let profile: LoadProfile = try LoadProfile(try readFile(String(part.trimmingPrefix("file://"))))
             guard !plan.profiles.contains(where: { $0.name == profile.name }) else {
@@ -232,7 +236,9 @@ package struct StressPlan: Sendable {
             }
             plan.rowLayout = layout
         }
-        if parser.consume("contents", of: "pop") != nil { notes.append("contents has no effect: rows come in any order.") }
+        if parser.consume("contents", of: "pop") != nil {
+            notes.append("contents has no effect: rows come in any order.")
+        }
         try parseLookback(&parser)
         let isNoWrap: Bool = parser.consumeFlag("no-wrap", of: "pop")
         if let text = parser.consume("seq", of: "pop") {

@@ -50,14 +50,19 @@ package enum StressText {
         func rate(_ count: Int) -> String { grouped(Int((Double(count) / seconds).rounded())) }
         func time(_ microseconds: Double) -> String { DecimalText.of(microseconds / 1e3, places: 1) + " ms" }
         let wholeSeconds: Int = Int(report.seconds)
-        let clock: [String] = [wholeSeconds / 3_600, wholeSeconds / 60 % 60, wholeSeconds % 60].map { $0 < 10 ? "0\($0)" : "\($0)" }
+        let clock: [String] = [wholeSeconds / 3_600, wholeSeconds / 60 % 60, wholeSeconds % 60].map {
+            $0 < 10 ? "0\($0)" : "\($0)"
+        }
         let lines: [(String, String)] = [
             ("Op rate", "\(rate(report.requestCount)) op/s" + perOperation { "\(rate($0.requestCount)) op/s" }),
             ("Partition rate", "\(rate(report.partitionCount)) pk/s"), ("Row rate", "\(rate(report.rowCount)) row/s"),
             ("Latency mean", time(report.latencies.mean) + perOperation { time($0.latencies.mean) }),
             ("Latency median", time(report.latencies.percentile50) + perOperation { time($0.latencies.percentile50) }),
             ("Latency 95th percentile", time(report.latency(at: 95))),
-            ("Latency 99th percentile", time(report.latencies.percentile99) + perOperation { time($0.latencies.percentile99) }),
+            (
+                "Latency 99th percentile",
+                time(report.latencies.percentile99) + perOperation { time($0.latencies.percentile99) }
+            ),
             (
                 "Latency 99.9th percentile",
                 time(report.latencies.percentile999) + perOperation { time($0.latencies.percentile999) }

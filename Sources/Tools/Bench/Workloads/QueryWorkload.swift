@@ -104,7 +104,8 @@ struct QueryWorkload {
         var seen: Set<[[UInt8]?]> = []
         for sampleIndex in 0..<Self.sampleTokenCount {
             // Begin at the start of the ring, so that a small table is sampled completely.
-            let token: Int64 = sampleIndex == 0 ? .min + 1 : Int64(bitPattern: scattered((plan.seed ?? 1) &+ UInt64(sampleIndex)))
+            let token: Int64 =
+                sampleIndex == 0 ? .min + 1 : Int64(bitPattern: scattered((plan.seed ?? 1) &+ UInt64(sampleIndex)))
             for row in try await control.query(sampleQuery, values: [token]).rows {
                 let values: [[UInt8]?] = (0..<columnCount).map { row.bytes(at: $0) }
                 if seen.insert(values).inserted { found.append(values) }

@@ -130,7 +130,8 @@ extension WorkloadPlan {
             name: "update", share: 0.5,
             statements: names.enumerated().map { index, name in
                 StatementPlan(
-                    "UPDATE \(table)\(timestampClause) SET \(name) = ? WHERE y_id = ?", values, verified: index..<(index + 1))
+                    "UPDATE \(table)\(timestampClause) SET \(name) = ? WHERE y_id = ?", values,
+                    verified: index..<(index + 1))
             })
         let scan = StatementPlan("SELECT * FROM \(table) WHERE token(y_id) >= ? LIMIT ?", values)
         let operations: [OperationPlan] = ycsbShares(
@@ -203,7 +204,8 @@ extension WorkloadPlan {
             name: "append", share: 1,
             statements: [StatementPlan("INSERT INTO \(table) (sensor, day, at, value) VALUES (?, ?, ?, ?)", values)])
         let text = "SELECT at, value FROM \(table) WHERE sensor = ? AND day = ? LIMIT \(sliceRows)"
-        let latest = OperationPlan(name: "latest", share: 1, statements: [StatementPlan(text, values)], resultKind: .rows)
+        let latest = OperationPlan(
+            name: "latest", share: 1, statements: [StatementPlan(text, values)], resultKind: .rows)
         return WorkloadPlan(
             name: "series",
             schema: [

@@ -79,7 +79,8 @@ package struct ValueDistribution: Sendable, Equatable {
             let part: Double = scaled.rounded(.down)
             let start: Double = Self.extreme(part / partCount, form, scale)
             let end: Double =
-                part + 1 >= partCount ? Double(maximum - minimum) + 1 : Self.extreme((part + 1) / partCount, form, scale)
+                part + 1 >= partCount
+                ? Double(maximum - minimum) + 1 : Self.extreme((part + 1) / partCount, form, scale)
             return clamped(Double(minimum) + start + (scaled - part) * max(0, end - start))
         }
     }
@@ -156,7 +157,9 @@ extension ValueDistribution {
         let numbers: [Double] = parts.dropFirst().compactMap { Double($0) }.filter(\.isFinite)
         // Only the mean of a Gaussian distribution may be zero or negative.
         let meanCount: Int = numbers.count == 2 && !name.hasPrefix("qextr") ? 1 : 0
-        guard numbers.count == parts.count - 1, numbers.dropFirst(meanCount).allSatisfy({ $0 > 0 }) else { throw syntaxError }
+        guard numbers.count == parts.count - 1, numbers.dropFirst(meanCount).allSatisfy({ $0 > 0 }) else {
+            throw syntaxError
+        }
         guard let shape = Self.shape(name, range, numbers) else { throw syntaxError }
         self.init(range, shape, isInverted: isInverted)
     }
@@ -189,7 +192,8 @@ extension ValueDistribution {
     package static func range(_ text: String) -> ClosedRange<Int64>? {
         guard let dots = text.firstRange(of: "..") else { return nil }
         let end: Substring = text[dots.upperBound...].drop { $0 == "." }
-        guard let minimum = number(String(text[..<dots.lowerBound])), let maximum = number(String(end)), minimum <= maximum
+        guard let minimum = number(String(text[..<dots.lowerBound])), let maximum = number(String(end)),
+            minimum <= maximum
         else { return nil }
         return minimum...maximum
     }

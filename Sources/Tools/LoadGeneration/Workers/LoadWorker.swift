@@ -185,11 +185,13 @@ package final class LoadWorker: @unchecked Sendable {
         if let rest = slot.rest {
             counts.batchPartCount &+= 1
             return send(
-                slot.operation, slot.seed, since: slot.sinceNanoseconds, initialOperation: slot.initialOperation, on: lane, load,
+                slot.operation, slot.seed, since: slot.sinceNanoseconds, initialOperation: slot.initialOperation,
+                on: lane, load,
                 after: LoadOperation.WrittenBatch(rows: slot.rows, partitions: slot.partitions, next: rest))
         }
         guard let following = operation.following else { return false }
-        return send(following, next, since: slot.sinceNanoseconds, initialOperation: slot.initialOperation, on: lane, load)
+        return send(
+            following, next, since: slot.sinceNanoseconds, initialOperation: slot.initialOperation, on: lane, load)
     }
 
     /// Cold: reads `[applied]`, the first column of a conditional statement's result.
@@ -240,13 +242,16 @@ package final class LoadWorker: @unchecked Sendable {
     private func freeLane(_ limit: Int) -> LoadLane? {
         for _ in lanes.indices {
             nextLaneIndex = nextLaneIndex + 1 < lanes.count ? nextLaneIndex + 1 : 0
-            if !lanes[nextLaneIndex].isBroken, lanes[nextLaneIndex].inFlightCount < limit { return lanes[nextLaneIndex] }
+            if !lanes[nextLaneIndex].isBroken, lanes[nextLaneIndex].inFlightCount < limit {
+                return lanes[nextLaneIndex]
+            }
         }
         return nil
     }
 
     private func send(
-        _ index: Int, _ initialSeed: RequestSeed, since: UInt64, initialOperation: Int, on lane: LoadLane, _ load: WorkerLoad,
+        _ index: Int, _ initialSeed: RequestSeed, since: UInt64, initialOperation: Int, on lane: LoadLane,
+        _ load: WorkerLoad,
         after earlier: LoadOperation.WrittenBatch = LoadOperation.WrittenBatch()
     ) -> Bool {
         let start: Int = earlier.next ?? 0
@@ -275,7 +280,8 @@ package final class LoadWorker: @unchecked Sendable {
         counts.noteSent(to: lane.target)
         lane.note(
             LoadLane.Slot(
-                sinceNanoseconds: since, seed: seed, operation: index, statement: statement, initialOperation: initialOperation,
+                sinceNanoseconds: since, seed: seed, operation: index, statement: statement,
+                initialOperation: initialOperation,
                 loadNumber: loadNumber, rows: earlier.rows + written.rows,
                 partitions: earlier.partitions + written.partitions,
                 rest: written.next),

@@ -105,7 +105,8 @@ package struct RequestSequence: Sendable {
         var (minimum, count): (UInt64, UInt64) = (0, rows)
         switch order {
         case .random: break
-        case .drawn(let range): (minimum, count) = (UInt64(bitPattern: range.minimum), UInt64(range.maximum - range.minimum) + 1)
+        case .drawn(let range):
+            (minimum, count) = (UInt64(bitPattern: range.minimum), UInt64(range.maximum - range.minimum) + 1)
         case .sequential(_, let end): (minimum, count) = (first, max(1, (end ?? rows) &- first))
         }
         return minimum &+ (row &- minimum &+ distance) % count

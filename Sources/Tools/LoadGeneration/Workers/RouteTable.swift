@@ -15,7 +15,8 @@ package final class RouteTable: Sendable {
         let ends: [Token] = topology.nodes.flatMap(\.tokens).sorted()
         let targetIndexes: [Int?] = topology.nodes.map { node in targets.firstIndex { $0.address == node.address } }
         self.ends = ends
-        self.replicaTargets = ends.map { end in topology.replicas(of: end, keyspace: keyspace).compactMap { targetIndexes[$0] }
+        self.replicaTargets = ends.map { end in
+            topology.replicas(of: end, keyspace: keyspace).compactMap { targetIndexes[$0] }
         }
     }
 

@@ -89,7 +89,8 @@ package final class RowChecker: @unchecked Sendable {
     ///
     /// - Parameter body: a Rows result without column specifications.
     func check(
-        _ body: UnsafeRawBufferPointer, row: UInt64, _ minimumVersions: ArraySlice<Int64>, _ findings: inout VerificationCounts
+        _ body: UnsafeRawBufferPointer, row: UInt64, _ minimumVersions: ArraySlice<Int64>,
+        _ findings: inout VerificationCounts
     ) {
         let isExpected: Bool = minimumVersions.contains { $0 > 0 }
         let isMissing: Bool = RowsBody.rowCount(body) == 0
@@ -115,7 +116,9 @@ package final class RowChecker: @unchecked Sendable {
             } else if let version = VerifiedValue.version(of: value, index: column, number: number) {
                 if version < minimumVersion { findings.staleCount += 1 }
                 // The checksum does not cover the length, which is known only for this run's values.
-                if minimumVersion > 0, version >= minimumVersion, value.count != valueByteCount { findings.wrongCount += 1 }
+                if minimumVersion > 0, version >= minimumVersion, value.count != valueByteCount {
+                    findings.wrongCount += 1
+                }
             } else {
                 findings.wrongCount += 1
             }

@@ -55,7 +55,9 @@ enum GuardrailCommands {
         }
         guard let name = call.operands.first else { return all }
         let matching: [Entry] = all.filter { $0.name == name || $0.group == name }
-        if matching.isEmpty { throw .invalid("Guardrail \(name) not found. 'nodetool getguardrailsconfig' lists them.") }
+        if matching.isEmpty {
+            throw .invalid("Guardrail \(name) not found. 'nodetool getguardrailsconfig' lists them.")
+        }
         return matching
     }
 

@@ -34,7 +34,8 @@ package struct NodetoolProgram: Sendable {
     ///   - credentialSource: provides credentials that the command line lacks.
     ///   - isErrorTerminal: whether `writeError` writes to a terminal rather than a file.
     package init(
-        host: Host, localNodes: [LocalAdminEndpoint] = [], credentialSource: NodetoolCredentials = NodetoolCredentials(),
+        host: Host, localNodes: [LocalAdminEndpoint] = [],
+        credentialSource: NodetoolCredentials = NodetoolCredentials(),
         isErrorTerminal: Bool = true,
         write: @escaping @Sendable (String) -> Void, writeError: @escaping @Sendable (String) -> Void
     ) {

@@ -95,7 +95,8 @@ enum RepairStatusText {
             let count: Int = rangeStates.count { $0 == state }
             return count == 0 ? nil : "\(count) \(state)"
         }
-        return counts.isEmpty ? "" : "\(RepairText.count(rangeStates.count, "range")): \(counts.joined(separator: ", "))\n"
+        return counts.isEmpty
+            ? "" : "\(RepairText.count(rangeStates.count, "range")): \(counts.joined(separator: ", "))\n"
     }
 
     private static func age(_ seconds: JSONValue) -> String { seconds == .null ? "never" : "\(duration(seconds)) ago" }

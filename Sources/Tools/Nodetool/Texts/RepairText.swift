@@ -13,7 +13,9 @@ enum RepairText {
     static func progress(_ report: OperationReport) -> String? {
         if let activity = report.activity, activity.hasPrefix("Waiting") { return activity }
         let parts: [Substring] = (report.activity ?? "").split(separator: " ")
-        guard let progressText = progress(activity: report.activity ?? ""), let thousandths = Int(parts[1]) else { return nil }
+        guard let progressText = progress(activity: report.activity ?? ""), let thousandths = Int(parts[1]) else {
+            return nil
+        }
         return "\(bar(thousandths, width: barWidth)) \(report.done)/\(report.total) ranges, \(progressText)"
     }
 
@@ -22,7 +24,9 @@ enum RepairText {
         let parts: [Substring] = (report.activity ?? "").split(separator: " ")
         guard progress(activity: report.activity ?? "") != nil, let thousandths = Int(parts[1]) else { return nil }
         var line: String = "\(bar(thousandths, width: shortBarWidth)) \(report.done)/\(report.total) ranges"
-        if parts.count > 5, let remainingMilliseconds = Int(parts[5]) { line += ", \(duration(remainingMilliseconds)) left" }
+        if parts.count > 5, let remainingMilliseconds = Int(parts[5]) {
+            line += ", \(duration(remainingMilliseconds)) left"
+        }
         for detail in [", \(parts[2]) rows", ", \(parts[3]) streamed"]
         where line.count + detail.count <= ProgressLine.width {
             line += detail
@@ -51,7 +55,9 @@ enum RepairText {
             return nil
         }
         var line = "\(parts[2]) rows compared, \(parts[3]) streamed (\(NumberText.byteCount(bytes)))"
-        if parts.count > 5, let remainingMilliseconds = Int(parts[5]) { line += ", \(duration(remainingMilliseconds)) left" }
+        if parts.count > 5, let remainingMilliseconds = Int(parts[5]) {
+            line += ", \(duration(remainingMilliseconds)) left"
+        }
         return line
     }
 

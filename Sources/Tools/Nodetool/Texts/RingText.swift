@@ -60,7 +60,9 @@ enum RingText {
             text += "Datacenter: \(datacenter)\n==========\n"
             text += line(["Address", "Rack", "Status", "State", "Load", "Owns", "Token"])
             // The ring wraps around: its last token precedes its first.
-            text += ringEntries.count > 1 ? line(["", "", "", "", "", "", String(ringEntries[ringEntries.count - 1].token)]) : "\n"
+            text +=
+                ringEntries.count > 1
+                ? line(["", "", "", "", "", "", String(ringEntries[ringEntries.count - 1].token)]) : "\n"
             for (token, node) in ringEntries {
                 let load: String = node.loadByteCount.map(NumberText.byteCount) ?? "?"
                 let owned: String = node.owned.map { NumberText.percent($0, places: 2) } ?? "?"

@@ -21,10 +21,14 @@ enum StreamText {
         var text = ""
         for stream in distinct(streams, by: ["id", "title"]) {
             text += "\(stream["title"].plainText) \(stream["id"].plainText)\n"
-            let operationStreams: [JSONValue] = streams.filter { $0["id"] == stream["id"] && $0["title"] == stream["title"] }
+            let operationStreams: [JSONValue] = streams.filter {
+                $0["id"] == stream["id"] && $0["title"] == stream["title"]
+            }
             for peer in distinct(operationStreams, by: ["peer", "port"]) {
                 text += "    /\(address(peer, withPorts))\n"
-                let withPeer: [JSONValue] = operationStreams.filter { $0["peer"] == peer["peer"] && $0["port"] == peer["port"] }
+                let withPeer: [JSONValue] = operationStreams.filter {
+                    $0["peer"] == peer["peer"] && $0["port"] == peer["port"]
+                }
                 for (direction, verbs) in [("receiving", ("Receiving", "received")), ("sending", ("Sending", "sent"))] {
                     let sessions: [JSONValue] = withPeer.filter { $0["direction"] == .string(direction) }
                     if !sessions.isEmpty { text += Totals(sessions).text(verbs.0, verbs.1, isHuman: isHuman) }

@@ -19,8 +19,10 @@ enum StageText {
             let refused: Int = lane["refused"].integerValue
             let undelivered: Int = lane["undelivered"].integerValue
             dropped.add(
-                TextTable.padded(lane["lane"].plainText, 28), String(expiredUnsent + expiredUnread + refused + undelivered),
-                String(expiredUnsent + expiredUnread), String(refused), String(undelivered), lane["timed_out_requests"].plainText)
+                TextTable.padded(lane["lane"].plainText, 28),
+                String(expiredUnsent + expiredUnread + refused + undelivered),
+                String(expiredUnsent + expiredUnread), String(refused), String(undelivered),
+                lane["timed_out_requests"].plainText)
         }
         return stages.text() + "\nDropped messages by lane\n" + dropped.text()
     }
@@ -173,7 +175,8 @@ enum ClientText {
         for client in connections {
             var cells: [String] = [
                 "/\(client["address"].plainText):\(client["port"].plainText)", client["ssl"].plainText,
-                textOrUndefined(client["cipher"]), textOrUndefined(client["protocol"]), client["version"].plainText, textOrUndefined(client["user"]),
+                textOrUndefined(client["cipher"]), textOrUndefined(client["protocol"]), client["version"].plainText,
+                textOrUndefined(client["user"]),
                 client["keyspace"].plainText, client["requests"].plainText, textOrUndefined(client["driver_name"]),
                 textOrUndefined(client["driver_version"]),
             ]

@@ -156,7 +156,8 @@ private struct CopyParser {
         switch lexemes[index] {
         case .name(var text):
             // A decimal number is split into three lexemes.
-            if index + 2 < lexemes.count, lexemes[index + 1] == .symbol("."), case .name(let more) = lexemes[index + 2] {
+            if index + 2 < lexemes.count, lexemes[index + 1] == .symbol("."), case .name(let more) = lexemes[index + 2]
+            {
                 text += "." + more
                 index += 2
             }

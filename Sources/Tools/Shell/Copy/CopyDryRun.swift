@@ -34,7 +34,8 @@ struct CopyDryRun {
         do {
             // The detected options also help explain an error that ends the dry run.
             defer {
-                let added: [CopySetting] = Array(command.options.explicitSettings.dropFirst(given.options.explicitSettings.count))
+                let added: [CopySetting] = Array(
+                    command.options.explicitSettings.dropFirst(given.options.explicitSettings.count))
                 if !added.isEmpty { session.printLine("Detected: \(CopySetting.clause(added))") }
             }
             try await detectOptions(&command, in: session)

@@ -157,7 +157,8 @@ extension CopySession {
     /// Expands a list of paths and patterns, each of which may begin with `~`.
     func copyPaths(_ list: String) async throws -> [String] {
         let paths: String = list.split(separator: ",", omittingEmptySubsequences: false)
-            .map { String($0.prefix { $0 == " " }) + expandingTilde(String($0.drop { $0 == " " })) }.joined(separator: ",")
+            .map { String($0.prefix { $0 == " " }) + expandingTilde(String($0.drop { $0 == " " })) }.joined(
+                separator: ",")
         return try await PathPattern(disk: host.disk).files(paths)
     }
 
@@ -196,7 +197,8 @@ extension CopySession {
             attemptLimit: options.attemptLimit, time: host.time, backoff: RateLimitBackoff(host.time),
             stop: StopRequest())
         var errorFile: CopyErrorFile = await CopyErrorFile(
-            path: expandingTilde(options.errorPath ?? "import_\(table.keyspace)_\(table.name).err"), inputPaths: input.paths,
+            path: expandingTilde(options.errorPath ?? "import_\(table.keyspace)_\(table.name).err"),
+            inputPaths: input.paths,
             disk: host.disk)
         let earlierErrorCount: Int = errorCount
         let readError: (any Error)? = await withTaskCancellationHandler {
@@ -257,7 +259,8 @@ extension CopySession {
         return readError
     }
 
-    private func send(_ rows: [CopyRow], _ rowWriter: CopyRowWriter, after earlier: (any BackgroundWork)?) -> RowsInFlight
+    private func send(_ rows: [CopyRow], _ rowWriter: CopyRowWriter, after earlier: (any BackgroundWork)?)
+        -> RowsInFlight
     {
         let failedRows = FailedRowsBox()
         let work: any BackgroundWork = host.background.run("rows", on: host.loops[0]) {

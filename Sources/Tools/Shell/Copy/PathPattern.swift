@@ -102,7 +102,8 @@ struct PathPattern {
     private static func step(_ character: Unicode.Scalar, _ pattern: [Unicode.Scalar], _ patternIndex: Int) -> Int? {
         guard patternIndex < pattern.count else { return nil }
         if pattern[patternIndex] == "?" { return patternIndex + 1 }
-        guard pattern[patternIndex] == "[", let end = pattern[(patternIndex + 1)...].dropFirst().firstIndex(of: "]") else {
+        guard pattern[patternIndex] == "[", let end = pattern[(patternIndex + 1)...].dropFirst().firstIndex(of: "]")
+        else {
             return pattern[patternIndex] == character ? patternIndex + 1 : nil
         }
         var letters: ArraySlice<Unicode.Scalar> = pattern[(patternIndex + 1)..<end]

@@ -31,7 +31,8 @@ enum ValueFormats {
             (cell.type == .date || cell.type == .timestamp)
                 && cell.field.text.split { !$0.isNumber }.contains { $0.count == 4 }
         }
-        let timestampFormats: [[CopySetting]] = dates.flatMap { date in times.map { [CopySetting("datetimeformat", date + $0)] }
+        let timestampFormats: [[CopySetting]] = dates.flatMap { date in
+            times.map { [CopySetting("datetimeformat", date + $0)] }
         }
         var found: [CopySetting] = try best(numbers, cells.filter { CopyValues.isNumber($0.type) }, options)
         found += try best(

@@ -36,7 +36,8 @@ enum LikelyEncoding: Equatable, Sendable {
                 index += length
             } else {
                 // The end of the chunk may split a character.
-                let isTruncated: Bool = character.count < length && character.dropFirst().allSatisfy { $0 & 0xC0 == 0x80 }
+                let isTruncated: Bool =
+                    character.count < length && character.dropFirst().allSatisfy { $0 & 0xC0 == 0x80 }
                 if !isTruncated || byte < 0xC2 { invalid += 1 }
                 index += 1
             }

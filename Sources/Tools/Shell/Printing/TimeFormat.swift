@@ -56,7 +56,8 @@ package struct TimeFormat: Equatable, Sendable {
         case "f": ClockText.padded(ofDay % 1_000, 3)
         case "Z" where zoneMinutes == 0: "UTC"
         case "z", "Z":
-            (zoneMinutes < 0 ? "-" : "+") + ClockText.padded(abs(zoneMinutes) / 60, 2) + ClockText.padded(abs(zoneMinutes) % 60, 2)
+            (zoneMinutes < 0 ? "-" : "+") + ClockText.padded(abs(zoneMinutes) / 60, 2)
+                + ClockText.padded(abs(zoneMinutes) % 60, 2)
         case "F": part("Y", date, ofDay) + "-" + part("m", date, ofDay) + "-" + part("d", date, ofDay)
         case "T": part("H", date, ofDay) + ":" + part("M", date, ofDay) + ":" + part("S", date, ofDay)
         case "s": String(Int64(date.daysSinceEpoch) * 86_400 + seconds - zoneMinutes * 60)

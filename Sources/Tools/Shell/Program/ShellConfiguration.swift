@@ -79,7 +79,9 @@ package struct ShellConfiguration: Equatable, Sendable {
     func copyOptions(_ direction: CopyCommand.Direction, table: String) -> [String: String] {
         let directionSection: String = direction == .to ? "copy-to" : "copy-from"
         var options: [String: String] = [:]
-        for section in ["copy", directionSection, "copy:\(table.lowercased())", "\(directionSection):\(table.lowercased())"] {
+        for section in [
+            "copy", directionSection, "copy:\(table.lowercased())", "\(directionSection):\(table.lowercased())",
+        ] {
             for (name, value) in settings(of: section) where CopyOptions.hasEffect(name, direction) {
                 let isQuoted: Bool = value.count > 1 && value.hasPrefix("'") && value.hasSuffix("'")
                 options[name] = isQuoted ? String(value.dropFirst().dropLast()) : value

@@ -115,7 +115,8 @@ struct InteractiveLoop {
                 return true
             }
             if isInterrupted || isStopped {
-                discardPendingInput(hasMoreEntries: index + 1 < entries.count, cause: isInterrupted ? "Interrupted" : "Stopped")
+                discardPendingInput(
+                    hasMoreEntries: index + 1 < entries.count, cause: isInterrupted ? "Interrupted" : "Stopped")
                 break
             }
         }
@@ -142,7 +143,8 @@ struct InteractiveLoop {
 
     /// Discards what was typed or pasted with the statement.
     private mutating func discardPendingInput(hasMoreEntries: Bool, cause: String) {
-        let discardsInput: Bool = hasMoreEntries || reader.isInsideStatement || editor.hasPasted || typedOffset < typed.count
+        let discardsInput: Bool =
+            hasMoreEntries || reader.isInsideStatement || editor.hasPasted || typedOffset < typed.count
         // Without bracketed paste, a long text arrives in parts, and the later ones are still in the terminal.
         if typedOffset < typed.count || typed.count >= InteractiveLoop.pastePartByteCount, terminal.enterRawMode() {
             while terminal.hasInput(withinMilliseconds: 100), !terminal.read().isEmpty {}

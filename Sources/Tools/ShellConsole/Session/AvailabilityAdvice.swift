@@ -29,7 +29,9 @@ struct AvailabilityAdvice {
         guard let first = rows.first else { return [] }
         let failed: Row? = try rows.first { try $0["consistency", as: String.self] == level?.name }
         var lines: [String] = []
-        if let failed, let level, try failed["note", as: String.self] == nil { lines += try requirementLines(level, failed) }
+        if let failed, let level, try failed["note", as: String.self] == nil {
+            lines += try requirementLines(level, failed)
+        }
         var hasFaults: Bool = false
         for (column, label) in [("down", "Down"), ("silent", "Not responding"), ("read_only", "Refusing writes")] {
             guard let nodes = try first[column, as: [String].self], !nodes.isEmpty else { continue }

@@ -27,8 +27,11 @@ extension ShellSession {
         case CQLError.syntaxError(let message):
             let syntaxAdvice: String? = StatementAdvice.onSyntax(message, of: StatementSecrets.redacted(statement))
             let words: [Substring] = statement.lowercased().split { !$0.isLetter }
-            guard message.hasPrefix("line 0:"), words.first == "select", !words.contains("from") else { return syntaxAdvice }
-            return (syntaxAdvice.map { $0 + "\n" } ?? "") + "SELECT requires a table, such as SELECT now() FROM system.local;"
+            guard message.hasPrefix("line 0:"), words.first == "select", !words.contains("from") else {
+                return syntaxAdvice
+            }
+            return (syntaxAdvice.map { $0 + "\n" } ?? "")
+                + "SELECT requires a table, such as SELECT now() FROM system.local;"
         case CQLError.invalid(let message):
             guard let missing = StatementAdvice.Missing(message) else { return nil }
             if errorLocation == nil { schema = SchemaNames(client) }

@@ -135,7 +135,8 @@ extension ShellSession {
     private func runFile(_ path: String) async {
         let expandedPath: String = expandingTilde(path)
         guard sourceDepth < ShellSession.sourceLimit else {
-            return reportError("Could not open '\(expandedPath)': more than \(ShellSession.sourceLimit) nested SOURCE files")
+            return reportError(
+                "Could not open '\(expandedPath)': more than \(ShellSession.sourceLimit) nested SOURCE files")
         }
         let contents: [UInt8]
         do {

@@ -5,7 +5,8 @@ import Shell
 /// Machine-readable results: CSV or JSON, with nothing else on standard output.
 extension ShellSession {
     func showPlain(
-        _ first: QueryResult, _ statement: String, _ requestOptions: QueryOptions, _ displayState: inout ResultDisplayState
+        _ first: QueryResult, _ statement: String, _ requestOptions: QueryOptions,
+        _ displayState: inout ResultDisplayState
     ) async throws {
         var page: QueryResult = first
         var next: QueryOptions = requestOptions

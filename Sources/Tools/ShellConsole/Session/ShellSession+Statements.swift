@@ -141,7 +141,8 @@ extension ShellSession {
     }
 
     /// Shows one page of a result; false if the user quit the pager.
-    private func show(_ rows: ResultRows, hasHeader: Bool, firstNumber: Int, _ displayState: inout ResultDisplayState) async
+    private func show(_ rows: ResultRows, hasHeader: Bool, firstNumber: Int, _ displayState: inout ResultDisplayState)
+        async
         -> Bool
     {
         let started: UInt64 = host.time.monotonicNanoseconds

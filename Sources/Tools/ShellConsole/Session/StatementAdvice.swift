@@ -71,7 +71,8 @@ package enum StatementAdvice {
         if let keyword, !isSimilar(word, keyword) { return "Expected here: \(keyword)" }
         let known: [String] = Vocabulary.keywords + Vocabulary.statementStarts
         guard word.count > 2, !known.contains(word.uppercased()) else { return nil }
-        guard let intended = keyword ?? EditDistance.nearest(to: word.uppercased(), among: known), isSimilar(word, intended)
+        guard let intended = keyword ?? EditDistance.nearest(to: word.uppercased(), among: known),
+            isSimilar(word, intended)
         else { return nil }
         return "Did you mean \(intended)?"
     }

@@ -143,7 +143,8 @@ import Testing
                 var strategy = RepairStrategy()
                 strategy.isPreview = true
                 try await RepairSession(
-                    target, strategy, local: node.id, messenger: node.messages, host: node.host, loop: node.host.loops[0]
+                    target, strategy, local: node.id, messenger: node.messages, host: node.host,
+                    loop: node.host.loops[0]
                 ).run()
                 let mark = RepairMark(scope: scope, watermarkSeconds: 1, cutSeconds: 2, owners: target.replicas)
                 return try await ask(.repairMark, mark.encoded())

@@ -68,7 +68,8 @@ import Testing
                 source.handlers[.streamDeletions] = { _ in throw Refusal(code: TransportFailure.noHandler, reason: "") }
             }
             try await target.receiver.pull(test.pull([.wholeRing]), held: StreamedDeletionTests.silent)
-            let capture = try await target.engine.capture(table: StreamWorld.table, ranges: .all, entireSSTableByteCount: 1)
+            let capture = try await target.engine.capture(
+                table: StreamWorld.table, ranges: .all, entireSSTableByteCount: 1)
             #expect(capture?.deletions.map(\.firstDeletionSeconds).sorted() == [isOlderSource ? .max : 1, .max, .max])
         }
     }

@@ -201,7 +201,8 @@ import Testing
             try await test.replicas.wait(until: "all clients are done", within: .seconds(60)) {
                 tally.finishedCount == 12
             }
-            #expect(try await test.serialRead("a", through: try #require(test.node(2))) == "\(tally.counts["done"] ?? 0)")
+            #expect(
+                try await test.serialRead("a", through: try #require(test.node(2))) == "\(tally.counts["done"] ?? 0)")
             return tally.counts
         }
         #expect(counts == ["done": 120])

@@ -182,7 +182,8 @@ import Testing
             while tally.clientCount > 0 { await test.replicas.pause(.milliseconds(20)) }
             for key in keys {
                 let patient = PaxosTimeouts(contention: .seconds(5), write: .seconds(2))
-                let value: String? = try await test.serialRead(key, through: try #require(test.node(1)), timeouts: patient)
+                let value: String? = try await test.serialRead(
+                    key, through: try #require(test.node(1)), timeouts: patient)
                 let count: Int = value.flatMap { Int($0) } ?? 0
                 let done: Int = tally.done[key] ?? 0
                 let unknown: Int = tally.unknown[key] ?? 0

@@ -230,7 +230,8 @@ import Testing
             "BACKUP CLUSTER TO 'u'", "RESTORE CLUSTER FROM 'u'", "CREATE BACKUP SCHEDULE s FOR CLUSTER TO 'u'",
         ], [true, false])
     func theClusterScopeNeedsASuperuser(text: String, enforcesPermissions: Bool) throws {
-        let principal: Principal = ann([(.all, .allKeyspaces), (.all, .allRoles)], enforcesPermissions: enforcesPermissions)
+        let principal: Principal = ann(
+            [(.all, .allKeyspaces), (.all, .allRoles)], enforcesPermissions: enforcesPermissions)
         #expect(try refusal(text, by: principal)?.hasPrefix("Only superusers") == true)
     }
 

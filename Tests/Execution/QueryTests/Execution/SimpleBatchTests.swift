@@ -45,7 +45,8 @@ import Testing
                 let context = RequestContext(timestamp: SimpleBatchTests.timestamp)
                 let batch: SimpleBatch? = body.withUnsafeBytes { executor.simpleBatch(request, $0, version, context) }
                 return (
-                    batch?.workItems.map { $0.mutation ?? [] }, try? general(prepared, statements.map(\.values), executor)
+                    batch?.workItems.map { $0.mutation ?? [] },
+                    try? general(prepared, statements.map(\.values), executor)
                 )
             }
         }

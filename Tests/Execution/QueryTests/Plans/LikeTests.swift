@@ -45,7 +45,8 @@ import Testing
         for first in texts.indices {
             let words: [[UInt8]] = [texts[first], texts[first * 7 % 62], texts[61 - first]]
             let together = LikeWords(words, of: pattern)
-            let expected: [Bool] = texts.map { text in words.contains { pattern.replacingText(with: $0).matches(text) } }
+            let expected: [Bool] = texts.map { text in words.contains { pattern.replacingText(with: $0).matches(text) }
+            }
             let found: [Bool] = texts.map { together.matches($0) }
             #expect(found == expected, "\(words)")
         }

@@ -179,7 +179,8 @@ import Testing
         let altered = try sandbox.apply("ALTER KEYSPACE a WITH replication = {\(after)}")
         let repairWarnings: [String] = altered.warnings.filter { $0.contains("nodetool repair --full a") }
         #expect(repairWarnings.count == (expectsWarning ? 1 : 0))
-        #expect(repairWarnings.allSatisfy { $0.contains("you need to run a full (-full) repair to distribute the data.") })
+        #expect(
+            repairWarnings.allSatisfy { $0.contains("you need to run a full (-full) repair to distribute the data.") })
     }
 
     @Test func replicationOfTracesCanBeChangedAndSurvivesARestart() throws {

@@ -1,4 +1,3 @@
-@testable import NodeRuntime
 import Driver
 import Environment
 import Glibc
@@ -6,6 +5,8 @@ import NodeCore
 import Server
 import SystemHost
 import TLSHost
+
+@testable import NodeRuntime
 
 /// A node in this process with TLS: real files in a folder of its own, real sockets on free ports.
 struct SecureNode {

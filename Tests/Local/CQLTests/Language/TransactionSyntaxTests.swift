@@ -28,7 +28,9 @@ import Testing
         ("IF \(String(repeating: "(", count: 5_000))a.v = 1", "nesting"),
     ])
     func aMistakeIsNamed(body: String, expected: String) {
-        let error = #expect(throws: CQLSyntaxError.self) { try CQLParser.parse("BEGIN TRANSACTION \(body) COMMIT TRANSACTION") }
+        let error = #expect(throws: CQLSyntaxError.self) {
+            try CQLParser.parse("BEGIN TRANSACTION \(body) COMMIT TRANSACTION")
+        }
         #expect(error?.description.contains(expected) == true)
     }
 

@@ -142,7 +142,8 @@ import Testing
         cluster.net.lossProbability = 0.2
         try cluster.startAll()
         let recorded = RecordedValues()
-        cluster.nodes[9].gossip.listen { node, key, value in recorded.values.append("\(node.uuid.high) \(key) \(value)") }
+        cluster.nodes[9].gossip.listen { node, key, value in recorded.values.append("\(node.uuid.high) \(key) \(value)")
+        }
         cluster.nodes[0].gossip.publish(.nativeReady, "true")
         try cluster.world.run(for: .seconds(10))
         #expect(recorded.values == ["1 RPC_READY true"])

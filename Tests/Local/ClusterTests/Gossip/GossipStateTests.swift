@@ -271,7 +271,9 @@ import Testing
         var generator = SeededGenerator(seed: 3)
         for _ in 0..<20_000 {
             var corrupted = bytes
-            for _ in 0...generator.below(4) { corrupted[generator.below(corrupted.count)] = UInt8(generator.below(256)) }
+            for _ in 0...generator.below(4) {
+                corrupted[generator.below(corrupted.count)] = UInt8(generator.below(256))
+            }
             _ = try? GossipMessage(corrupted)
         }
     }

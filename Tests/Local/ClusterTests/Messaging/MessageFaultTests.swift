@@ -15,7 +15,9 @@ import Testing
         return holding
     }
 
-    private func answer(_ nodes: MessageWorld, _ index: Int, _ replyAddress: ReplyAddress, _ body: [UInt8]) async -> Bool {
+    private func answer(_ nodes: MessageWorld, _ index: Int, _ replyAddress: ReplyAddress, _ body: [UInt8]) async
+        -> Bool
+    {
         let shard = nodes.services[index].shards[Int(replyAddress.loopIndex)]
         return await nodes.onLoop(index, shard) { shard in
             guard let link = shard.beginReply(replyAddress) else { return false }
@@ -52,7 +54,9 @@ import Testing
             let holding = await hold(nodes, 1)
             let collector = Collector()
             for tag in 1...3 { _ = await nodes.send(from: 0, to: 1, [UInt8(tag)], tag: UInt64(tag), collector) }
-            try await nodes.wait(until: "the requests have arrived", within: .seconds(1)) { holding.replyAddresses.count == 3 }
+            try await nodes.wait(until: "the requests have arrived", within: .seconds(1)) {
+                holding.replyAddresses.count == 3
+            }
             for (replyAddress, body) in zip(holding.replyAddresses, holding.bodies).reversed() {
                 #expect(await answer(nodes, 1, replyAddress, body))
             }
@@ -83,7 +87,9 @@ import Testing
             #expect(await nodes.traffic(1, with: 0, .data).counts.expiredOutgoing == 1)
             // An answer that is given twice is dropped, and so is one after it.
             _ = await nodes.send(from: 0, to: 1, [], tag: 3, collector)
-            try await nodes.wait(until: "the request has arrived", within: .seconds(1)) { holding.replyAddresses.count == 3 }
+            try await nodes.wait(until: "the request has arrived", within: .seconds(1)) {
+                holding.replyAddresses.count == 3
+            }
             _ = await answer(nodes, 1, holding.replyAddresses[2], [3])
             _ = await answer(nodes, 1, holding.replyAddresses[2], [4])
             await collector.wait(3)

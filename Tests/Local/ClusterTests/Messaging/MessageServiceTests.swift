@@ -244,7 +244,9 @@ import Testing
             }
             let collector = Collector()
             _ = await nodes.send(from: 0, to: 1, [1], tag: 1, collector)
-            try await nodes.wait(until: "the request has arrived", within: .seconds(1)) { holding.replyAddresses.count == 1 }
+            try await nodes.wait(until: "the request has arrived", within: .seconds(1)) {
+                holding.replyAddresses.count == 1
+            }
             await nodes.services[0].stop()
             #expect(collector.failures == [1: .closed])
             #expect(await nodes.send(from: 0, to: 1, [1], tag: 2, collector) == .closed)

@@ -80,7 +80,9 @@ final class MetadataHarness: @unchecked Sendable {
 
     private func note(_ value: ClusterMetadata, _ index: Int, _ life: Int, _ notified: LastEpoch) {
         if let other = shown[value.epoch], other != value { broken.append("epoch \(value.epoch) has two values") }
-        if value.epoch <= notified.epoch { broken.append("machine \(index) was told \(value.epoch) after \(notified.epoch)") }
+        if value.epoch <= notified.epoch {
+            broken.append("machine \(index) was told \(value.epoch) after \(notified.epoch)")
+        }
         notified.epoch = value.epoch
         shown[value.epoch] = value
     }

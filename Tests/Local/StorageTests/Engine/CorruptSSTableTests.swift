@@ -202,14 +202,16 @@ import Testing
     /// Each byte behind the data: root, filter, statistics, footer. Nothing is lost with any of them.
     @Test func noByteBehindTheDataCostsARow() throws {
         for offset in stride(from: 20, to: 1_100, by: 71) {
-            let corruption: Corruption = { disk, path in disk.flipBit(1, ofByte: disk.size(of: path) - offset, in: path) }
+            let corruption: Corruption = { disk, path in disk.flipBit(1, ofByte: disk.size(of: path) - offset, in: path)
+            }
             try run(after: corruption) { test, table, _ in
                 try await test.host.time.sleep(for: .seconds(3))
                 let counted: (found: Int, failed: Int) = try await CorruptSSTableTests.count(test)
                 #expect(counted == (300, 0), "offset \(offset)")
                 // It was written anew.
                 #expect(
-                    test.engine.health.quarantinedSSTables.isEmpty && table.rangeState.corruptSSTables.isEmpty, "offset \(offset)")
+                    test.engine.health.quarantinedSSTables.isEmpty && table.rangeState.corruptSSTables.isEmpty,
+                    "offset \(offset)")
                 #expect(test.engine.health.healedCount == 1, "offset \(offset)")
             }
         }

@@ -12,7 +12,8 @@ extension EngineUnderTest: Pausing {
     /// Waits until an SSTable is quarantined, and the lost tokens of every such SSTable are known.
     func waitUntilCorruptionIsExamined() async throws {
         try await wait(until: "the corruption is examined", within: .seconds(5)) {
-            !engine.health.quarantinedSSTables.isEmpty && engine.health.quarantinedSSTables.allSatisfy { $0.lost != nil }
+            !engine.health.quarantinedSSTables.isEmpty
+                && engine.health.quarantinedSSTables.allSatisfy { $0.lost != nil }
         }
     }
 }

@@ -88,7 +88,9 @@ import Testing
         var tree = HashTree()
         var validity = LeafValidity()
         validity.oldestTombstone = 500
-        tree.put([HashTreeTests.leaf(0...9, 1, validity), HashTreeTests.leaf(10...19, 2), HashTreeTests.leaf(30...39, 3)])
+        tree.put([
+            HashTreeTests.leaf(0...9, 1, validity), HashTreeTests.leaf(10...19, 2), HashTreeTests.leaf(30...39, 3),
+        ])
         tree.invalidate(Token(15))
         var writer = ByteWriter()
         tree.write(to: &writer)

@@ -18,7 +18,8 @@ import Testing
         try world.run {
             try await disk.createDirectory("/t")
             _ = try await write(
-                model, disk: disk, options: writerOptions(compression: compression, format: seed < 3 ? .first : .packed))
+                model, disk: disk, options: writerOptions(compression: compression, format: seed < 3 ? .first : .packed)
+            )
         }
         let intact: [UInt8] = try #require(machine.disk.contents(of: "/t/1.sst"))
         var generator = SeededGenerator(seed: seed)

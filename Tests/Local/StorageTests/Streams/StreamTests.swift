@@ -38,7 +38,8 @@ import Testing
             let ranges: TokenRanges = test.ranges()
             let ingest = try #require(try await TableIngest.begin(EngineChange.table, in: target.engine))
             try await test.transfer(
-                source, into: ingest, ranges, entireSSTableByteCount: entireSSTableByteCount, isInterrupted: isInterrupted)
+                source, into: ingest, ranges, entireSSTableByteCount: entireSSTableByteCount,
+                isInterrupted: isInterrupted)
             #expect(try await target.visible(now: 0).isEmpty, "nothing is seen before the commit")
             #expect(try await ingest.commit() == .live)
             try await test.compare(target, ranges, "after the commit")
@@ -108,7 +109,8 @@ import Testing
                     }
                     let ingest = try #require(try await TableIngest.begin(EngineChange.table, in: target.engine))
                     try await test.transfer(
-                        source, into: ingest, ranges, entireSSTableByteCount: entireSSTableByteCount, isInterrupted: false)
+                        source, into: ingest, ranges, entireSSTableByteCount: entireSSTableByteCount,
+                        isInterrupted: false)
                     #expect(try await ingest.commit() == .live)
                     test.machine.disk.crashAfterOperation = nil
                     try await test.compare(target, ranges, "after \(crashCount) crashes")
@@ -204,7 +206,9 @@ import Testing
                     // The checksum is that of the damaged bytes: the source's disk has them so.
                     try await test.bring(file, 0, into: ingest) { bytes in
                         var bytes: [UInt8] = bytes
-                        if (offset..<(offset + bytes.count)).contains(corruptOffset) { bytes[corruptOffset - offset] ^= 0x10 }
+                        if (offset..<(offset + bytes.count)).contains(corruptOffset) {
+                            bytes[corruptOffset - offset] ^= 0x10
+                        }
                         offset += bytes.count
                         return bytes
                     }

@@ -1,4 +1,3 @@
-@testable import NodeRuntime
 import AdminProtocol
 import CQL
 import Coordination
@@ -12,6 +11,7 @@ import Testing
 
 @testable import AdminService
 @testable import NodeCore
+@testable import NodeRuntime
 
 /// Hashes that are the password itself, and take a while.
 private final class CountingHashing: PasswordHashing {

@@ -14,7 +14,8 @@ import Testing
 
     private static func cluster() throws -> SimulatedCluster {
         try AccessFixture.started(
-            nodeCount: 3, AccessFixture.createRole("ann"), AccessFixture.createRole("bob"), "GRANT SELECT ON k.t TO ann")
+            nodeCount: 3, AccessFixture.createRole("ann"), AccessFixture.createRole("bob"), "GRANT SELECT ON k.t TO ann"
+        )
     }
 
     private static func refusal(_ text: String, _ connection: CQLConnection) async throws -> CQLError? {

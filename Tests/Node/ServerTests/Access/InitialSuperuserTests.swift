@@ -1,4 +1,3 @@
-@testable import NodeRuntime
 import CQL
 import Cluster
 import Driver
@@ -7,6 +6,8 @@ import NodeCore
 import SimulatedHost
 import Simulation
 import Testing
+
+@testable import NodeRuntime
 
 /// How a cluster comes to its first superuser, and how one comes back who is locked out.
 @Suite struct InitialSuperuserTests {
@@ -105,7 +106,8 @@ import Testing
 
     @Test func whoIsLockedOutComesBack() throws {
         let cluster = try AccessFixture.started(
-            "CREATE ROLE boss WITH SUPERUSER = true AND LOGIN = true AND PASSWORD = 'x'", AccessFixture.createRole("ann"),
+            "CREATE ROLE boss WITH SUPERUSER = true AND LOGIN = true AND PASSWORD = 'x'",
+            AccessFixture.createRole("ann"),
             "ALTER ROLE ann WITH ACCESS FROM CIDRS {'192.0.2.1'}")
         try cluster.run { cluster in
             let boss = try await cluster.logIn("boss", "x")

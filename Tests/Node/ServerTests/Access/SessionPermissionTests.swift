@@ -154,7 +154,8 @@ import Testing
     }
 
     @Test func whoeverTakesHisOwnLoginAwayHearsOfIt() throws {
-        let cluster = try AccessFixture.started(AccessFixture.createRole("boss"), "ALTER ROLE boss WITH SUPERUSER = true")
+        let cluster = try AccessFixture.started(
+            AccessFixture.createRole("boss"), "ALTER ROLE boss WITH SUPERUSER = true")
         try cluster.run { cluster in
             let boss = try await cluster.clients.open(to: cluster.node, version: .v4)
             _ = try await boss.logIn("boss")

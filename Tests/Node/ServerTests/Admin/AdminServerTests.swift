@@ -1,4 +1,3 @@
-@testable import NodeRuntime
 import AdminProtocol
 import DataModel
 import Environment
@@ -8,6 +7,7 @@ import Testing
 
 @testable import AdminService
 @testable import NodeCore
+@testable import NodeRuntime
 
 /// A fake that answers for all groups of routes by itself.
 private protocol WholeAdministration: NodeAdministration, NodeReporting, ClusterReporting, StopAdvising, HandoffControl

@@ -1,10 +1,10 @@
-import NodeRuntime
 import AdminProtocol
 import AntiEntropy
 import Cluster
 import DataModel
 import Environment
 import LiveImport
+import NodeRuntime
 import SimulatedHost
 import Simulation
 import Storage

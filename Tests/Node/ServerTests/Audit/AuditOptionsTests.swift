@@ -1,7 +1,7 @@
-@testable import NodeRuntime
 import Testing
 
 @testable import NodeCore
+@testable import NodeRuntime
 
 /// The settings of the audit log, as cassandra.yaml has them.
 @Suite struct AuditOptionsTests {

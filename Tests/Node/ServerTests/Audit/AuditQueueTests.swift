@@ -1,4 +1,3 @@
-@testable import NodeRuntime
 import AdminProtocol
 import DataModel
 import Environment
@@ -6,6 +5,7 @@ import SimulatedHost
 import Testing
 
 @testable import NodeCore
+@testable import NodeRuntime
 
 /// The way of entries into files: what is kept, what waits, what is lost.
 @Suite struct AuditQueueTests {

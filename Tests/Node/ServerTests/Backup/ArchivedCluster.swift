@@ -144,8 +144,9 @@ struct ArchivedCluster: Sendable {
 
     func plan(_ scope: BackupScope, asOf time: Int64) async throws -> ArchivePlan {
         try await nodes[0].perform { node in
-            let repository = try await BackupDestinations(allowed: [url], s3Settings: [:], host: node.services.host).open(
-                url)
+            let repository = try await BackupDestinations(allowed: [url], s3Settings: [:], host: node.services.host)
+                .open(
+                    url)
             return try await ArchivePlan.make(repository, scope: scope, asOfMicroseconds: time, backup: nil)
         }
     }

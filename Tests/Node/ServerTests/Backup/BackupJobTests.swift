@@ -132,7 +132,8 @@ extension RestoringCluster {
             let manual = try await test.done(.backup).backup
             try await test.service { service in
                 var schedule = BackupSchedule(
-                    name: "s", scope: .cluster, destination: try BackupURL("s3://bucket"), intervalMicroseconds: 20_000_000
+                    name: "s", scope: .cluster, destination: try BackupURL("s3://bucket"),
+                    intervalMicroseconds: 20_000_000
                 )
                 schedule.retentionMicroseconds = 30_000_000
                 try await service.create(schedule, ifNotExists: false)

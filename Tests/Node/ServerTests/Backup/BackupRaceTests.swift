@@ -1,4 +1,3 @@
-import NodeRuntime
 import AdminProtocol
 import AntiEntropy
 import CQL
@@ -8,6 +7,7 @@ import DataModel
 import Environment
 import Logging
 import NodeCore
+import NodeRuntime
 import Primitives
 import SimulatedHost
 import Simulation

@@ -174,7 +174,9 @@ import Testing
             try await test.write("ALTER TABLE k.t WITH tombstone_gc = {'mode': 'immediate'}")
             let id = try #require(test.nodes[0].running?.services.metadata.current?.schema.table("k", "t")).id
             try await test.flush()
-            for index in 1...2 { try await test.nodes[index].perform { try await $0.services.engine.compact(table: id) } }
+            for index in 1...2 {
+                try await test.nodes[index].perform { try await $0.services.engine.compact(table: id) }
+            }
             try await test.backUp()
             try #require(try test.files(of: 0).count == 2)
             let tombstones = try test.files(of: 0)[0]

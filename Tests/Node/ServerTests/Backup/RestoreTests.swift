@@ -69,7 +69,9 @@ import Testing
             try #require(try await test.restore(.keyspace("k")) { $0.target = .keyspace("other") }.failure == nil)
             let sizes = try await test.nodes[0].perform { node in
                 let id = try #require(node.services.metadata.current?.schema.table("other", "t")).id
-                let files = try await node.services.engine.capture(table: id, ranges: .all, entireSSTableByteCount: 0)?.files ?? []
+                let files =
+                    try await node.services.engine.capture(table: id, ranges: .all, entireSSTableByteCount: 0)?.files
+                    ?? []
                 for file in files {
                     try await file.table.verify()
                     #expect(file.table.statistics.tableID == id)

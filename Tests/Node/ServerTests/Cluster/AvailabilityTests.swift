@@ -43,7 +43,8 @@ import Testing
 
     @Test(arguments: [[1], [1, 2], [3, 4], [2, 3, 4, 5]])
     func aLevelIsAvailableExactlyWhenTheStatementSucceeds(killed: [Int]) throws {
-        let (cluster, connection) = try Self.started(ClusterShape(twoDatacentersOf: 6, replicationFactor: 2, rackCount: 1))
+        let (cluster, connection) = try Self.started(
+            ClusterShape(twoDatacentersOf: 6, replicationFactor: 2, rackCount: 1))
         try cluster.run { cluster in
             for node in killed { cluster.nodes[node].kill() }
             try await cluster.waitUntilSeenDown(killed)

@@ -1,9 +1,9 @@
-import NodeRuntime
 import AntiEntropy
 import Cluster
 import Coordination
 import DataModel
 import Environment
+import NodeRuntime
 import Primitives
 import SimulatedHost
 import Simulation
@@ -95,7 +95,8 @@ import Testing
             let begun = try present.beginning(removal, try #require(present.member(dead)))
             let handed = try #require(try begun.handingOver(removal.id, .wholeRing))
             let aborting = try #require(try handed.aborting(removal.id))
-            let back = try aborting.revertingHandover(removal.id, after: try #require(aborting.change(removal.id)).stepEpoch)
+            let back = try aborting.revertingHandover(
+                removal.id, after: try #require(aborting.change(removal.id)).stepEpoch)
             let owned = try await nodes.ring(at: 3) { $0.owned(in: present) }
             #expect(back.missed.of(dead) == ["k": owned["k"]])
         }
@@ -113,7 +114,8 @@ import Testing
             begun.noteGained(ranges, by: successor, of: ["k"])
             let handed = try #require(try begun.handingOver(removal.id, .wholeRing))
             let aborting = try #require(try handed.aborting(removal.id))
-            let back = try aborting.revertingHandover(removal.id, after: try #require(aborting.change(removal.id)).stepEpoch)
+            let back = try aborting.revertingHandover(
+                removal.id, after: try #require(aborting.change(removal.id)).stepEpoch)
             #expect(back.retained["k", successor].unstreamed.isEmpty)
             #expect(back.gainedRanges(of: "k", by: successor) == ranges)
         }

@@ -1,7 +1,7 @@
-import NodeRuntime
 import Cluster
 import DataModel
 import Environment
+import NodeRuntime
 import Primitives
 import SimulatedHost
 import Simulation
@@ -195,7 +195,8 @@ import Testing
             let local = try nodes.id(1)
             let counts: [Int] = try await nodes[1].perform { node in
                 let storage = CountingStorage()
-                let cleaner = RangeCleaner(host: node.services.host, local: local, storage: storage, delay: .seconds(30))
+                let cleaner = RangeCleaner(
+                    host: node.services.host, local: local, storage: storage, delay: .seconds(30))
                 await cleaner.prepare(for: metadata)
                 _ = try await cleaner.clean(nil, .unconfirmed(.wholeRing))
                 var counts: [Int] = []
@@ -218,7 +219,8 @@ import Testing
             try await nodes[1].perform { try await $0.services.ring.rebuild(from: "a", keyspaces: ["k"]) }
             try await nodes.kill(1)
             try await nodes.restart(1)
-            let known = nodes[1].running?.services.repair.watermarks.watermark(table: table, tokens: Token(1)...Token(1))
+            let known = nodes[1].running?.services.repair.watermarks.watermark(
+                table: table, tokens: Token(1)...Token(1))
             #expect(known == seconds)
         }
     }

@@ -1,9 +1,9 @@
-import NodeRuntime
 import AntiEntropy
 import Cluster
 import Coordination
 import DataModel
 import Environment
+import NodeRuntime
 import Primitives
 import Simulation
 import Storage
@@ -121,7 +121,9 @@ import Testing
             try await nodes.loseFiles(of: 0)
             let services = try #require(nodes[0].running).services
             try await nodes.cluster.waitUntil("self-healing is blocked", within: 30) {
-                services.engine.health.quarantinedSSTables.contains { $0.name == "k.t" && services.healer.waitReason(of: $0) != nil }
+                services.engine.health.quarantinedSSTables.contains {
+                    $0.name == "k.t" && services.healer.waitReason(of: $0) != nil
+                }
             }
             try await body(nodes)
         }
@@ -132,7 +134,8 @@ import Testing
         try await nodes.letTimePass(.seconds(30))
         var waitReasons: [String] = []
         for index in 0..<2 { waitReasons += try await nodes.ring(at: index) { await $0.reports.map(\.waitReason) } }
-        #expect(waitReasons.contains { $0.contains("self-healing of k") && $0.contains("--accept-loss") }, "\(waitReasons)")
+        #expect(
+            waitReasons.contains { $0.contains("self-healing of k") && $0.contains("--accept-loss") }, "\(waitReasons)")
     }
 
     @Test func aDatacenterThatIsDownIsNotRemovedWhileItHasTheOnlyCompleteReplica() throws {
@@ -166,8 +169,10 @@ import Testing
 
     @Test func aRemovalWithoutASuccessorWaitsUntilTheLossIsGivenUp() throws {
         try withIncompleteReplica { nodes in
-            let dead = try #require(nodes[0].running?.services.metadata.current?.members.first { $0.datacenter == "west" })
-                .id
+            let dead = try #require(
+                nodes[0].running?.services.metadata.current?.members.first { $0.datacenter == "west" }
+            )
+            .id
             _ = try await nodes.ring { try await $0.remove(dead) }
             try await expectWaitForHealing(nodes)
             try await nodes[0].command(

@@ -1,9 +1,9 @@
-import NodeRuntime
 import AdminProtocol
 import Cluster
 import Coordination
 import DataModel
 import Environment
+import NodeRuntime
 import Primitives
 import SimulatedHost
 import Simulation

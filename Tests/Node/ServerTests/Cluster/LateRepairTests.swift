@@ -1,8 +1,8 @@
-import NodeRuntime
 import Cluster
 import Coordination
 import DataModel
 import Environment
+import NodeRuntime
 import Primitives
 import Simulation
 import Testing
@@ -23,7 +23,8 @@ import Testing
     /// Begins a repair of `k.t`, and returns a request to apply its rows that is accepted for now.
     private func prepare(_ nodes: OperatedCluster) async throws -> (table: UUID, request: [UInt8]) {
         try await nodes.fill(.all)
-        let table = try #require(nodes[0].running?.services.metadata.current?.schema.keyspace("k")?.sortedTables.first).id
+        let table = try #require(nodes[0].running?.services.metadata.current?.schema.keyspace("k")?.sortedTables.first)
+            .id
         let scope = RepairScope(table: table, tokens: .minimum ... .maximum)
         _ = try await ask(nodes, .repairCut, CutRequest(scope: scope, extent: .nothing).encoded())
         let token = Token(ordinal: UInt64(bitPattern: -4_069_959_284_402_364_209) ^ (1 << 63))

@@ -1,8 +1,8 @@
-import NodeRuntime
 import Cluster
 import Coordination
 import DataModel
 import Environment
+import NodeRuntime
 import Primitives
 import Simulation
 import Storage

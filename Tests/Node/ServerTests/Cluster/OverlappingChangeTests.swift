@@ -1,8 +1,8 @@
-import NodeRuntime
 import AntiEntropy
 import Cluster
 import DataModel
 import Environment
+import NodeRuntime
 import Primitives
 import SimulatedHost
 import Simulation

@@ -1,8 +1,8 @@
-import NodeRuntime
 import Cluster
 import Coordination
 import DataModel
 import Environment
+import NodeRuntime
 import Primitives
 import SimulatedHost
 import Simulation
@@ -18,7 +18,8 @@ import Testing
 
     @Test func aFormerReplicaTakesNoPartInARepairThatWasPlannedEarlier() throws {
         try OperatedCluster.run(["a", "a"], replication: "2") { nodes in
-            let table = try #require(nodes[0].running?.services.metadata.current?.schema.keyspace("k")?.sortedTables.first)
+            let table = try #require(
+                nodes[0].running?.services.metadata.current?.schema.keyspace("k")?.sortedTables.first)
             let request = CutRequest(
                 scope: RepairScope(table: table.id, tokens: .minimum ... .maximum), extent: .nothing)
             let other = try nodes.id(1)

@@ -1,9 +1,9 @@
-import NodeRuntime
 import AntiEntropy
 import Cluster
 import Coordination
 import DataModel
 import Environment
+import NodeRuntime
 import Primitives
 import Simulation
 import Storage

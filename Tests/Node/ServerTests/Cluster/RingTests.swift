@@ -1,4 +1,3 @@
-@testable import NodeRuntime
 import CQL
 import DataModel
 import Driver
@@ -7,6 +6,8 @@ import NodeCore
 import SimulatedHost
 import Simulation
 import Testing
+
+@testable import NodeRuntime
 
 /// Whole nodes that come into a ring with data, and go.
 @Suite struct RingTests {

@@ -155,7 +155,8 @@ import Testing
     }
 
     @Test func aNodeThatCannotStoreARevokeAuthorizesNothing() throws {
-        let cluster = try AccessFixture.started(nodeCount: 3, AccessFixture.createRole("ann"), "GRANT SELECT ON k.t TO ann")
+        let cluster = try AccessFixture.started(
+            nodeCount: 3, AccessFixture.createRole("ann"), "GRANT SELECT ON k.t TO ann")
         try cluster.run { cluster in
             let (root, ann) = (try await cluster.logIn("cassandra"), try await cluster.logIn("ann", at: 1))
             let select = "SELECT v FROM k.t WHERE id = 1"

@@ -1,4 +1,3 @@
-import NodeRuntime
 import AdminProtocol
 import CQL
 import Cluster
@@ -6,6 +5,7 @@ import DataModel
 import Environment
 import NodeCore
 import NodeMetrics
+import NodeRuntime
 import Primitives
 import Query
 import SimulatedHost

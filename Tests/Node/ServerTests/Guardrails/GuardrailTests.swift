@@ -1,4 +1,3 @@
-@testable import NodeRuntime
 import CQL
 import DataModel
 import Driver
@@ -8,6 +7,7 @@ import Simulation
 import Testing
 
 @testable import NodeCore
+@testable import NodeRuntime
 
 /// Guardrails that change while clients are connected. `Tests/Oracle/guardrails.cqltest` compares messages with Cassandra's.
 @Suite struct GuardrailTests {

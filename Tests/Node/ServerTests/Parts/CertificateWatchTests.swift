@@ -1,4 +1,3 @@
-@testable import NodeRuntime
 import Environment
 import Logging
 import SimulatedHost
@@ -6,6 +5,7 @@ import Synchronization
 import Testing
 
 @testable import NodeCore
+@testable import NodeRuntime
 
 /// Certificates that change and end while a node runs, with a network for which a key is good when it is the same text as the
 /// certificate. A certificate is its last second since 1970.

@@ -1,9 +1,9 @@
-@testable import NodeRuntime
 import Environment
 import Simulation
 import Testing
 
 @testable import NodeCore
+@testable import NodeRuntime
 
 /// Settings about encryption, where there is none.
 @Suite struct EncryptionSettingTests {
@@ -64,6 +64,7 @@ import Testing
 
     @Test func halfOfAnIdentityIsRefused() throws {
         let message: String = try refusal(["admin_tls_certificate": "/a.pem"])
-        #expect(message.contains("TLS requires the setting admin_tls_key as well as admin_tls_certificate"), "\(message)")
+        #expect(
+            message.contains("TLS requires the setting admin_tls_key as well as admin_tls_certificate"), "\(message)")
     }
 }

@@ -1,7 +1,7 @@
-@testable import NodeRuntime
 import Testing
 
 @testable import NodeCore
+@testable import NodeRuntime
 
 /// Settings that a container is given by its environment.
 @Suite struct EnvironmentSettingTests {

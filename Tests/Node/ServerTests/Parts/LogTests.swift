@@ -1,10 +1,11 @@
-@testable import NodeRuntime
 import Environment
 import Logging
 import NodeCore
 import SimulatedHost
 import Synchronization
 import Testing
+
+@testable import NodeRuntime
 
 @Suite struct LogTests {
     @Test func aLineHasTimeLevelPartTextAndSortedValues() {

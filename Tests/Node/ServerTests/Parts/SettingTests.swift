@@ -1,9 +1,9 @@
-@testable import NodeRuntime
 import Environment
 import Storage
 import Testing
 
 @testable import NodeCore
+@testable import NodeRuntime
 
 /// What a file of settings may say, as people who know Cassandra write it.
 @Suite struct SettingTests {

@@ -1,10 +1,10 @@
-@testable import NodeRuntime
 import Cluster
 import Environment
 import Primitives
 import Testing
 
 @testable import NodeCore
+@testable import NodeRuntime
 
 /// When a node that hangs up during handshakes is one that does not speak TLS.
 @Suite struct TLSMismatchDetectorTests {

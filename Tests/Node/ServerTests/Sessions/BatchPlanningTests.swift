@@ -1,7 +1,7 @@
-import NodeRuntime
 import CQL
 import Environment
 import NodeCore
+import NodeRuntime
 import Primitives
 import Query
 import SimulatedHost

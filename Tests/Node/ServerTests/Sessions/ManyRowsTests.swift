@@ -217,7 +217,9 @@ import Testing
                 }
                 client.send(client.executions(insert, rows.enumerated().map { [NodeFixture.int($0)] + $1 }))
                 _ = try await client.next(rows.count)
-                let expectedRows: [[[UInt8]?]] = rows.map { $0.map { if case .bytes(let value) = $0 { value } else { nil } } }
+                let expectedRows: [[[UInt8]?]] = rows.map {
+                    $0.map { if case .bytes(let value) = $0 { value } else { nil } }
+                }
                 #expect(try await client.query("SELECT \(names) FROM k.w\(count) WHERE p = 1").rows() == expectedRows)
             }
         }
@@ -268,7 +270,8 @@ import Testing
             }
             let numbers: [Int32] = model.rows.values.map { Int32($0.a) }.sorted()
             let sum: Int32 = numbers.reduce(0, +)
-            let expectedRows: [[UInt8]?] = [numbers[0], numbers[numbers.count - 1], sum, sum / Int32(numbers.count)].map {
+            let expectedRows: [[UInt8]?] = [numbers[0], numbers[numbers.count - 1], sum, sum / Int32(numbers.count)].map
+            {
                 bytes($0)
             }
             #expect(try await model.pages("SELECT min(a), max(a), sum(a), avg(a) FROM k.m", size: 10) == [expectedRows])

@@ -1,10 +1,10 @@
-@testable import NodeRuntime
 import Environment
 import Primitives
 import SimulatedHost
 import Testing
 
 @testable import NodeCore
+@testable import NodeRuntime
 
 @Suite struct SlowRequestTests {
     private let world = SimulatedWorld(seed: 1)

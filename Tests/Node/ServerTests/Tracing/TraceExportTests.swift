@@ -1,4 +1,3 @@
-@testable import NodeRuntime
 import AdminProtocol
 import CQL
 import DataModel
@@ -11,6 +10,7 @@ import Simulation
 import Testing
 
 @testable import NodeCore
+@testable import NodeRuntime
 
 /// Takes what is sent to it over HTTP.
 ///

@@ -42,7 +42,8 @@ private func moment(_ second: Int) -> Moment {
             faultTimeline.end(at: moment(faultPeriod.upperBound).nanoseconds)
         }
         let checker = AccessChecker(
-            statements, initial: Self.ann.merging(facts) { $1 }, groups: ["staff"], nodes: 1...3, faultTimeline: faultTimeline,
+            statements, initial: Self.ann.merging(facts) { $1 }, groups: ["staff"], nodes: 1...3,
+            faultTimeline: faultTimeline,
             settlingMilliseconds: 10_000)
         return checker.violation([attempt])?.rule
     }
@@ -65,7 +66,8 @@ private func moment(_ second: Int) -> Moment {
         let excepting: Told = told(10, 12, revoke, missing: [2])
         #expect(rule([excepting], reads(13, .permitted), facts: facts, faultPeriod: 9...14) == nil)
         #expect(
-            rule([excepting], reads(13, .permitted, at: 3), facts: facts, faultPeriod: 9...14) == .whatIsRevokedIsForbidden)
+            rule([excepting], reads(13, .permitted, at: 3), facts: facts, faultPeriod: 9...14)
+                == .whatIsRevokedIsForbidden)
         #expect(rule([excepting], reads(18, .permitted), facts: facts, faultPeriod: 9...14) == nil)
         #expect(
             rule([excepting], reads(20, .permitted), facts: facts, faultPeriod: 9...14) == .whatIsRevokedIsForbidden,

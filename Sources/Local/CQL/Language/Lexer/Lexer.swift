@@ -85,7 +85,9 @@ struct Lexer {
 
     private mutating func scanWord() {
         if let end = uuidEnd(at: position) { return append(.uuid, to: end) }
-        if bytes[position] == UInt8(ascii: "P"), let end = isoDurationEnd(at: position) { return append(.duration, to: end) }
+        if bytes[position] == UInt8(ascii: "P"), let end = isoDurationEnd(at: position) {
+            return append(.duration, to: end)
+        }
         var end = position
         var spelling = KeywordTable.Spelling()
         var hasCapital = false

@@ -48,7 +48,9 @@ extension StatementParser {
     /// Reads up to and including FROM. JSON and DISTINCT may also be columns, as in `SELECT json, distinct FROM t`.
     /// They are tried as keywords first, and as columns if that fails.
     private mutating func selectHead() throws(CQLSyntaxError) -> SelectHead {
-        let alternatives: [(isJSON: Bool, isDistinct: Bool)] = [(true, true), (true, false), (false, true), (false, false)]
+        let alternatives: [(isJSON: Bool, isDistinct: Bool)] = [
+            (true, true), (true, false), (false, true), (false, false),
+        ]
         let start = checkpoint
         var furthest: (position: Int, error: CQLSyntaxError)?
         for alternative in alternatives {

@@ -90,7 +90,9 @@ public struct FrameWriter: ~Copyable {
     public mutating func finish(
         _ output: inout ByteWriter, followedBy tail: UnsafeRawBufferPointer
     ) -> [UnsafeRawBufferPointer] {
-        let (headerByteCount, maximumPayload): (Int, Int) = (isSegmented ? Segment.plainHeaderByteCount : 0, Segment.maximumPayload)
+        let (headerByteCount, maximumPayload): (Int, Int) = (
+            isSegmented ? Segment.plainHeaderByteCount : 0, Segment.maximumPayload
+        )
         let written: Int = output.count - envelopeStart
         guard leavesApart(byteCount: tail.count), envelopeStart == headerByteCount, written < maximumPayload else {
             output.write(tail)
@@ -98,7 +100,8 @@ public struct FrameWriter: ~Copyable {
             finish(&output)
             return [output.unsafeBytes]
         }
-        output.overwrite(UInt32(truncatingIfNeeded: written - FrameHeader.byteCount + tail.count), at: headerByteCount + 5)
+        output.overwrite(
+            UInt32(truncatingIfNeeded: written - FrameHeader.byteCount + tail.count), at: headerByteCount + 5)
         guard isSegmented else { return [output.unsafeBytes, tail] }
         segmentStart = -1
         // The checksums and headers between the parts are appended to `output`, which must not reallocate meanwhile.

@@ -55,7 +55,8 @@ struct LinkTable {
 
     /// Returns the counters for a peer and lane. Non-members beyond `maximumCounterCount` share one set.
     mutating func counter(of node: NodeID, _ lane: Lane, isMember: Bool) -> TrafficCounter {
-        let key = TrafficKey(node: isMember || counters.count < LinkTable.maximumCounterCount ? node : .none, lane: lane)
+        let key = TrafficKey(
+            node: isMember || counters.count < LinkTable.maximumCounterCount ? node : .none, lane: lane)
         if let counter = counters[key] { return counter }
         let counter = TrafficCounter(node: key.node, lane: lane)
         counters[key] = counter

@@ -204,7 +204,9 @@ private enum Envelope {
         require(byteCount <= maximumByteCount, "a greeting has a bounded size")
         writer.overwrite(UInt8(byteCount >> 8), at: start + 4)
         writer.overwrite(UInt8(byteCount & 0xFF), at: start + 5)
-        let checksum: UInt32 = writer.withUnsafeBytes { Checksum.crc32c(UnsafeRawBufferPointer(rebasing: $0[start...])) }
+        let checksum: UInt32 = writer.withUnsafeBytes {
+            Checksum.crc32c(UnsafeRawBufferPointer(rebasing: $0[start...]))
+        }
         writer.write(checksum)
     }
 
