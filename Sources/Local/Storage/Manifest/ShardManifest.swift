@@ -136,7 +136,7 @@ package struct ShardManifest: Equatable, Sendable {
 extension ShardManifest {
     package static let magic: UInt32 = 0x4D52_4D46  // MRMF
 
-    /// - Parameter withFormat5Fields: whether to write the fields added in format 5. Incarnations require them, so a
+    /// - Parameter withRecords: whether to write the fields added in format 5. Incarnations require them, so a
     ///   manifest that has one always includes them.
     package func encoded(withRecords: Bool = false) -> [UInt8] {
         let hasDiscards: Bool = tables.contains { $0.files.contains { !$0.discarded.isEmpty } }

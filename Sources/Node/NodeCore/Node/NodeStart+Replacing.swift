@@ -45,10 +45,10 @@ extension NodeStart {
     static func checkReplicas(
         of member: Member, called name: String, in metadata: ClusterMetadata
     ) throws(ConfigurationError) {
-        let unreplicatedKeyspaces: [String] = metadata.keyspaces(heldOnlyBy: member.id)
-        if unreplicatedKeyspaces.isEmpty { return }
+        let keyspaces: [String] = metadata.keyspaces(heldOnlyBy: member.id)
+        if keyspaces.isEmpty { return }
         throw ConfigurationError(
-            "The dead node \(name) holds the only replica of data in \(unreplicatedKeyspaces.joined(separator: ", ")). Restart it if its disk is "
+            "The dead node \(name) holds the only replica of data in \(keyspaces.joined(separator: ", ")). Restart it if its disk is "
                 + "intact; otherwise set replace_address_first_boot to \(member.internode.hostText) for the first start of this node."
         )
     }
