@@ -154,15 +154,11 @@ let layers: [Target] = [
     // Updating, building and checking materialized views.
     layer(
         "Views",
-        imports: [
-            "AntiEntropy", "Coordination", "Cluster", "Storage", "Environment", "DataModel", "Primitives", logging,
-        ]),
+        imports: ["Coordination", "Cluster", "Storage", "Environment", "DataModel", "Primitives", logging]),
     // Reading, publishing and expiring change feeds.
     layer(
         "ChangeFeeds",
-        imports: [
-            "AntiEntropy", "Coordination", "Cluster", "Storage", "Environment", "DataModel", "Primitives", logging,
-        ]),
+        imports: ["Coordination", "Cluster", "Storage", "Environment", "DataModel", "Primitives", logging]),
     // Admin reports and their HTTP transport.
     layer("AdminProtocol", imports: ["Environment", "DataModel", "Primitives"], unoptimised),
     // Captures, encodes and replays archived writes.
