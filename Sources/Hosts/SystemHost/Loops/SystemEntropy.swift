@@ -16,7 +16,7 @@ final class SystemEntropy: Entropy {
         buffer.withLock { buffer in
             if buffer.remainingCount == 0 {
                 if buffer.words.withUnsafeMutableBytes({ words in words.baseAddress.map { getentropy($0, words.count) }
-                    }
+                }
                 ) != 0 {
                     var generator = SystemRandomNumberGenerator()
                     return generator.next()
