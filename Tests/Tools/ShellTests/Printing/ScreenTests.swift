@@ -3,6 +3,7 @@ import Shell
 import Testing
 
 @testable import DriverTests
+@testable import ShellConsole
 
 @Suite struct ScreenTests {
     private static func texts(_ names: [String], _ rows: [[String?]], next: [UInt8]? = nil) -> FakeAnswer {

@@ -4,6 +4,7 @@ import Shell
 import Testing
 
 @testable import DriverTests
+@testable import ShellConsole
 
 @Suite struct ScriptControlTests {
     @Test func aLevelBeforeAStatementAppliesToAllItsPagesAndNothingElse() throws {

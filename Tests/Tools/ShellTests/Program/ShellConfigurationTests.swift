@@ -1,6 +1,8 @@
 import Shell
 import Testing
 
+@testable import ShellConsole
+
 @Suite struct ShellConfigurationTests {
     @Test func settingsOfAFileAreTaken() throws {
         var options = ShellOptions()

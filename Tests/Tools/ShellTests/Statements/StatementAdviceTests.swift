@@ -1,6 +1,8 @@
 import Shell
 import Testing
 
+@testable import ShellConsole
+
 /// What people are told besides the server's words.
 @Suite struct StatementAdviceTests {
     @Test func thePlaceIsMarkedAndTheWordProposed() {
