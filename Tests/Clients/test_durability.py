@@ -109,9 +109,8 @@ def check(node, writers):
             writer.check(session)
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("mode", ["batch", "periodic"])
+@pytest.mark.parametrize("mode", ["batch", pytest.param("periodic", marks=pytest.mark.slow)])
 def test_nothing_acknowledged_is_lost(make_node, mode):
     # Small memtables and segments, so that kills also meet flushes and new segments.
     node = make_node(commitlog_sync=mode, commitlog_segment_size="1MiB", memtable_heap_space="2MiB")

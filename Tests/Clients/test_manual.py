@@ -128,7 +128,6 @@ def test_the_tutorial_puts_the_built_executable_on_the_path(run, tmp_path):
     assert run("\n".join(["set -e", *commands, "cd /", "type -P martlet"])) == f"{built}\n"
 
 
-@pytest.mark.slow
 def test_the_tutorial_prints_what_it_shows(run, tmp_path):
     for command, expected in steps("docs/getting-started.md"):
         printed = run(command, fails="Unavailable" in expected)
