@@ -15,9 +15,10 @@ final class SystemEntropy: Entropy {
     func next() -> UInt64 {
         buffer.withLock { buffer in
             if buffer.remainingCount == 0 {
-                if buffer.words.withUnsafeMutableBytes({ words in words.baseAddress.map { getentropy($0, words.count) }
+                let status: Int32? = buffer.words.withUnsafeMutableBytes { words in
+                    words.baseAddress.map { getentropy($0, words.count) }
                 }
-                ) != 0 {
+                if status != 0 {
                     var generator = SystemRandomNumberGenerator()
                     return generator.next()
                 }
