@@ -156,6 +156,7 @@ def test_healing_keeps_an_unreadable_sstable_in_a_snapshot(cluster: MartletClust
     assert "corrupt-" in nodetool(cluster, "listsnapshots")
 
 
+@pytest.mark.slow
 def test_healing_keeps_an_sstable_that_returns_during_the_stream(cluster: MartletCluster, tmp_path: Path) -> None:
     start(cluster, 2, 2, "stream_throughput_outbound=1KiB/s")
     with cluster.session(1, consistency_level=ConsistencyLevel.ALL) as session:
@@ -175,6 +176,7 @@ def test_healing_keeps_an_sstable_that_returns_during_the_stream(cluster: Martle
 
 
 @pytest.mark.parametrize(("layout", "is_last_forced"), [("b:1,a:1,c:1", False), ("b:1,a:2", True)])
+@pytest.mark.slow
 def test_a_range_stays_unstreamed_if_a_down_node_regains_and_loses_it(
     cluster: MartletCluster, layout: str, is_last_forced: bool
 ) -> None:
@@ -199,6 +201,7 @@ def test_a_range_stays_unstreamed_if_a_down_node_regains_and_loses_it(
     assert keys(cluster) == ["survivor"]
 
 
+@pytest.mark.slow
 def test_a_forced_removal_streams_from_live_replicas_after_its_coordinator_restarts(cluster: MartletCluster) -> None:
     start(cluster, 3, 2, "stream_throughput_outbound=1KiB/s")
     written = sorted(os.urandom(10_000).hex() for _ in range(200))

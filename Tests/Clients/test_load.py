@@ -261,6 +261,7 @@ def test_latencies_are_logged_for_other_tools(node, tmp_path):
     assert found == {tag: part["requests"] for tag, part in done["operations"].items()}
 
 
+@pytest.mark.slow
 def test_nothing_is_lost_while_nodes_die(tmp_path):
     cluster = MartletCluster(tmp_path / "cluster").up("--nodes", 3)
     try:

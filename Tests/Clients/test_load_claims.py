@@ -231,6 +231,7 @@ def test_a_verified_write_ignores_the_rows_of_an_unverified_run(node):
     assert bench(node, "write --count 5 --keyspace reused --verify", nodes=[1])["verified"]["wrong"] == 0
 
 
+@pytest.mark.slow
 def test_the_wait_for_a_frozen_node_is_not_measured(make_node):
     node = make_node().start()
     line = f"bench write 127.0.0.1:{node.port} --rate 50 --duration 2s --warmup 0s --format json"

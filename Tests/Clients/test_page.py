@@ -131,6 +131,7 @@ def test_the_query_box_has_a_level_for_one_statement(node, new_table, page):
         page.wait_for("#answer", outcome)
 
 
+@pytest.mark.slow
 def test_the_page_shows_a_killed_node_and_notices_that_its_own_hangs(three_nodes, page):
     open_dashboard(page, three_nodes.admin_port())
     page.wait_for("#health", "All 3 nodes are healthy.")

@@ -6,6 +6,8 @@ import shutil
 import subprocess
 import sys
 
+import pytest
+
 from martlet_node import ROOT, binary
 
 PAGES = ROOT / "docs/reference"
@@ -24,6 +26,7 @@ def test_the_generated_pages_are_current():
     assert done.returncode == 0, done.stdout
 
 
+@pytest.mark.slow
 def test_the_check_reports_a_stale_page_and_leaves_it_unchanged(tmp_path):
     page = shutil.copytree(PAGES, tmp_path / "pages") / "settings.md"
     stale = page.read_text().replace("`9042`", "`9043`")

@@ -56,6 +56,7 @@ def alone(cluster, number):
     return found
 
 
+@pytest.mark.slow
 def test_only_what_a_node_missed_is_streamed(cluster):
     with cluster.session(1, timeout=30) as session:
         insert = make(session)

@@ -89,6 +89,7 @@ class Load:
                 thread.join()
 
 
+@pytest.mark.slow
 def test_three_nodes_grow_to_six_and_shrink_to_three_under_load(cluster):
     with cluster.session(timeout=30) as session:
         fill(session, 3000)
@@ -244,6 +245,7 @@ def test_a_join_is_taken_back_by_another_node(slow_cluster):
     assert "will not rejoin the ring" in (slow_cluster.folder / "node4/martlet.log").read_text()
 
 
+@pytest.mark.slow
 def test_a_decommission_goes_on_when_the_node_is_killed(slow_cluster):
     slow_cluster.run("add")
     command = ["nodetool", "-h", "127.0.0.4", "-p", slow_cluster.admin_port(), "decommission"]

@@ -38,6 +38,7 @@ def independent_rankings(texts, queries):
 
 
 @pytest.mark.parametrize(("nodes", "factor"), [(1, 1), (3, 2)])
+@pytest.mark.slow
 def test_the_top_ten_are_those_of_bm25s(nodes, factor, tmp_path, record_property):
     texts = paragraphs()
     draw = random.Random(1)
@@ -83,6 +84,7 @@ def test_the_top_ten_are_those_of_bm25s(nodes, factor, tmp_path, record_property
     assert min(before, after) >= 0.95
 
 
+@pytest.mark.slow
 def test_rows_count_once_after_a_replication_change(tmp_path):
     """Each new replica streams its ranges from both old ones."""
     cluster = MartletCluster(tmp_path / "cluster").up("--nodes", 3)

@@ -70,6 +70,7 @@ def operation(cluster, identity):
     return next(each for each in report(cluster, "operations")["operations"] if each["id"] == identity)
 
 
+@pytest.mark.slow
 def test_abortremovenode_takes_back_a_node_whose_removal_never_began(cluster):
     def voters():
         return report(cluster, "describecluster")["voters"]
@@ -101,6 +102,7 @@ def test_abortremovenode_takes_back_a_node_whose_removal_never_began(cluster):
     nodetool(cluster, "abortremovenode", dead, status=1)
 
 
+@pytest.mark.slow
 def test_a_cleanup_and_a_rebuild_can_be_stopped_while_they_wait_for_a_change_of_replication(cluster):
     begin_throttled_change(cluster)
 

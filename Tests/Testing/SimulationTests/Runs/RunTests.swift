@@ -182,7 +182,7 @@ import Testing
         #expect(report.hasPassed, "\(report.text)")
         let words: [Substring] = report.summary.split(separator: " ")
         #expect(words.count == 15)
-        #expect(words[..<9] == ["seed", "31", "ok", "nodes", "1", "copies", "1", "work", "rows,batches"])
+        #expect(words[..<9] == ["seed", "31", "ok", "nodes", "1", "rf", "1", "work", "rows,batches"])
         #expect(words[13] == "trace" && words[14].count == 16)
     }
 }
