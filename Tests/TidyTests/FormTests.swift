@@ -75,8 +75,9 @@ import Testing
     }
 
     @Test func noPathOfSomeMachineIsWrittenDown() throws {
-        let path = try Regex(#"(^|[^\w./*])/((work|root|opt)/\w|(home|Users)/\w+/)"#)
-        let needles: [String] = ["/work/", "/root/", "/opt/", "/home/", "/Users/"]
+        let (folders, homes) = ("work|root|opt", "home|Users")
+        let path = try Regex(#"(^|[^\w./*])/((\#(folders))/\w|(\#(homes))/\w+/)"#)
+        let needles: [String] = "\(folders)|\(homes)".split(separator: "|").map { "/\($0)/" }
         var findings: [Finding] = []
         for file in SourceTree.all where file.path != "Tests/TidyTests/FormTests.swift" {
             for (index, line) in file.lines(containing: needles) where line.contains(path) {
