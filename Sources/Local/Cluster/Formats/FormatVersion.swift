@@ -67,9 +67,11 @@ package struct FormatVersion: RawRepresentable, Hashable, Comparable, Sendable, 
     package static let groupedReads: FormatVersion = FormatVersion(rawValue: 13)
     /// Indexes can have analyzers, and replicas search and rank by them.
     package static let textIndexes: FormatVersion = FormatVersion(rawValue: 14)
+    /// Manifests store range states, ring changes have a phase, and handovers have epochs.
+    package static let rangeStates: FormatVersion = FormatVersion(rawValue: 15)
 
     /// The newest version that this release supports.
-    package static let newest: FormatVersion = textIndexes
+    package static let newest: FormatVersion = rangeStates
 
     package static func needed(for view: ViewDefinition) -> FormatVersion {
         view.restrictions.contains { $0.comparison.searchesElements } ? .containsInViews : .views
