@@ -72,7 +72,7 @@ let omitsTLS: Bool = Context.environment["MARTLET_WITHOUT_TLS"] != nil
 let groups: [String: [String]] = [
     "Foundation": ["Primitives", "Environment", "DataModel", "YAML"],
     "Local": ["CQL", "Storage", "Cluster", "CassandraFiles"],
-    "Distributed": ["Coordination", "AntiEntropy", "Views", "ChangeFeeds"],
+    "Distributed": ["Coordination", "AntiEntropy", "RingChanges", "Views", "ChangeFeeds"],
     "Execution": ["JavaRegex", "JavaInterpreter", "Query", "Definitions", "SSTableTools"],
     "Node": [
         "AdminProtocol", "Archiving", "Backup", "NodeRuntime", "NodeCore", "NativeTransport", "NodeMetrics",
@@ -148,9 +148,12 @@ let layers: [Target] = [
     layer("CassandraFiles", imports: ["Environment", "DataModel", "Primitives", "CLZ4", "CZstd", "CZlib"]),
     // Distributed.
     layer("Coordination", imports: ["Cluster", "Storage", "Environment", "DataModel", "Primitives"]),
-    // Repair, streaming and ring changes.
+    // Repair and streaming.
     layer(
         "AntiEntropy", imports: ["Coordination", "Cluster", "Storage", "Environment", "DataModel", "Primitives"]),
+    layer(
+        "RingChanges", imports: ["AntiEntropy", "Coordination", "Cluster", "Environment", "DataModel", "Primitives"],
+        unoptimised),
     // Updating, building and checking materialized views.
     layer(
         "Views",
@@ -205,7 +208,8 @@ let layers: [Target] = [
         "NodeCore",
         imports: [
             "NodeRuntime", "Definitions", "Query", "AdminProtocol", "AntiEntropy", "CQL", "Coordination", "Storage",
-            "Cluster", "Environment", "Backup", "Views", "ChangeFeeds", "DataModel", "Primitives", logging,
+            "Cluster", "Environment", "Backup", "Views", "ChangeFeeds", "RingChanges", "DataModel", "Primitives",
+            logging,
         ], unoptimised),
     layer(
         "NativeTransport",
@@ -229,7 +233,7 @@ let layers: [Target] = [
         imports: [
             "NodeRuntime", "LiveImport", "NodeMetrics", "Definitions", "NodeCore", "SSTableTools", "CassandraFiles",
             "Query", "AdminProtocol", "AntiEntropy", "CQL", "Coordination", "Backup", "Views", "Storage", "Cluster",
-            "Environment", "DataModel", "Primitives", "CWebAssets", logging,
+            "Environment", "DataModel", "Primitives", "RingChanges", "CWebAssets", logging,
         ], unoptimised),
     layer("Server", imports: ["NodeRuntime", "NativeTransport", "AdminService", "NodeCore", "Environment"]),
     // The CQL driver.
@@ -343,7 +347,8 @@ let testTargets: [Target] = [
     tests(
         "AntiEntropyTests",
         imports: [
-            "TestSupport", "CoordinationTests", "AntiEntropy", "Coordination", "Cluster", "Storage", "SimulatedHost",
+            "TestSupport", "CoordinationTests", "RingChanges", "AntiEntropy", "Coordination", "Cluster", "Storage",
+            "SimulatedHost",
             "Environment", "DataModel", "Primitives",
         ]),
     tests("JavaInterpreterTests", imports: ["JavaInterpreter", "DataModel", "Primitives"], excluding: ["Resources"]),
@@ -382,7 +387,8 @@ let testTargets: [Target] = [
         imports: [
             "NodeRuntime", "LiveImport", "NodeMetrics", "Archiving", "Coordination", "NodeCore", "AdminService",
             "AdminProtocol", "Backup", "Views", "Simulation", "SimulatedHost", "Driver", "NativeTransport", "Query",
-            "CQL", "AntiEntropy", "Cluster", "Storage", "Environment", "DataModel", "Primitives", logging,
+            "CQL", "RingChanges", "AntiEntropy", "Cluster", "Storage", "Environment", "DataModel", "Primitives",
+            logging,
         ]),
     tests(
         "EndToEndTests",

@@ -60,9 +60,16 @@ upgrade_delay: 1h
 # of the same name, and takes over its tokens and data.
 node_name: ''
 
-# Whether a new node streams the data for its tokens before it serves clients. If false, it answers reads without that data
-# until it is repaired or rebuilt. A replacement node always streams.
+# Gives a cluster that was copied from disk images its own cluster ID, so that it can run beside the original. Set the same
+# name on all nodes of the copy, and never on the original. See docs/operating/disk-images.md.
+clone_name: ''
+
+# Whether a new node streams the data for its tokens before it serves clients. If false, it joins at once and fetches
+# the data afterwards; until then, reads that need it fail or miss rows. A replacement node always streams.
 auto_bootstrap: true
+
+# How long a joining node may be down before its bootstrap is rolled back. It starts over when it returns.
+bootstrap_rollback_delay: 60s
 
 # The address of the dead node that this node replaces at its first start, taking over its tokens and data.
 replace_address_first_boot: ''

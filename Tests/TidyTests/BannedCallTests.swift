@@ -110,7 +110,11 @@ struct BannedCall: Sendable, CustomTestStringConvertible {
         BannedCall(
             needle: "import ",
             pattern: #"^\s*(@\w+ )*((public|package|internal|private) )?import (Foundation|Dispatch|NIO)"#,
-            instead: "tests stand on Environment too", allowed: ["Tests/TidyTests/", "Tests/Testing/OracleTests/"],
+            instead: "tests stand on Environment too",
+            allowed: [
+                "Tests/TidyTests/", "Tests/Testing/OracleTests/",
+                "Tests/Node/ServerTests/Cluster/RangeScriptTests.swift",
+            ],
             places: ["Tests/"]),
     ]
 

@@ -10,6 +10,8 @@ package struct SSTableFolder: Sendable {
         package let path: String
         /// The visible tokens. Data outside them may have been compacted and deleted since.
         package let tokens: ClosedRange<Token>
+        /// The tokens whose rows are from an earlier ownership, and are skipped.
+        package var stale: TokenRanges = .none
     }
 
     package let path: String
@@ -37,6 +39,18 @@ package struct SSTableFolder: Sendable {
             }
         }
         return others
+    }
+
+    fileprivate mutating func readStaleTokens(on disk: any Disk) async throws(SSTableToolError) {
+        for index in martlet.indices {
+            let path: String = martlet[index].path + StaleTokensFile.suffix
+            guard try await onDisk({ () throws(DiskError) in try await disk.kind(of: path) }) != nil else { continue }
+            guard let tokens = StaleTokensFile.tokens(in: try await disk.text(of: path)) else {
+                throw SSTableToolError(
+                    "\(path) must have two tokens on each line, and 'end' on the last. Copy it again.")
+            }
+            martlet[index].stale = tokens
+        }
     }
 }
 
@@ -73,7 +87,7 @@ package struct FolderSearch {
     }
 
     /// - Parameter withEmptyTables: whether to return the snapshot of an empty table, as a directory without SSTables.
-    ///   Snapshots are then checked against their manifests.
+    ///   Snapshots are then checked against their manifests, and their stale rows are skipped.
     /// - Throws: if a path contains no SSTables. The error describes what it contains instead.
     package static func folders(_ paths: [String], on disk: any Disk, withEmptyTables: Bool = false)
         async throws(SSTableToolError) -> [SSTableFolder]
@@ -86,6 +100,7 @@ package struct FolderSearch {
             try await search.start(String(path))
             all += search.folders + search.emptyTables
         }
+        for index in all.indices where withEmptyTables { try await all[index].readStaleTokens(on: disk) }
         return all
     }
 
@@ -244,7 +259,8 @@ package struct FolderSearch {
                     + "or remove \(name) to import what is there; deleted rows may come back then.")
         }
         let present: Set<String> = Set(names)
-        for text in manifest.split(separator: "\"") where [".sst", "-Data.db", ".cql"].contains(where: text.hasSuffix) {
+        for text in manifest.split(separator: "\"")
+        where [".sst", "-Data.db", ".cql", StaleTokensFile.suffix].contains(where: text.hasSuffix) {
             // Cassandra also lists index SSTables, which are in subdirectories and are not needed.
             if text.contains("/") || present.contains(String(text)) { continue }
             throw SSTableToolError(
@@ -259,7 +275,8 @@ package struct FolderSearch {
         do {
             guard let bytes = try await file.read() else { return [] }
             return try ShardManifest(decoding: bytes).tables.filter { !$0.isDropped }.flatMap(\.files).map { file in
-                SSTableFolder.MartletFile(path: "\(path)/\(SSTableName.file(file.generation))", tokens: file.tokens)
+                SSTableFolder.MartletFile(
+                    path: "\(path)/\(SSTableName.file(file.generation))", tokens: file.tokens, stale: file.discarded)
             }
         } catch {
             throw SSTableToolError("The manifest in \(path) cannot be read: \(error).")

@@ -157,6 +157,7 @@ package struct FolderTable: Sendable {
         var files: [UUID: [TableFile]] = [:]
         for file in folder.martlet {
             let table: SSTable = try await SSTable.open(path: file.path, disk: disk, clip: file.tokens)
+            table.hide(file.stale)
             files[table.statistics.tableID, default: []].append(.martlet(table))
         }
         var known: [TableDefinition] =

@@ -1,6 +1,7 @@
 import DataModel
 import Environment
 import Primitives
+import Storage
 
 /// The files of one table's snapshot in Cassandra's directory layout, named so that Medusa stores them correctly.
 ///
@@ -29,7 +30,11 @@ struct LinkedSnapshot {
                 let digest: String = LinkedSnapshot.digest(Array(try await disk.text(of: path).utf8))
                 files += [(path, name), (path, "schema-\(digest).cql")]
             } else if name.hasSuffix(".sst") {
-                files.append((path, "\(LinkedSnapshot.digest(try await LinkedSnapshot.tail(of: path, disk)))-\(name)"))
+                let suffix: String = StaleTokensFile.suffix
+                let stale: String = try await disk.kind(of: path + suffix) == nil ? "" : disk.text(of: path + suffix)
+                let digest: String = LinkedSnapshot.digest(try await LinkedSnapshot.tail(of: path, disk) + stale.utf8)
+                files.append((path, "\(digest)-\(name)"))
+                if !stale.isEmpty { files.append((path + suffix, "\(digest)-\(name)\(suffix)")) }
             }
         }
     }

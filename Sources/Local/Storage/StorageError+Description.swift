@@ -3,6 +3,7 @@ extension StorageError: CustomStringConvertible {
     public var description: String {
         switch self {
         case .disk(let disk): "the disk failed (\(disk))"
+        case .damaged("", _, let reason): reason
         case .damaged(let file, 0, let reason): "file \(file) is corrupt: \(reason)"
         case .damaged(let file, let offset, let reason): "file \(file) is corrupt at offset \(offset): \(reason)"
         case .outOfSpace(let path): "no space left on \(path)"

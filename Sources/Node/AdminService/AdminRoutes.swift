@@ -1,5 +1,6 @@
 package import AdminProtocol
 import DataModel
+import RingChanges
 
 /// Authorizes admin requests, dispatches them to their routes and builds the HTTP responses.
 package struct AdminRoutes: Sendable {

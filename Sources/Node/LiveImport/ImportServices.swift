@@ -22,7 +22,6 @@ package protocol ImportServices: Sendable {
     var coordination: NodeCoordination { get }
     var gossip: GossipLoop { get }
     var repair: NodeRepair { get }
-    var ring: RingOperations { get }
     var group: ShardGroup { get }
     var views: NodeViews { get }
 }

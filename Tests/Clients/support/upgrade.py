@@ -355,6 +355,49 @@ def release(binary):
     return pathlib.Path(binary).name
 
 
+def upgrade_during_changes(upgrade):
+    """Kills all nodes during one change of replication and after a forced one, and starts them with the new release."""
+    cluster, check = upgrade.cluster, upgrade.steps.check
+
+    def replication(factor):
+        return f"replication = {{'class': 'SimpleStrategy', 'replication_factor': {factor}}}"
+
+    def wait(what, condition):
+        deadline = time.monotonic() + 90
+        while not condition() and time.monotonic() < deadline:
+            time.sleep(0.5)
+        check(what, None if condition() else upgrade.nodetool(1, "ringchanges")[1])
+
+    upgrade.run(upgrade.old, "up", "--nodes", 3, *PORTS, "--set", "stream_throughput_outbound=16KiB/s", "--set", "upgrade_delay=0s")
+    with cluster.session(1, consistency_level=Level.ALL) as session:
+        for name, size in (("forced", 10), ("moving", 60_000)):
+            session.execute(f"CREATE KEYSPACE {name} WITH {replication(2)}")
+            session.execute(f"CREATE TABLE {name}.t (id int PRIMARY KEY, v blob) WITH read_repair = 'NONE'")
+            for key in range(200):
+                session.execute(f"INSERT INTO {name}.t (id, v) VALUES (%s, %s)", (key, os.urandom(size)))
+    cluster.cql(1, f"ALTER KEYSPACE moving WITH {replication(3)}")
+    upgrade.run(upgrade.old, "kill", 3)
+    wait("node 3 is down", lambda: "DN " in upgrade.nodetool(1, "status")[1])
+    cluster.cql(1, f"ALTER KEYSPACE forced WITH {replication(3)}")
+    status, text = upgrade.nodetool(1, "forceringchange", "forced")
+    check("a change is forced past it", text if status else None)
+    for number in (1, 2):
+        upgrade.run(upgrade.old, "kill", number)
+    for number in (1, 2, 3):
+        upgrade.run(upgrade.new, "start", number)
+    wait("the formats are upgraded", lambda: not upgrade.standing(1)["can_go_back"])
+    check("the other change is still in progress", None if "moving" in upgrade.nodetool(1, "ringchanges")[1] else "it is not")
+    for number in (1, 2, 3):
+        upgrade.nodetool(number, "setstreamthroughput", 0)
+    wait("it ends", lambda: upgrade.nodetool(1, "ringchanges")[1].startswith("No "))
+    wait("node 3 has healed", lambda: "Corrupt SSTables: 0" in upgrade.nodetool(3, "verify", "--status")[1])
+    for number in (1, 2):
+        upgrade.run(upgrade.new, "stop", number)
+    with cluster.session(3) as session:
+        counts = [session.execute(f"SELECT count(*) FROM {name}.t").one()[0] for name in ("forced", "moving")]
+    check("node 3 has all rows", None if counts == [200, 200] else counts)
+
+
 def main(old, new, folder):
     steps = Steps()
     upgrade = Upgrade(folder, old, new, steps)
@@ -377,6 +420,7 @@ def main(old, new, folder):
             upgrade.repair(2)
             upgrade.look_at_clients("with one node upgraded")
             upgrade.join(new)
+            upgrade.join(old, 5)
             upgrade.look_at_clients("while a node joined and left")
             upgrade.restart(1, old)
             upgrade.look_at_clients("while it went back")
@@ -387,9 +431,11 @@ def main(old, new, folder):
             upgrade.look_at_standing(2, [])
             upgrade.go_on(old)
             upgrade.look_at_clients("while the cluster went on")
-            upgrade.join(new, 5)
+            upgrade.join(new, 6)
             upgrade.look_at_clients("while a node joined and left the upgraded cluster")
             upgrade.end(session)
+        upgrade.run(new, "destroy")
+        upgrade_during_changes(upgrade)
     finally:
         with contextlib.suppress(Exception):
             upgrade.run(new, "destroy")

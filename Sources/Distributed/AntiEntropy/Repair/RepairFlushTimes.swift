@@ -20,6 +20,8 @@ package final class RepairFlushTimes: Sendable {
 
     private let cuts = Mutex<[Key: Cut]>([:])
 
+    package init() {}
+
     /// Returns the time, in seconds since 1970, up to which all `replicas` have flushed a table. Nil if a cut has
     /// expired.
     func recent(_ table: UUID, _ replicas: [NodeID], nowNanoseconds now: UInt64) -> Int64? {

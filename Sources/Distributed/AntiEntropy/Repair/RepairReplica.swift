@@ -110,10 +110,12 @@ package final class RepairReplica: Sendable {
     /// because it has missed later deletions whose tombstones may be purged.
     private func requireIntact(_ table: UUID, _ tokens: ClosedRange<Token>) throws(Refusal) {
         try requireReplica(table, tokens)
-        guard engine.health.incompleteRanges(of: table).intersects(tokens) else { return }
+        guard let state = engine.health.state(denying: .vouch, of: table, in: tokens) else { return }
         throw Refusal(
             code: RepairReplica.failureCode,
-            reason: "It has lost data in this range and has not recovered it yet; see nodetool status")
+            reason: state.reason == nil
+                ? "The range is \(state) there, because the ring has changed; run the repair again"
+                : "It has lost data in this range and has not recovered it yet; see nodetool status")
     }
 
     private func requireReplica(_ table: UUID, _ tokens: ClosedRange<Token>) throws(Refusal) {

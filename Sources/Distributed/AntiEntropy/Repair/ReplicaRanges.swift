@@ -30,8 +30,8 @@ package struct ReplicaRanges: Hashable, Sendable {
     }
 
     /// Adds the ranges that former replicas never streamed. A rebuild, or undoing the change, brings their rows back.
-    package mutating func expectOlderRows(in retained: RetainedRanges, of keyspace: String) {
-        let kept: TokenRanges = retained.unstreamed(of: keyspace)
+    package mutating func expectOlderRows(in handovers: Handovers, of keyspace: String) {
+        let kept: TokenRanges = handovers.unstreamed(of: keyspace)
         if !kept.isEmpty { pending = pending.union(kept) }
     }
 }

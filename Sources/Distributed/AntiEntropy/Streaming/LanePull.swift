@@ -12,39 +12,63 @@ final class LanePull: @unchecked Sendable {
     private let peer: StreamPeer
     private let ranges: TokenRanges
     /// All rows before this position have been received.
-    private(set) var position: StreamPosition?
-    private(set) var isDone = false
+    private var position: StreamPosition?
+    /// The ranges in which rows may still be missing.
+    private(set) var remaining: TokenRanges
+    /// What `compare` has found, if it was given a timestamp.
+    private(set) var surplus: Surplus = Surplus()
 
     init(shard: Int, ranges: TokenRanges, peer: StreamPeer) {
         self.shard = shard
         self.ranges = ranges
+        self.remaining = ranges
         self.peer = peer
-    }
-
-    /// The ranges in which rows may still be missing.
-    var remaining: TokenRanges {
-        if isDone { return .none }
-        return position.map { $0.remaining(of: ranges) } ?? ranges
     }
 
     /// Starts again from the first token, after the rows received so far were discarded.
     func rewind() {
         position = nil
-        isDone = false
+        remaining = ranges
     }
 
     /// Fetches all remaining rows in one session.
     ///
-    /// - Throws: `StreamRequestError` or a storage error. `position` then shows the progress.
-    func run(
-        _ session: UUID, into ingest: TableIngest, expectedPartitionCount: Int
-    ) async throws {
-        if isDone { return }
-        let start = StreamMessages.LaneStart(ranges: remaining, position: position)
-        try await ingest.beginRows(on: shard, in: start.ranges, expectedPartitionCount: expectedPartitionCount)
+    /// - Throws: `StreamRequestError` or a storage error. `remaining` then shows the progress.
+    func copy(_ session: UUID, into ingest: TableIngest, includesEntireFiles: Bool) async throws {
+        let start: StreamMessages.LaneStart = StreamMessages.LaneStart(
+            ranges: remaining, position: position, selection: includesEntireFiles ? RowSelection() : nil)
+        defer { remaining = position?.remaining(of: remaining) ?? remaining }
+        try await run(session, UInt32(shard), start, into: ingest)
+        remaining = .none
+    }
+
+    /// Fetches the remaining rows that differ, or with a timestamp only finds the surplus.
+    ///
+    /// A new session repeats the last partition, whose head may have changed.
+    func compare(_ session: UUID, into ingest: TableIngest, surplusUpTo timestamp: Int64?) async throws {
+        var comparison: LaneComparison = LaneComparison(
+            remaining, on: shard, peer: peer, session: session, ingest: ingest, oldTimestamp: timestamp)
+        try await comparison.skipEqualLeaves()
+        var lane: UInt32 = UInt32(shard)
+        while let finding = try await comparison.next() {
+            surplus.formUnion(finding.surplus)
+            if timestamp == nil, let start = finding.wanted {
+                peer.control.note(peer.node) { $0.byteCount += 8 * (start.selection?.hashes.count ?? 0) }
+                try await run(session, lane, start, into: ingest)
+                // If the number wraps, the source reports the lane as gone and a new session continues.
+                lane &+= StreamMessages.laneCountLimit
+            }
+            remaining = comparison.remaining
+        }
+        remaining = .none
+    }
+
+    private func run(_ session: UUID, _ lane: UInt32, _ start: StreamMessages.LaneStart, into ingest: TableIngest)
+        async throws
+    {
         var inFlight: [LoopWork<[UInt8], any Error>] = []
         do {
-            try await run(session, start, into: ingest, &inFlight)
+            try await run(session, lane, start, into: ingest, &inFlight)
         } catch {
             await LanePull.drain(inFlight)
             throw error
@@ -53,7 +77,7 @@ final class LanePull: @unchecked Sendable {
     }
 
     private func run(
-        _ session: UUID, _ start: StreamMessages.LaneStart, into ingest: TableIngest,
+        _ session: UUID, _ lane: UInt32, _ start: StreamMessages.LaneStart, into ingest: TableIngest,
         _ inFlight: inout [LoopWork<[UInt8], any Error>]
     ) async throws {
         var next: UInt32 = 0
@@ -63,7 +87,7 @@ final class LanePull: @unchecked Sendable {
             let windowCount: Int = confirmed == 0 ? 1 : peer.settings.windowCount
             while inFlight.count < windowCount {
                 let request = StreamMessages.Rows(
-                    session: session, lane: UInt32(truncatingIfNeeded: shard), sequence: next, confirmed: confirmed,
+                    session: session, lane: lane, sequence: next, confirmed: confirmed,
                     offset: 0, start: next == 0 ? start : nil)
                 inFlight.append(fetch(request))
                 next += 1
@@ -78,10 +102,7 @@ final class LanePull: @unchecked Sendable {
                 $0.byteCount += chunk.count
                 $0.rowCount += rowCount
             }
-            if isLast {
-                isDone = true
-                return
-            }
+            if isLast { return }
         }
     }
 

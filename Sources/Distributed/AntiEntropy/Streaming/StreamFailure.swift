@@ -11,6 +11,8 @@ package enum StreamFailure: Error, Sendable, Equatable, CustomStringConvertible 
     case corrupt(peer: String, table: String, reason: String)
     /// This node cannot store the data.
     case storage(StorageError)
+    /// The data would not fit on this node's disk. `freeByteCount` excludes what other streams still need.
+    case noSpace(peer: String, table: String, neededByteCount: Int, freeByteCount: Int)
     /// A pull with this ID is already running.
     case isRunning(UUID)
     case cancelled
@@ -21,6 +23,10 @@ package enum StreamFailure: Error, Sendable, Equatable, CustomStringConvertible 
         case .refused(let peer, let table, let reason): "\(peer) could not stream \(table): \(reason)"
         case .corrupt(let peer, let table, let reason): "\(peer) streamed corrupt data of \(table): \(reason)"
         case .storage(let failure): "Cannot store streamed data: \(failure)"
+        case .noSpace(let peer, let table, let needed, let free):
+            "Not enough disk space to stream \(table) from \(peer): it needs at least \(needed) bytes, and \(free) are free "
+                + "beside other streams. Add disk space or run 'nodetool clearsnapshot' on this node, "
+                + "or run 'nodetool compact' on \(peer) if much of the table is deleted"
         case .isRunning(let id): "A stream with id \(id) is already running"
         case .cancelled: "The stream was cancelled"
         }

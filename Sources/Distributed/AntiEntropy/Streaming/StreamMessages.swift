@@ -10,6 +10,12 @@ package enum StreamMessages {
     /// The maximum number of SSTables per response.
     static let fileCountLimit = 1 << 20
 
+    /// The maximum number of hashes, sketch cells or spans per message.
+    static let hashCountLimit: Int = 1 << 16
+    /// A lane replaces the earlier one whose number is equal modulo this limit.
+    static let laneCountLimit: UInt32 = 4_096
+    fileprivate static let selectionKind: UInt8 = 3
+
     /// Opens a session.
     ///
     ///     open := session 16 · epoch u64 · table 16 · pull 16 · title · ranges · [1 u8]
@@ -54,7 +60,7 @@ package enum StreamMessages {
     /// Requests a chunk of rows. Each shard of the receiver has its own sequence of chunks, called a lane. The first
     /// request opens the lane and gives its token ranges.
     ///
-    ///     rows := session 16 · lane u32 · sequence u32 · confirmed u32 · offset u32 · (ranges · position)?
+    ///     rows := session 16 · lane u32 · sequence u32 · confirmed u32 · offset u32 · (ranges · [3 u8 · selection] · position)?
     package struct Rows: Sendable, Hashable {
         package var session: UUID
         package var lane: UInt32
@@ -70,6 +76,8 @@ package enum StreamMessages {
     package struct LaneStart: Sendable, Hashable {
         package var ranges: TokenRanges
         package var position: StreamPosition?
+        /// Only for a source that has answered `streamSize`. Older releases reject it.
+        package var selection: RowSelection?
     }
 
     /// The maximum number of chunk bytes in one response. A larger chunk takes several responses.
@@ -212,18 +220,13 @@ extension StreamMessages.Rows {
         writer.write(offset)
         guard let start else { return writer.array() }
         writer.write(start.ranges)
-        guard let position = start.position else {
-            writer.write(UInt8(0))
-            return writer.array()
+        if let selection = start.selection {
+            writer.write(StreamMessages.selectionKind)
+            writer.write(position: selection.end)
+            writer.write(selection.nowSeconds)
+            writer.write(hashes: selection.hashes)
         }
-        writer.write(UInt8(position.clustering == nil ? 1 : 2))
-        writer.write(position.token.value)
-        writer.write(UInt32(truncatingIfNeeded: position.key.count))
-        writer.write(position.key)
-        if let clustering = position.clustering {
-            writer.write(UInt32(truncatingIfNeeded: clustering.count))
-            writer.write(clustering)
-        }
+        writer.write(position: start.position)
         return writer.array()
     }
 
@@ -236,29 +239,36 @@ extension StreamMessages.Rows {
         offset = try reader.readUInt32()
         guard !reader.isAtEnd else { return }
         let ranges: TokenRanges = try reader.readRanges()
-        let kind: UInt8 = try reader.readUInt8()
-        guard kind < 3 else { throw .invalid(offset: reader.offset, what: "an unknown kind of position") }
-        guard kind > 0 else {
-            start = StreamMessages.LaneStart(ranges: ranges)
-            return
+        var selection: RowSelection?
+        if !reader.isAtEnd, body[reader.offset] == StreamMessages.selectionKind {
+            try reader.skip(1)
+            let end: StreamPosition? = try reader.readPosition()
+            let now: Int64 = try reader.readInt64()
+            selection = RowSelection(end: end, hashes: try reader.readHashes(), nowSeconds: now)
         }
-        let token = Token(try reader.readInt64())
-        let keyByteCount = Int(try reader.readUInt32())
-        let key: [UInt8] = try reader.readArray(keyByteCount)
-        var clustering: [UInt8]?
-        if kind == 2 {
-            let byteCount = Int(try reader.readUInt32())
-            clustering = try reader.readArray(byteCount)
-        }
+        start = StreamMessages.LaneStart(ranges: ranges, position: try reader.readPosition(), selection: selection)
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
-        start = StreamMessages.LaneStart(
-            ranges: ranges, position: StreamPosition(token: token, key: key, clustering: clustering))
     }
 }
 
 extension ByteWriter {
+    mutating func write(position: StreamPosition?) {
+        guard let position else { return write(UInt8(0)) }
+        write(UInt8(position.clustering == nil ? 1 : 2))
+        write(position.token.value)
+        for case let bytes? in [position.key, position.clustering] {
+            write(UInt32(truncatingIfNeeded: bytes.count))
+            write(bytes)
+        }
+    }
+
+    mutating func write(hashes: [UInt64]) {
+        write(UInt32(truncatingIfNeeded: hashes.count))
+        for hash in hashes { write(hash) }
+    }
+
     ///     ranges := count u32 · (first token i64 · last token i64)*
-    fileprivate mutating func write(_ ranges: TokenRanges) {
+    mutating func write(_ ranges: TokenRanges) {
         write(UInt32(truncatingIfNeeded: ranges.runs.count))
         for run in ranges.runs {
             write(run.lowerBound.value)
@@ -268,14 +278,36 @@ extension ByteWriter {
 }
 
 extension ByteReader {
-    fileprivate mutating func readRun() throws(DecodingError) -> ClosedRange<Token> {
+    mutating func readPosition() throws(DecodingError) -> StreamPosition? {
+        let kind: UInt8 = try readUInt8()
+        guard kind < 3 else { throw .invalid(offset: offset, what: "an unknown kind of position") }
+        if kind == 0 { return nil }
+        let token: Token = Token(try readInt64())
+        let key: [UInt8] = try readArray(Int(try readUInt32()))
+        return StreamPosition(
+            token: token, key: key, clustering: kind == 2 ? try readArray(Int(try readUInt32())) : nil)
+    }
+
+    mutating func readHashCount() throws(DecodingError) -> Int {
+        let count: Int = Int(try readUInt32())
+        guard count <= StreamMessages.hashCountLimit else { throw .invalid(offset: offset, what: "too many hashes") }
+        return count
+    }
+
+    mutating func readHashes() throws(DecodingError) -> [UInt64] {
+        var hashes: [UInt64] = []
+        for _ in 0..<(try readHashCount()) { hashes.append(try readUInt64()) }
+        return hashes
+    }
+
+    mutating func readRun() throws(DecodingError) -> ClosedRange<Token> {
         let first: Int64 = try readInt64()
         let last: Int64 = try readInt64()
         guard first <= last else { throw .invalid(offset: offset, what: "tokens in the wrong order") }
         return Token(first)...Token(last)
     }
 
-    fileprivate mutating func readRanges() throws(DecodingError) -> TokenRanges {
+    mutating func readRanges() throws(DecodingError) -> TokenRanges {
         let count = Int(try readUInt32())
         guard count <= StreamMessages.rangeCountLimit else { throw .invalid(offset: offset, what: "too many ranges") }
         var runs: [ClosedRange<Token>] = []

@@ -21,7 +21,7 @@ package final class StreamReceiver: Sendable {
     package struct Part: Sendable, Hashable {
         package var tables: [UUID]
         package var ranges: TokenRanges
-        /// The ranges are fetched from all of these nodes and merged.
+        /// In this order. At most the first is copied, and the others send only what differs.
         package var sources: [NodeID]
 
         package init(tables: [UUID], ranges: TokenRanges, sources: [NodeID]) {
@@ -58,6 +58,7 @@ package final class StreamReceiver: Sendable {
     private let truncations: TruncationTimes?
     private let watermarks: RepairWatermarks?
     private let afterFetch: @Sendable (_ table: UUID, _ source: NodeID) async throws -> Void
+    package let space: StreamSpace = StreamSpace()
     private let state = Mutex(State())
 
     private struct State {
@@ -127,28 +128,51 @@ package final class StreamReceiver: Sendable {
     /// Fetches whatever one node has of a table, even if that node has lost data in the ranges itself. The watermarks
     /// of the source are returned, not inherited.
     ///
+    /// - Parameter copiesAll: whether to store the rows that this node already has too.
     /// - Parameter willAcceptIncomplete: nil to accept no rows from an incomplete source, and only learn what it lacks.
     /// - Throws: as `pull` does. An incomplete source of an older release rejects the request.
     package func salvage(
-        _ table: UUID, _ ranges: TokenRanges, from source: NodeID, title: String,
+        _ table: UUID, _ ranges: TokenRanges, from source: NodeID, title: String, copiesAll: Bool = false,
         willAcceptIncomplete: IncompleteSourceHook? = {}
     ) async throws -> SalvagedRanges {
+        let found: StreamSourceState = try await run(
+            FetchedUnit(table: table, source: source, ranges: ranges), title, copiesAll ? .all : .missing,
+            ifIncomplete: willAcceptIncomplete.map { .accept($0) } ?? .skip)
+        return SalvagedRanges(lacking: found.lacking, watermarks: found.watermarks)
+    }
+
+    /// Finds this node's live cells up to `timestamp` in the units that the source does not have identically, or all of
+    /// them if the source cannot compare. It stores nothing.
+    ///
+    /// - Throws: as `pull` does, also if the source is incomplete in the ranges.
+    package func surplus(
+        _ table: UUID, _ ranges: TokenRanges, over source: NodeID, upTo timestamp: Int64, title: String
+    ) async throws -> Surplus {
+        let unit: FetchedUnit = FetchedUnit(table: table, source: source, ranges: ranges)
+        var found: Surplus = try await run(unit, title, .surplus(upTo: timestamp), ifIncomplete: .fail).surplus
+        found.limit(to: ranges)
+        return found
+    }
+
+    /// Runs a pull of one table from one source.
+    private func run(
+        _ unit: FetchedUnit, _ title: String, _ goal: TablePull.Goal, ifIncomplete: TablePull.IncompleteSource
+    ) async throws -> StreamSourceState {
+        let table: UUID = unit.table
         let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
         var sourceState = StreamSourceState()
         watermarks?.holds.begin(table)
         defer { watermarks?.holds.end(table) }
-        try await run(id, title, [table: ranges]) { control in
-            control.note(source) { $0.tableTotal += 1 }
-            let unit = FetchedUnit(table: table, source: source, ranges: ranges)
+        try await run(id, title, [table: unit.ranges]) { control in
+            control.note(unit.source) { $0.tableTotal += 1 }
             sourceState = try await LoopWork("salvage ranges", on: host.loops[0], of: host) { [self] in
-                try await fetch(
-                    unit, control, host.loops[0], ifIncomplete: willAcceptIncomplete.map { .accept($0) } ?? .skip)
+                try await fetch(unit, control, host.loops[0], goal, ifIncomplete: ifIncomplete)
             }.value()
-            try await adopt(sourceState.truncation, of: table)
+            if goal.surplusTimestamp == nil { try await adopt(sourceState.truncation, of: table) }
             // Otherwise the caller would go on to its next source after a cleanup.
             if control.isCancelled { throw StreamFailure.cancelled }
         }
-        return SalvagedRanges(lacking: sourceState.lacking, watermarks: sourceState.watermarks)
+        return sourceState
     }
 
     /// Runs a pull so that operators can see and cancel it.
@@ -251,7 +275,8 @@ package final class StreamReceiver: Sendable {
             var sourceStates: [StreamSourceState] = []
             for source in part.sources {
                 let unit = FetchedUnit(table: table, source: source, ranges: ranges)
-                sourceStates.append(try await fetch(unit, control, loop, ifIncomplete: .fail))
+                let goal: TablePull.Goal = sourceStates.isEmpty ? .missing : .differences
+                sourceStates.append(try await fetch(unit, control, loop, goal, ifIncomplete: .fail))
             }
             watermarks?.inherit(table, ranges, from: sourceStates.map(\.watermarks))
             // Do this before fetching `system.paxos`, whose decisions may be older than the truncation.
@@ -264,7 +289,8 @@ package final class StreamReceiver: Sendable {
 
     /// Fetches one table from one source, unless an earlier attempt at the same pull has done so.
     private func fetch(
-        _ requested: FetchedUnit, _ control: PullControl, _ loop: any Loop, ifIncomplete: TablePull.IncompleteSource
+        _ requested: FetchedUnit, _ control: PullControl, _ loop: any Loop, _ goal: TablePull.Goal,
+        ifIncomplete: TablePull.IncompleteSource
     ) async throws -> StreamSourceState {
         var unit: FetchedUnit = requested
         if let known = state.withLock({ $0.fetched(requested, for: control.id) }) {
@@ -276,9 +302,9 @@ package final class StreamReceiver: Sendable {
             let pull = TablePull(
                 engine: engine, peer: peer, pull: control.id, title: control.title, table: unit.table,
                 ranges: unit.ranges, epoch: knownEpoch, loop: loop, truncations: truncations,
-                ifIncomplete: ifIncomplete)
+                ifIncomplete: ifIncomplete, goal: goal, space: space)
             unit.sourceState = try await pull.run() ?? StreamSourceState()
-            try await afterFetch(unit.table, unit.source)
+            if goal.surplusTimestamp == nil { try await afterFetch(unit.table, unit.source) }
         }
         control.noteFetched(unit)
         control.note(unit.source) {

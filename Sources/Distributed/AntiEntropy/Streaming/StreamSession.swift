@@ -1,4 +1,5 @@
 import Cluster
+import Coordination
 import Environment
 import Primitives
 import Storage
@@ -15,13 +16,17 @@ final class StreamSession: @unchecked Sendable {
     /// When the session last received a request.
     var usedAtNanoseconds: UInt64
     private var lanes: [UInt32: StreamLane] = [:]
+    private var pages: [UInt32: HashedPage] = [:]
+    let watermarks: TokenTimeMap
     private var checksums: [UInt32: FileChecksum] = [:]
     var progress: StreamProgress
+    /// The bytes that were hashed and not yet charged to the throttle.
+    var unthrottledByteCount: Int = 0
     /// The path of the last SSTable that was sent completely, until the peer's next request shows that it accepted it.
     private(set) var unacceptedPath: String?
-
-    /// The maximum number of lanes per session. The peer uses one per shard.
-    private static let laneCountLimit = 4_096
+    var size: CaptureSize?
+    /// The lanes that are being hashed, and nil while the size is being measured.
+    private var scans: Set<UInt32?> = []
 
     init(
         _ request: StreamMessages.Open, of peer: NodeID, _ capture: StreamCapture, _ sourceState: StreamSourceState,
@@ -30,6 +35,7 @@ final class StreamSession: @unchecked Sendable {
         self.request = request
         self.peer = peer
         self.capture = capture
+        self.watermarks = sourceState.watermarks
         self.usedAtNanoseconds = now
         let rest: (byteCount: Int, partitionCount: Int) = capture.estimatedRowStreamSize(in: request.ranges)
         let files: [OfferedFile] = capture.files.enumerated().map { number, file in
@@ -82,21 +88,51 @@ final class StreamSession: @unchecked Sendable {
 
     func lane(_ request: StreamMessages.Rows) throws(Refusal) -> StreamLane {
         unacceptedPath = nil
-        if let known = lanes[request.lane], request.start == nil || request.start == known.start { return known }
-        guard request.sequence == 0, let start = request.start else {
+        let slot: UInt32 = request.lane % StreamMessages.laneCountLimit
+        if let known = lanes[slot], known.number == request.lane {
+            if request.start == nil || request.start == known.start { return known }
+            throw Refusal(code: StreamRefusal.malformed, reason: "the lane is already open")
+        }
+        guard request.sequence == 0, let start = request.start, lanes[slot]?.number ?? 0 <= request.lane else {
             throw Refusal(code: StreamRefusal.gone, reason: "no such lane")
         }
-        guard lanes[request.lane] == nil, lanes.count < StreamSession.laneCountLimit else {
-            throw Refusal(
-                code: StreamRefusal.malformed, reason: "the lane is already open, or there are too many lanes")
-        }
-        let lane = StreamLane(start, capture)
-        lanes[request.lane] = lane
+        if start.selection != nil { progress.fileTotal = 0 }
+        let lane = StreamLane(request.lane, start, capture)
+        lanes[slot] = lane
         return lane
     }
 
     func forget(_ lane: UInt32) {
-        lanes[lane] = nil
+        lanes[lane % StreamMessages.laneCountLimit] = nil
+    }
+
+    /// Returns a lane's current page. It is read once, however often and in whatever forms it is requested.
+    func page(_ request: StreamMessages.Hashes, unitLimit: Int) async throws -> UnitPage {
+        let slot: UInt32 = request.lane % StreamMessages.laneCountLimit
+        let hashed: HashedPage = pages[slot] ?? HashedPage()
+        pages[slot] = hashed
+        progress.fileTotal = 0
+        await hashed.gate.enter()
+        defer { hashed.gate.leave() }
+        if let last = hashed.last, last.scope == request.scope { return last.page }
+        let page: UnitPage = try await capture.page(request.scope, unitLimit: unitLimit)
+        hashed.last = (request.scope, page)
+        unthrottledByteCount += page.byteCount
+        return page
+    }
+
+    private final class HashedPage {
+        let gate: SerialGate = SerialGate()
+        var last: (scope: UnitPage.Scope, page: UnitPage)?
+    }
+
+    /// Runs a scan that may outlast its request. A repeated request is told to wait, so that the peer does not give up.
+    func scanning<Value>(_ lane: UInt32?, _ body: () async throws -> Value) async throws -> Value {
+        guard scans.insert(lane).inserted else {
+            throw Refusal(code: StreamRefusal.busy, reason: "the rows are still being read")
+        }
+        defer { scans.remove(lane) }
+        return try await body()
     }
 }
 
@@ -104,6 +140,7 @@ final class StreamSession: @unchecked Sendable {
 ///
 /// `Sendable` is unchecked because the object is confined to loop 0.
 final class StreamLane: @unchecked Sendable {
+    let number: UInt32
     let start: StreamMessages.LaneStart
     private let rows: CapturedRows
     private let gate = SerialGate()
@@ -114,9 +151,10 @@ final class StreamLane: @unchecked Sendable {
     /// The maximum distance between the last confirmed chunk and a requested one.
     private static let windowCountLimit: UInt32 = 8
 
-    init(_ start: StreamMessages.LaneStart, _ capture: StreamCapture) {
+    init(_ number: UInt32, _ start: StreamMessages.LaneStart, _ capture: StreamCapture) {
+        self.number = number
         self.start = start
-        self.rows = capture.rows(in: start.ranges, from: start.position)
+        self.rows = capture.rows(in: start.ranges, from: start.position, selection: start.selection)
     }
 
     var rowCount: Int { rows.rowCount }

@@ -1,3 +1,5 @@
+import Environment
+
 /// The settings of streaming.
 package struct StreamSettings: Sendable, Hashable {
     /// The outbound throughput limits to the local datacenter and to remote ones, or 0 for no limit
@@ -16,6 +18,8 @@ package struct StreamSettings: Sendable, Hashable {
     package var sessionCount: Int = 16
     /// The approximate size of a chunk of rows, and the size of a piece of an SSTable.
     package var chunkByteCount: Int = 1 << 20
+    /// The number of units that are compared at once.
+    package var pageUnitCount: Int = internalLimit(1 << 15, small: 50)
     /// The maximum number of outstanding requests per stream.
     package var windowCount: Int = 4
     /// Smaller SSTables are merged into the row stream instead of being sent as files. `Int.max` disables

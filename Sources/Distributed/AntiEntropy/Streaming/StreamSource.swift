@@ -41,6 +41,8 @@ package final class StreamSource: @unchecked Sendable {
     let hasLeft = Hook<@Sendable (NodeID) -> Bool>()
 
     private static let sweepInterval: Duration = .seconds(30)
+    /// Hashing this many bytes counts as sending one, so the throttle also limits the reads of comparisons.
+    private static let hashedBytesPerByte: Int = 16
 
     /// - Parameters:
     ///   - appliedEpoch: the metadata epoch that this node has fully applied.
@@ -76,6 +78,9 @@ package final class StreamSource: @unchecked Sendable {
         messenger.handle(.streamFile) { [self] in try await respond($0, piece) }
         messenger.handle(.streamRows) { [self] in try await respond($0, rows) }
         messenger.handle(.streamDeletions) { [self] in try await respond($0, deletions) }
+        messenger.handle(.streamSize) { [self] in try await respond($0, size) }
+        messenger.handle(.streamLeaves) { [self] in try await respond($0, leaves) }
+        messenger.handle(.streamHashes) { [self] in try await respond($0, hashes) }
         messenger.handle(.streamClose) { [self] in try await respond($0, close) }
         messenger.handle(.streamTruncated) { [self] in try await respond($0, handleSourceTruncation) }
     }
@@ -91,8 +96,8 @@ package final class StreamSource: @unchecked Sendable {
     /// Changes the throttle; 0 for no limit (`nodetool setstreamthroughput`, `setinterdcstreamthroughput`).
     package func setThroughput(bytesPerSecond: Int, interDatacenter: Int) async {
         await host.loops[0].value { [self] in
-            localThrottle.bytesPerSecond = bytesPerSecond
-            remoteThrottle.bytesPerSecond = interDatacenter
+            localThrottle.restart(bytesPerSecond: bytesPerSecond)
+            remoteThrottle.restart(bytesPerSecond: interDatacenter)
         }
     }
 
@@ -134,6 +139,8 @@ package final class StreamSource: @unchecked Sendable {
         guard appliedEpoch() >= request.epoch else {
             throw Refusal(code: StreamRefusal.behind, reason: "the epoch \(request.epoch) is not applied here yet")
         }
+        // A receiver that has crashed must not block others for a whole lease. One that is only slow opens a new session.
+        if opening.count + sessions.count >= settings.sessionCount { endSessions(idleFor: settings.retryTimeout / 2) }
         guard sessions[request.session] == nil, opening.count + sessions.count < settings.sessionCount,
             opening.insert(request.session).inserted
         else {
@@ -158,7 +165,9 @@ package final class StreamSource: @unchecked Sendable {
         guard capture.incompleteRanges.isEmpty || request.acceptsIncomplete else {
             throw Refusal(
                 code: StreamRefusal.incomplete,
-                reason: "it has lost data in the requested ranges and has not recovered it yet; see nodetool status")
+                reason:
+                    "it has lost data in the requested ranges and has not recovered it yet, or no longer has them; see nodetool status"
+            )
         }
         noteFetcher(message.sender, of: request.table)
         let session = StreamSession(
@@ -250,7 +259,10 @@ package final class StreamSource: @unchecked Sendable {
         guard offset <= chunk.count, chunk.count <= StreamMessages.chunkByteCountLimit else {
             throw Refusal(code: StreamRefusal.malformed, reason: "an offset past the end of a chunk")
         }
-        let count: Int = min(chunk.count - offset, StreamMessages.responseByteCountLimit)
+        // A large row is sent in pieces of a second, so that the throttle never outlasts the request.
+        let limit: Int = StreamMessages.responseByteCountLimit
+        let count: Int = min(
+            chunk.count - offset, 4 * (isInterDatacenter ? remoteThrottle : localThrottle).limit(limit / 4))
         try await throttle(count, isInterDatacenter: isInterDatacenter)
         session.progress.byteCount += count
         var writer = ByteWriter(capacity: 4 + count)
@@ -260,10 +272,49 @@ package final class StreamSource: @unchecked Sendable {
     }
 
     private func throttle(_ byteCount: Int, isInterDatacenter: Bool) async throws {
+        let wait: Duration = try reserve(byteCount, isInterDatacenter: isInterDatacenter)
+        if wait > .zero { try await host.time.sleep(for: wait) }
+    }
+
+    private func reserve(_ byteCount: Int, isInterDatacenter: Bool) throws(Refusal) -> Duration {
         guard let wait = (isInterDatacenter ? remoteThrottle : localThrottle).reserve(byteCount) else {
             throw Refusal(code: StreamRefusal.busy, reason: "the stream throughput limit is reached")
         }
-        if wait > .zero { try await host.time.sleep(for: wait) }
+        return wait
+    }
+
+    // MARK: Comparisons
+
+    private func size(_ message: IncomingMessage) async throws -> [UInt8] {
+        let session: StreamSession = try session(sessionID(in: message), of: message.sender)
+        if let size = session.size { return StreamMessages.encode(size) }
+        let size: CaptureSize = try await session.scanning(nil) { try await session.capture.size() }
+        session.size = size
+        return StreamMessages.encode(size)
+    }
+
+    private func leaves(_ message: IncomingMessage) async throws -> [UInt8] {
+        let request: StreamMessages.Leaves = try StreamMessages.Leaves(message.body)
+        let session: StreamSession = try session(request.session, of: message.sender)
+        session.progress.byteCount += message.body.count + request.spans.count
+        return await session.capture.matches(request.spans) { session.watermarks.smallest(in: $0) }.map { $0 ? 1 : 0 }
+    }
+
+    private func hashes(_ message: IncomingMessage) async throws -> [UInt8] {
+        let request: StreamMessages.Hashes = try StreamMessages.Hashes(message.body)
+        let session: StreamSession = try session(request.session, of: message.sender)
+        let isInterDatacenter: Bool = isRemote(session.peer)
+        let page: UnitPage = try await session.scanning(request.lane) {
+            try await session.page(request, unitLimit: settings.pageUnitCount)
+        }
+        let response: [UInt8] = StreamMessages.encode(page, as: request.form)
+        // At a low rate, waiting for all of it would outlast the request. Later requests wait for the rest.
+        let byteCount: Int = response.count + session.unthrottledByteCount / StreamSource.hashedBytesPerByte
+        let wait: Duration = try reserve(byteCount, isInterDatacenter: isInterDatacenter)
+        session.unthrottledByteCount = 0
+        if wait > .zero { try await host.time.sleep(for: min(wait, settings.requestTimeout / 2)) }
+        session.progress.byteCount += message.body.count + response.count
+        return response
     }
 
     // MARK: Leases
@@ -276,10 +327,13 @@ package final class StreamSource: @unchecked Sendable {
 
     private func sweep() {
         isSweeping = false
-        let now: UInt64 = host.time.monotonicNanoseconds
-        let lease = UInt64(max(0, settings.lease / .nanoseconds(1)))
-        sessions = sessions.filter { now - $0.value.usedAtNanoseconds < lease }
+        endSessions(idleFor: settings.lease)
         if !sessions.isEmpty { startSweeping() }
+    }
+
+    private func endSessions(idleFor limit: Duration) {
+        let now: UInt64 = host.time.monotonicNanoseconds
+        sessions = sessions.filter { .nanoseconds(now - $0.value.usedAtNanoseconds) < limit }
     }
 
     func endSessions(of table: UUID) {

@@ -1,5 +1,6 @@
 package import Coordination
 package import DataModel
+import Storage
 
 /// A source's state of a table just before it captured its SSTables. It applies to all data fetched from that source.
 struct StreamSourceState: Sendable, Hashable {
@@ -9,6 +10,8 @@ struct StreamSourceState: Sendable, Hashable {
     var watermarks = TokenTimeMap()
     /// The ranges in which the source was incomplete.
     var lacking: TokenRanges = .none
+    /// The result of `TablePull.Goal.surplus`.
+    var surplus: Surplus = Surplus()
 
     init(truncation: Int64 = 0, watermarks: TokenTimeMap = TokenTimeMap()) {
         self.truncation = truncation

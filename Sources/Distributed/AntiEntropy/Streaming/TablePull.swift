@@ -11,6 +11,8 @@ import Storage
 ///       ▲            │ session gone │
 ///       └────────────┴──────────────┘  resume, or start again if the source no longer has an SSTable that it sent
 ///
+/// That is a copy. `TransferPlan` may instead choose merged rows alone, or only the rows that differ.
+///
 /// Entire SSTables come first. After them, all data before the row position is here, regardless of which SSTables a
 /// later session finds it in.
 ///
@@ -29,6 +31,23 @@ struct TablePull: Sendable {
     let loop: any Loop
     let truncations: TruncationTimes?
     let ifIncomplete: IncompleteSource
+    let goal: Goal
+    let space: StreamSpace
+
+    enum Goal: Sendable, Equatable {
+        /// Stores all of the source's rows.
+        case all
+        /// Copies if this node has little of the ranges, and compares otherwise.
+        case missing
+        /// Compares unless this node has nothing.
+        case differences
+        /// Stores nothing, and finds this node's live data up to a timestamp that the source lacks.
+        case surplus(upTo: Int64)
+
+        var surplusTimestamp: Int64? {
+            if case .surplus(let timestamp) = self { timestamp } else { nil }
+        }
+    }
 
     /// What happens if the source has lost data in the ranges itself.
     enum IncompleteSource: Sendable {
@@ -65,10 +84,13 @@ struct TablePull: Sendable {
                     try await willAccept()
                 }
                 switch try await ingest.commit() {
-                case .live: return sourceState
+                case .live:
+                    space.forgetShortages(of: ingest)
+                    return sourceState
                 case .dropped, .truncated: continue
                 }
             } catch {
+                if case StorageError.outOfSpace = error { space.noteShortage(of: ingest) }
                 await ingest.abort()
                 throw failure(error)
             }
@@ -77,7 +99,7 @@ struct TablePull: Sendable {
 
     private func begin() async throws -> TableIngest? {
         do {
-            return try await TableIngest.begin(table, in: engine)
+            return try await TableIngest.begin(table, in: engine, tokens: ranges)
         } catch { throw failure(error) }
     }
 
@@ -89,6 +111,8 @@ struct TablePull: Sendable {
         case StreamRequestError.incomplete(let reason):
             return StreamFailure.refused(peer: peer.name, table: peer.table, reason: reason)
         case StorageError.decoding(let reason):
+            return StreamFailure.corrupt(peer: peer.name, table: peer.table, reason: "\(reason)")
+        case let reason as DecodingError:
             return StreamFailure.corrupt(peer: peer.name, table: peer.table, reason: "\(reason)")
         case StorageError.damaged(_, let offset, let reason):
             return StreamFailure.corrupt(peer: peer.name, table: peer.table, reason: "at byte \(offset), \(reason)")
@@ -107,6 +131,7 @@ struct TablePull: Sendable {
             return slice.isEmpty ? nil : LanePull(shard: shard, ranges: slice, peer: peer)
         }
         var finished: Set<UUID> = []
+        var chosen: TransferPlan?
         var idleCount = 0
         while true {
             var missing: TokenRanges = lanes.reduce(TokenRanges.none) { $0.union($1.remaining) }
@@ -114,7 +139,7 @@ struct TablePull: Sendable {
             var session: UUID = newID()
             do {
                 idleCount += 1
-                guard let opened = try await open(&session, isFirst: sourceState == nil) else { return nil }
+                guard let opened = try await open(&session) else { return nil }
                 if case .skip = ifIncomplete, !opened.lacking.isEmpty {
                     await close(session)
                     return StreamSourceState(opened)
@@ -126,14 +151,20 @@ struct TablePull: Sendable {
                     for lane in lanes { lane.rewind() }
                     (sourceState, missing) = (nil, ranges)
                 }
-                if sourceState == nil {
-                    sourceState = StreamSourceState(opened)
+                sourceState?.add(StreamSourceState(opened), missing)
+                sourceState = sourceState ?? StreamSourceState(opened)
+                let plan: TransferPlan = if let chosen { chosen } else { try await plan(opened, session, for: ingest) }
+                chosen = plan
+                if goal.surplusTimestamp != nil, plan.method != .differences {
+                    sourceState?.surplus = Surplus(allOf: ranges)
                 } else {
-                    sourceState?.add(StreamSourceState(opened), missing)
+                    if plan.method == .files {
+                        try await fetchDeletions(opened, session, into: ingest)
+                        try await fetchFiles(opened, session, missing, into: ingest, &finished) { idleCount = 0 }
+                    }
+                    try await fetchRows(lanes.filter { !$0.remaining.isEmpty }, session, plan, into: ingest)
+                    sourceState?.surplus = lanes.reduce(into: Surplus()) { $0.formUnion($1.surplus) }
                 }
-                try await fetchDeletions(opened, session, into: ingest)
-                try await fetchFiles(opened, session, missing, into: ingest, &finished) { idleCount = 0 }
-                try await fetchRows(lanes, session, opened, into: ingest)
                 await close(session)
                 return sourceState
             } catch StreamRequestError.gone {
@@ -164,21 +195,15 @@ struct TablePull: Sendable {
     /// A source that is still behind when the truncation must have ended never took part in it, and its rows are valid.
     ///
     /// - Returns: nil if the table was dropped on this node too.
-    private func open(_ session: inout UUID, isFirst: Bool) async throws -> StreamMessages.Opened? {
+    private func open(_ session: inout UUID) async throws -> StreamMessages.Opened? {
         let start: UInt64 = peer.host.time.monotonicNanoseconds
         truncations?.noteStream(of: table)
-        while let opened = try await open(session) {
+        while let opened = try await requestOpen(session) {
             let started: Int64 = truncations?.started(table) ?? 0
             let age: Duration = .microseconds(peer.host.time.wallMicroseconds &- started)
             let waited: Duration = .nanoseconds(Int64(clamping: peer.host.time.monotonicNanoseconds &- start))
             guard opened.truncation < started, max(age, waited) < peer.settings.retryTimeout else {
-                peer.control.note(peer.node) { progress in
-                    progress.table = peer.table
-                    guard isFirst else { return }
-                    progress.fileTotal += opened.files.count
-                    progress.byteTotal &+= opened.restByteCount
-                    for file in opened.files { progress.byteTotal &+= file.byteCount }
-                }
+                peer.control.note(peer.node) { $0.table = peer.table }
                 return opened
             }
             await close(session)
@@ -189,18 +214,18 @@ struct TablePull: Sendable {
     }
 
     /// Every session asks for all ranges, so that the source offers the same files for as long as it has them.
-    private func open(_ session: UUID) async throws -> StreamMessages.Opened? {
+    private func requestOpen(_ session: UUID) async throws -> StreamMessages.Opened? {
         var request = StreamMessages.Open(
             session: session, epoch: epoch(), table: table, pull: pull, title: title, ranges: ranges)
         let start: UInt64 = peer.host.time.monotonicNanoseconds
         while true {
             do {
-                return try decode(try await peer.send(.streamOpen, request.encoded()))
+                return try StreamMessages.Opened(try await peer.send(.streamOpen, request.encoded()))
             } catch StreamRequestError.incomplete where acceptsIncomplete && !request.acceptsIncomplete {
                 request.acceptsIncomplete = true
             } catch StreamRequestError.unknownTable {
                 // Either the source has not created the table yet, or this node has not dropped it yet.
-                guard try await TableIngest.begin(table, in: engine) != nil else { return nil }
+                guard try await TableIngest.begin(table, in: engine, tokens: ranges) != nil else { return nil }
                 let waited = Int64(clamping: peer.host.time.monotonicNanoseconds &- start)
                 guard Duration.nanoseconds(waited) < peer.settings.retryTimeout else {
                     throw peer.fail { .refused(peer: $0, table: $1, reason: "it has no such table") }
@@ -210,12 +235,6 @@ struct TablePull: Sendable {
         }
     }
 
-    private func decode(_ response: [UInt8]) throws -> StreamMessages.Opened {
-        do {
-            return try StreamMessages.Opened(response)
-        } catch { throw peer.corrupt("\(error)") }
-    }
-
     /// Closes the session at the source. If the message is lost, the session's lease expires.
     private func close(_ session: UUID) async {
         let body: [UInt8] = session.bytes
@@ -223,6 +242,35 @@ struct TablePull: Sendable {
     }
 
     // MARK: Data
+
+    /// Chooses the method and claims its disk space.
+    private func plan(_ opened: StreamMessages.Opened, _ session: UUID, for ingest: TableIngest) async throws
+        -> TransferPlan
+    {
+        let stores: Bool = goal.surplusTimestamp == nil
+        let isEmpty: Bool = stores && opened.files.isEmpty && opened.restPartitionCount == 0
+        let own: Int = isEmpty || goal == .all ? 0 : try await ingest.ownSize(in: ranges, pins: !stores).storedByteCount
+        let response: [UInt8] = isEmpty ? [] : try await peer.send(.streamSize, session.bytes, isOptional: true)
+        let source: CaptureSize? = response.isEmpty ? nil : try StreamMessages.size(in: response)
+        let copies: Bool = TransferPlan.isLittle(own, of: goal == .missing ? source?.mergedByteCount ?? 0 : 0)
+        let draft: TransferPlan = TransferPlan(opened, source: source, ownByteCount: own, compares: !(stores && copies))
+        guard stores, !isEmpty else { return draft }
+        let shortage: Int = space.provenNeed(of: ingest)
+        let plan: TransferPlan = try await space.claim(for: ingest, expectedByteCount: draft.expectedByteCount) {
+            free in
+            let plan: TransferPlan = draft.fitted(into: free)
+            let needed: Int = max(plan.neededByteCount, shortage)
+            guard needed <= free else {
+                throw peer.fail { .noSpace(peer: $0, table: $1, neededByteCount: needed, freeByteCount: free) }
+            }
+            return (needed, plan)
+        }
+        peer.control.note(peer.node) { progress in
+            if plan.method == .files { progress.fileTotal += opened.files.count }
+            progress.byteTotal &+= plan.expectedByteCount
+        }
+        return plan
+    }
 
     /// Fetches what self-healing must know if a streamed SSTable is lost. Only whole files can bring shadowed rows.
     private func fetchDeletions(_ opened: StreamMessages.Opened, _ session: UUID, into ingest: TableIngest) async throws
@@ -252,14 +300,19 @@ struct TablePull: Sendable {
     }
 
     private func fetchRows(
-        _ lanes: [LanePull], _ session: UUID, _ opened: StreamMessages.Opened, into ingest: TableIngest
+        _ lanes: [LanePull], _ session: UUID, _ plan: TransferPlan, into ingest: TableIngest
     ) async throws {
-        let laneCount: Int = max(1, lanes.count { !$0.isDone })
+        let laneCount: Int = max(1, lanes.count)
         // A lane with far more partitions than expected starts another SSTable, with its own Bloom filter.
-        let expected: Int = opened.restPartitionCount / laneCount + opened.restPartitionCount / 8 + 64
+        let expected: Int = plan.partitionCount / laneCount + plan.partitionCount / 8 + 64
         let tasks: [LoopWork<Void, any Error>] = lanes.map { lane in
             LoopWork("fetch the rows of a shard", on: engine.shards[lane.shard].loop, of: peer.host) {
-                try await lane.run(session, into: ingest, expectedPartitionCount: expected)
+                try await ingest.beginRows(on: lane.shard, in: lane.remaining, expectedPartitionCount: expected)
+                if plan.method == .differences {
+                    try await lane.compare(session, into: ingest, surplusUpTo: goal.surplusTimestamp)
+                } else {
+                    try await lane.copy(session, into: ingest, includesEntireFiles: plan.method == .rows)
+                }
             }
         }
         var failure: (any Error)?

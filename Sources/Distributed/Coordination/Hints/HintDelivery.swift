@@ -48,8 +48,8 @@ package final class HintDelivery: @unchecked Sendable {
     private var isPaused = false
     /// The node that takes over the hints for replicas that are down.
     private var successor: NodeID?
-    /// Maps each node that has left the ring to this node, which now receives its hints.
-    private var redirects: [NodeID: NodeID] = [:]
+    /// The members, and the node that gets the hints of all other nodes.
+    private var redirection: (members: Set<NodeID>, local: NodeID)?
     private let throttle: ByteThrottle
     private var otherNodeCount = 1
     private var counters = Counters()
@@ -130,11 +130,14 @@ package final class HintDelivery: @unchecked Sendable {
         }
     }
 
-    /// Redirects the hints of a node that has left the ring to this node, which applies them or stores them for the
-    /// current owners. They may be the only copy of a write at ANY.
-    package func redirect(_ gone: NodeID, to local: NodeID) async {
-        await loop.value { [self] in redirects[gone] = local }
+    /// Delivers the hints for all nodes but `members` to this one, which forwards them to the present replicas.
+    package func redirect(allExcept members: Set<NodeID>, to local: NodeID) async {
+        await loop.value { [self] in redirection = (members, local) }
         await store.flush()
+    }
+
+    private func redirect(of id: NodeID) -> NodeID? {
+        redirection?.members.contains(id) == false ? redirection?.local : nil
     }
 
     /// Implements `nodetool sethintedhandoffthrottlekb`; 0 means no limit.
@@ -175,7 +178,7 @@ package final class HintDelivery: @unchecked Sendable {
     /// Returns the node to which a replica's hints should be sent now, or nil if there is none.
     private func receiver(of id: NodeID) -> NodeID? {
         guard isRunning else { return nil }
-        if let redirected = redirects[id] { return redirected }
+        if let redirected = redirect(of: id) { return redirected }
         if !isPaused, liveness.isAlive(id) { return id }
         guard let successor, successor != id, liveness.isAlive(successor) else { return nil }
         return successor
@@ -350,7 +353,7 @@ package final class HintDelivery: @unchecked Sendable {
             inFlight.isAcknowledged = true
             return inFlight
         }
-        let bytes: [UInt8] = HintBatch(target: redirects[id] ?? id, hints: hints).bytes
+        let bytes: [UInt8] = HintBatch(target: redirect(of: id) ?? id, hints: hints).bytes
         let timeout: Duration = store.options.batchTimeout
         let receiver: NodeID = receiver(of: id) ?? id
         inFlight.work = background.run("hint batch", on: loop) { [self] in

@@ -157,6 +157,12 @@ package final class TruncationTimes: Sendable {
     /// Returns the table's last truncation finished here, or 0. Rows read after this call are newer than it.
     package func finished(_ table: UUID) -> Int64 { state.withLock { $0.entries[table]?.finished ?? 0 } }
 
+    /// The last finished truncation of each table, oldest first.
+    package var finishedStamps: [(table: UUID, stamp: Int64)] {
+        let stamps: [(table: UUID, stamp: Int64)] = state.withLock { $0.entries.map { ($0.key, $0.value.finished) } }
+        return stamps.sorted { ($0.stamp, $0.table.high, $0.table.low) < ($1.stamp, $1.table.high, $1.table.low) }
+    }
+
     /// The last truncation of a table that this node knows of; 0 for none.
     package func started(_ table: UUID) -> Int64 { state.withLock { $0.entries[table]?.started ?? 0 } }
 

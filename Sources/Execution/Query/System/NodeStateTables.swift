@@ -109,6 +109,13 @@ package enum NodeStateTables {
                 ("window_seconds", .bigint),
             ]),
         view(
+            "range_states", "what this node holds of each token range", partition: [("keyspace_name", .text)],
+            clustering: [("table_name", .text), ("first_token", .bigint)],
+            [
+                ("detail", .text), ("last_token", .bigint), ("since", .timestamp), ("state", .text),
+                ("watermark", .timestamp),
+            ]),
+        view(
             "change_consumers", "lag of named change feed consumers", partition: [("keyspace_name", .text)],
             clustering: [("table_name", .text), ("consumer", .text)], [("lag_ms", .bigint), ("state", .text)]),
         view(

@@ -127,6 +127,12 @@ final class StoredFile {
         pending = []
     }
 
+    func durableCopy() -> StoredFile {
+        let file: StoredFile = StoredFile()
+        (file.content, file.durable) = (durable, durable)
+        return file
+    }
+
     /// Inverts one bit of what is on the disk.
     func flipBit(_ bit: Int, ofByte offset: Int) {
         content.flipBit(bit, ofByte: offset)

@@ -39,8 +39,6 @@ package struct FormatVersion: RawRepresentable, Hashable, Comparable, Sendable, 
     package static let storageRecords = FormatVersion(rawValue: 5)
     /// The metadata holds backup jobs, schedules, tables that are being restored, and the permissions for these.
     package static let backups: FormatVersion = FormatVersion(rawValue: 6)
-    /// Manifests record the tokens that a cleanup could not remove from a missing SSTable.
-    package static let deferredCleanup: FormatVersion = FormatVersion(rawValue: 7)
     /// A recovery of the voters skips epochs only for the nodes that it newly declares lost.
     package static let orderedRecoveries: FormatVersion = FormatVersion(rawValue: 7)
     /// Keyspaces have user-defined functions and aggregates, and roles have permissions on single functions.

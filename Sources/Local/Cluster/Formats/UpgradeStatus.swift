@@ -65,8 +65,7 @@ package struct UpgradeStatus: Sendable {
             metadata.members.filter({ $0.state != .left }).map(\.id) == nodes.map(\.member.id)
         else { return nil }
         var after: ClusterMetadata = metadata
-        after.formats = next
-        if metadata.formats < .replicationChanges, next >= .replicationChanges { after.retainEverything() }
+        after.upgrade(to: next)
         return after
     }
 }

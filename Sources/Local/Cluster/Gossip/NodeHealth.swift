@@ -41,7 +41,7 @@ package struct NodeHealth: Hashable, Sendable, CustomStringConvertible {
     ///
     /// - Parameters:
     ///   - tables: names in the form `keyspace.table`.
-    ///   - isFilling: whether nothing was lost, and the node only lacks ranges that it gained without streaming.
+    ///   - isFilling: whether nothing was lost, and the incomplete ranges are only unstreamed or outdated.
     package static func reason(incomplete tables: [String], isFilling: Bool = false) -> String? {
         if tables.isEmpty { return nil }
         let names: String = tables.count > namedTableLimit ? "\(tables.count) tables" : tables.joined(separator: ", ")

@@ -99,19 +99,25 @@ final class MessageContext: Sendable {
     let host: Host
     let settings: MessageSettings
     let callbacks: MessageCallbacks
+    /// Decides which processes may connect. Without it, all may.
+    let register: MemberRegister?
     let epoch = Atomic<UInt64>(0)
     /// Called when a member has a later epoch than this node.
     let memberIsAhead = Hook<@Sendable (UInt64) -> Void>()
     private let lockedIdentity: Mutex<MessageIdentity>
     private let handlers = Mutex<[UInt8: Handler]>([:])
 
-    init(host: Host, identity: MessageIdentity, settings: MessageSettings, callbacks: MessageCallbacks) {
+    init(
+        host: Host, identity: MessageIdentity, settings: MessageSettings, callbacks: MessageCallbacks,
+        register: MemberRegister?
+    ) {
         require(
             identity.clusterName.utf8.count <= MessageSettings.clusterNameByteCount,
             "the name of a cluster has a bounded length")
         self.host = host
         self.settings = settings
         self.callbacks = callbacks
+        self.register = register
         self.lockedIdentity = Mutex(identity)
     }
 

@@ -17,9 +17,10 @@ package final class MessageService: Messenger, Sendable {
 
     package init(
         host: Host, identity: MessageIdentity, settings: MessageSettings = MessageSettings(),
-        callbacks: MessageCallbacks
+        callbacks: MessageCallbacks, register: MemberRegister? = nil
     ) {
-        let context = MessageContext(host: host, identity: identity, settings: settings, callbacks: callbacks)
+        let context = MessageContext(
+            host: host, identity: identity, settings: settings, callbacks: callbacks, register: register)
         let shards: [ShardMessages] = host.loops.map { ShardMessages(context, on: $0) }
         for shard in shards { shard.siblings = shards }
         self.context = context
@@ -65,6 +66,7 @@ package final class MessageService: Messenger, Sendable {
     }
 
     package func setMembers(_ members: [Member]) {
+        context.register?.setMembers(members)
         apply(moved.withLock { $0.update(members) })
     }
 
@@ -150,7 +152,7 @@ package final class MessageService: Messenger, Sendable {
         let milliseconds: UInt32 = timeout.timeoutMilliseconds
         let result: PendingResponse.Outcome = await withUnsafeContinuation { continuation in
             shards[0].run { shard in
-                let link: PeerLink = shard.link(toAddress: address)
+                let link: PeerLink = shard.link(toAddress: address, lane: verb == .memberClaim ? .control : .bulk)
                 PendingResponse(continuation, link).send(verb, body, over: link, milliseconds)
             }
         }

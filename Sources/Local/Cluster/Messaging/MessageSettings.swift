@@ -82,14 +82,15 @@ extension Verb {
         switch self {
         case .ping, .gossipSyn, .gossipAck, .hello, .goodbye, .clock, .hears, .metadataFetch, .metadataPrepare,
             .metadataAccept, .metadataCommit, .ringBarrier, .ringPull, .ringArrival, .ringClear, .metricHistory,
-            .backupProgress, .viewStatus, .changeStatus:
+            .backupProgress, .viewStatus, .changeStatus, .memberClaim:
             .control
         case .mutation, .readRow, .readRepair, .counterMutation, .forwardedMutation, .truncate, .paxosPrepare,
             .paxosPropose, .paxosCommit, .batchStore, .batchRemove, .checkedMutation, .checkedForwardedMutation,
             .changePublish:
             .data
         case .readRange, .findPlaces, .hint, .streamOpen, .streamFile, .streamRows, .streamClose, .streamTruncated,
-            .streamDeletions, .backupTask, .viewCheck, .changeRead, .repairCut,
+            .streamDeletions, .streamSize, .streamLeaves, .streamHashes, .backupTask, .viewCheck, .changeRead,
+            .repairCut,
             .repairLeaves, .repairUnits, .repairFetch, .repairApply, .repairMark, .repairFetchPart, .repairHold:
             .bulk
         }

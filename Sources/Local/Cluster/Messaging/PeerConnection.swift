@@ -27,6 +27,10 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
     /// The number of bytes already handled in the first buffered frame, if reading paused inside it.
     private var handledOffset = 0
     private var timer: (any LoopTimer)?
+    /// The run of the peer's process, if the connection was admitted as that of a member.
+    private(set) var memberRun: UInt64?
+    /// Whether the peer may be a copy of a member, whose epochs say nothing about this cluster.
+    private var isUnverified: Bool = false
 
     init(_ shard: ShardMessages, calling link: PeerLink, attempt: UInt32) {
         self.shard = shard
@@ -196,8 +200,11 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
             if let reason = shard.identity(for: link).validate(welcome, expectedPeer: link.peer) {
                 refusal = reason
             } else {
+                guard let address = link.address,
+                    admit(welcome.node, welcome.history, at: address, isAddressed: link.role == .addressed)
+                else { return abort() }
                 open(link.limits)
-                shard.observeEpoch(welcome.epoch, of: welcome.node)
+                if !isUnverified { shard.observeEpoch(welcome.epoch, of: welcome.node) }
                 return link.opened(self, welcome)
             }
         case .refusal(let reason): refusal = reason
@@ -208,6 +215,12 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
 
     private func processHandshake(_ hello: Hello) {
         let answer: HandshakeResponse = shard.answer(to: hello, isEncrypted: connection?.encryptionProtocol != nil)
+        // To a process that is not admitted, this node is down. It learns the reason when it sends its claim.
+        if case .welcome = answer,
+            !admit(hello.sender, hello.history, at: hello.address, isAddressed: hello.expectedPeer == .none)
+        {
+            return close()
+        }
         var bytes = ByteWriter(capacity: 512)
         answer.write(to: &bytes)
         connection?.send(&bytes)
@@ -217,12 +230,18 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
             let link: PeerLink = shard.makeAccepted(hello, self)
             self.link = link
             open(link.limits)
-            shard.observeEpoch(hello.epoch, of: hello.sender)
+            if !isUnverified { shard.observeEpoch(hello.epoch, of: hello.sender) }
             shard.context.callbacks.event(.opened(hello.sender, hello.lane))
         case .refusal(let refusal):
             if let address = connection?.remoteAddress { shard.context.callbacks.event(.refused(address, refusal)) }
             close()
         }
+    }
+
+    private func admit(_ node: NodeID, _ history: DiskHistory?, at address: SocketAddress, isAddressed: Bool) -> Bool {
+        memberRun = isAddressed ? nil : history?.current.run
+        isUnverified = isAddressed && history != nil
+        return shard.admits(node, history, at: address, isAddressed: isAddressed)
     }
 
     private func open(_ limits: LaneLimits) {
@@ -250,7 +269,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
             if isOutbound, !header.isResponse { return .unexpectedRequest }
             let end: Int = offset &+ header.messageByteCount
             let body = UnsafeRawBufferPointer(rebasing: payload[(offset &+ MessageHeader.byteCount)..<end])
-            if header.epoch > shard.turn.epoch { shard.observeEpoch(header.epoch, of: link.peer) }
+            if header.epoch > shard.turn.epoch, !isUnverified { shard.observeEpoch(header.epoch, of: link.peer) }
             latestClock = max(latestClock, header.clock)
             shard.dispatch(header, body, link)
             guard phase == .open else { return nil }

@@ -75,8 +75,8 @@ public final class ShardMessages: @unchecked Sendable {
     public func knows(_ node: NodeID) -> Bool { directory.locations[node] != nil }
 
     /// Creates a link for a single request to an address.
-    func link(toAddress address: SocketAddress) -> PeerLink {
-        let link: PeerLink = insert(.addressed, peer: .none, lane: .bulk, address: address)
+    func link(toAddress address: SocketAddress, lane: Lane) -> PeerLink {
+        let link: PeerLink = insert(.addressed, peer: .none, lane: lane, address: address)
         if isStopped { link.state = .closed }
         return link
     }
@@ -159,21 +159,34 @@ public final class ShardMessages: @unchecked Sendable {
     func forget(_ connection: PeerConnection) { links.remove(connection) }
 
     func hello(to link: PeerLink) -> Hello {
-        identity(for: link).hello(to: link.peer, lane: link.lane, epoch: context.epoch.load(ordering: .relaxed))
+        var hello: Hello = identity(for: link).hello(
+            to: link.peer, lane: link.lane, epoch: context.epoch.load(ordering: .relaxed))
+        hello.history = context.register?.history
+        return hello
     }
 
     /// Returns the identity to present over a link. An `addressed` link is used to ask which cluster the peer belongs
     /// to. It omits this node's cluster ID, because the peer may belong to another cluster.
+    ///
+    /// On the control lane it carries a claim, which is for this cluster only. It omits the port instead, so that an
+    /// earlier release does not move the member to the claimant.
     func identity(for link: PeerLink) -> MessageIdentity {
         var identity: MessageIdentity = context.identity
-        if link.role == .addressed { identity.clusterID = UUID(high: 0, low: 0) }
+        guard link.role == .addressed else { return identity }
+        if link.lane == .control {
+            identity.address = SocketAddress(host: identity.address.host, port: 0)
+        } else {
+            identity.clusterID = UUID(high: 0, low: 0)
+        }
         return identity
     }
 
     func answer(to hello: Hello, isEncrypted: Bool) -> HandshakeResponse {
         let answer = context.identity.answer(to: hello, epoch: context.epoch.load(ordering: .relaxed))
-        if case .welcome = answer, !isEncrypted, let refusal = plaintextRefusal(hello) { return .refusal(refusal) }
-        return answer
+        guard case .welcome(var welcome) = answer else { return answer }
+        if !isEncrypted, let refusal = plaintextRefusal(hello) { return .refusal(refusal) }
+        welcome.history = context.register?.history
+        return .welcome(welcome)
     }
 
     // MARK: Loop iterations

@@ -11,6 +11,8 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     case clock = 6
     /// Asks whether the receiver is in contact with a third node.
     case hears = 7
+    /// Presents the history of the sender's data directory.
+    case memberClaim = 8
 
     // Consensus on the cluster metadata.
     case metadataFetch = 16
@@ -49,6 +51,9 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     case streamClose = 87
     case streamTruncated = 88
     case streamDeletions = 89
+    case streamSize = 90
+    case streamLeaves = 91
+    case streamHashes = 92
 
     // Ring changes.
     case ringBarrier = 96

@@ -27,8 +27,6 @@ package enum RingChangeRefused: Error, Equatable, Sendable, CustomStringConverti
     case noSuchChange
     /// The change has advanced to another step in the meantime, or is being aborted.
     case superseded
-    /// Some ranges have not been handed over yet.
-    case unfinished(rangeCount: Int)
 
     package var description: String {
         switch self {
@@ -41,12 +39,14 @@ package enum RingChangeRefused: Error, Equatable, Sendable, CustomStringConverti
                 + "decommission it, or use 'nodetool removenode --force' to give that data up"
         case .retainsUnstreamed(let keyspaces):
             "This node holds ranges of \(keyspaces.joined(separator: ", ")) that were never streamed to their new "
-                + "owners. Run 'nodetool rebuild' on the new owners first, or use --force to discard the ranges"
+                + "owners. They fetch them once all replicas are up, or at once with 'nodetool rebuild'. Use --force to discard the ranges"
         case .successorsAreOnlyReplicas(let keyspaces):
             "Ranges of \(keyspaces.joined(separator: ", ")) have been handed over, and an abort would lose what has been "
                 + "written to them since. Let the change finish; 'nodetool ringchanges' shows what it waits for"
         case .unknownNode(let node): "Host ID \(node) not found"
         case .wrongState(let node, .left): "The node \(node) has left the ring"
+        case .wrongState(let node, .moving):
+            "The node \(node) is moving. Let that finish, or run 'nodetool abortmove \(node)'"
         case .wrongState(let node, let state): "The node \(node) is \(state), but this operation requires state normal"
         case .lastNode: "No other normal nodes in the ring; decommission would be pointless"
         case .tooFewNodes(let keyspace, let factor, let nodeCount):
@@ -58,7 +58,6 @@ package enum RingChangeRefused: Error, Equatable, Sendable, CustomStringConverti
         case .noTokens: "A node must have at least one token"
         case .noSuchChange: "No such change of the ring is in progress"
         case .superseded: "The topology change has already advanced, or is being rolled back"
-        case .unfinished(let rangeCount): "\(rangeCount) ranges have not been handed over yet"
         }
     }
 }
@@ -178,21 +177,13 @@ extension ClusterMetadata {
         affected(by: change).subtracting(change.handedOver)
     }
 
-    /// Records that a node has deleted its stale rows in the ranges that it gains. Returns nil if nothing changes.
-    package func clearing(_ node: NodeID, for id: UUID) -> ClusterMetadata? {
-        guard var change = change(id), change.uncleared.contains(node) else { return nil }
-        change.uncleared.removeAll { $0 == node }
-        var after: ClusterMetadata = self
-        after.set(change)
-        return after
-    }
-
     /// Hands ranges over to their new replicas, which now have the data. Returns nil if they are already handed over.
     package func handingOver(_ id: UUID, _ ranges: TokenRanges) throws(RingChangeRefused) -> ClusterMetadata? {
         guard var change = change(id) else { throw .noSuchChange }
         guard !change.isAborting else { throw .superseded }
-        if change.handedOver.contains(ranges) { return nil }
         change.handedOver = change.handedOver.union(ranges)
+        if remaining(of: change).isEmpty { change.phase = .finishing }
+        if change == self.change(id) { return nil }
         change.stepEpoch = epoch &+ 1
         var after: ClusterMetadata = self
         after.set(change)
@@ -201,17 +192,18 @@ extension ClusterMetadata {
 
     /// Completes a change whose ranges have all been handed over.
     ///
-    /// - Parameters:
-    ///   - step: the epoch of the step that all nodes have been waited for.
-    ///   - bypassed: the nodes that were down at some time while ranges were streamed.
-    package func ending(
-        _ id: UUID, after step: UInt64, bypassed: Set<NodeID> = []
-    ) throws(RingChangeRefused) -> ClusterMetadata {
-        guard let change = change(id) else { throw .noSuchChange }
-        guard !change.isAborting, change.stepEpoch == step else { throw .superseded }
-        let remaining: TokenRanges = remaining(of: change)
-        guard remaining.isEmpty else { throw .unfinished(rangeCount: remaining.runs.count) }
+    /// It goes back to streaming instead if a new keyspace has added ranges.
+    ///
+    /// - Parameter step: the epoch of the step that all nodes have been waited for.
+    package func ending(_ id: UUID, after step: UInt64) throws(RingChangeRefused) -> ClusterMetadata {
+        guard var change = change(id) else { throw .noSuchChange }
+        guard change.phase == .finishing, change.stepEpoch == step else { throw .superseded }
         var after: ClusterMetadata = self
+        guard remaining(of: change).isEmpty else {
+            change.phase = .streaming
+            after.set(change)
+            return after
+        }
         after.removeChange(id)
         if let replacedNode = change.replaced { after.setState(of: replacedNode, .left, tokens: []) }
         switch change.kind {
@@ -220,20 +212,10 @@ extension ClusterMetadata {
         case .replication: break
         }
         if let target = change.target { after.setEffectiveReplication(keyspace: target.keyspace, by: target.options) }
-        after.retain(movedBy: change, in: self, bypassed: bypassed)
+        if formats < .rangeStates { after.retainHandedOver(by: change, in: self) }
         after.settleReplications()
         after.voters = after.chosenVoters
         return after
-    }
-
-    /// - Parameter before: the metadata in which the change is in progress.
-    private mutating func retain(movedBy change: RingChange, in before: ClusterMetadata, bypassed: Set<NodeID>) {
-        let topology = Topology(before, local: .none)
-        for (strategy, keyspaces) in before.keyspaces(movedBy: change) {
-            retain(
-                topology.moves(of: change.id, strategy), of: keyspaces,
-                isStreamed: !change.isWithoutData && !change.isForced, bypassed: bypassed)
-        }
     }
 
     /// Returns the value of `RingChange.absent` for a change that starts or is forced now.
@@ -243,14 +225,13 @@ extension ClusterMetadata {
 
     /// Assigns a change to another driver, forces it, or makes it skip streaming. Returns nil if nothing changes.
     package func driving(
-        _ id: UUID, by driver: NodeID, isForced: Bool = false, isWithoutData: Bool = false, absent: [NodeID]? = nil
+        _ id: UUID, by driver: NodeID, mode: RingChange.Mode = .strict, absent: [NodeID]? = nil
     ) throws(RingChangeRefused) -> ClusterMetadata? {
         guard var change = change(id) else { throw .noSuchChange }
         let before: RingChange = change
         change.driver = driver
-        change.isForced = change.isForced || isForced
-        if isForced { change.absent = absent }
-        change.isWithoutData = change.isWithoutData || isWithoutData
+        change.mode = max(change.mode, mode)
+        if mode == .forced { change.absent = absent }
         if change == before { return nil }
         var after: ClusterMetadata = self
         after.set(change)
@@ -260,12 +241,13 @@ extension ClusterMetadata {
     // MARK: Aborting
 
     /// Marks a change as aborting. Returns nil if nothing changes.
-    package func aborting(_ id: UUID, by driver: NodeID? = nil) throws(RingChangeRefused) -> ClusterMetadata? {
+    package func aborting(_ id: UUID, by driver: NodeID? = nil, isRollback: Bool = false) throws(RingChangeRefused)
+        -> ClusterMetadata?
+    {
         guard var change = change(id) else { throw .noSuchChange }
         let before: RingChange = change
-        change.isAborting = true
-        change.isForced = false
-        change.isWithoutData = false
+        if !change.isAborting { (change.mode, change.isRolledBack) = (.strict, isRollback) }
+        change.phase = change.handedOver.isEmpty ? .closing : .reverting
         change.driver = driver ?? change.driver
         if change == before { return nil }
         var after: ClusterMetadata = self
@@ -278,20 +260,20 @@ extension ClusterMetadata {
     /// back.
     package func revertingHandover(_ id: UUID, after step: UInt64) throws(RingChangeRefused) -> ClusterMetadata {
         guard var change = change(id) else { throw .noSuchChange }
-        guard change.isAborting, change.stepEpoch == step else { throw .superseded }
+        guard change.phase == .reverting, change.stepEpoch == step else { throw .superseded }
         var after: ClusterMetadata = self
         after.noteMissedByDeadNode(of: change, in: self)
-        after.retain(givenBackBy: change, in: self)
+        change.phase = .closing
         change.handedOver = TokenRanges.none
         change.stepEpoch = epoch &+ 1
         after.set(change)
         return after
     }
 
-    /// Removes an aborted change. A joining node leaves permanently, and any other node returns to normal.
+    /// Removes an aborted change. A joining node leaves, and any other node returns to normal.
     package func dropping(_ id: UUID, after step: UInt64) throws(RingChangeRefused) -> ClusterMetadata {
         guard let change = change(id) else { throw .noSuchChange }
-        guard change.isAborting, change.stepEpoch == step, change.handedOver.isEmpty else { throw .superseded }
+        guard change.phase == .closing, change.stepEpoch == step else { throw .superseded }
         var after: ClusterMetadata = self
         after.removeChange(id)
         switch change.kind {
@@ -299,6 +281,7 @@ extension ClusterMetadata {
         case .leave, .remove, .move: after.setState(of: change.node, .normal, tokens: nil)
         case .replication: break
         }
+        if change.isRolledBack { after.removeMember(change.node) }
         after.settleReplications()
         after.voters = after.chosenVoters
         return after
@@ -306,11 +289,10 @@ extension ClusterMetadata {
 
     /// Removes a node immediately, without streaming its data (`nodetool assassinate`).
     ///
-    /// - Parameter noteHandover: receives the removal, the metadata in which it is in progress, its ranges and the
-    ///   result.
+    /// - Parameter noteHandover: receives the removal, the metadata in which it is in progress, and the result.
     package func assassinating(
         _ node: NodeID,
-        noteHandover: (RingChange, ClusterMetadata, TokenRanges, inout ClusterMetadata) -> Void = { _, _, _, _ in }
+        noteHandover: (RingChange, ClusterMetadata, inout ClusterMetadata) -> Void = { _, _, _ in }
     ) throws(RingChangeRefused) -> ClusterMetadata {
         guard let member = member(node) else { throw .unknownNode(node) }
         guard member.state != .left else { throw .wrongState(node, .left) }
@@ -322,7 +304,7 @@ extension ClusterMetadata {
             after.removeChange(change.id)
         }
         var removal = RingChange(id: UUID(high: .max, low: .max), kind: .remove, node: node, tokens: [], driver: node)
-        removal.isWithoutData = true
+        removal.mode = .withoutData
         var removing: ClusterMetadata?
         if member.state.isOwner {
             do throws(RingChangeRefused) {
@@ -331,15 +313,11 @@ extension ClusterMetadata {
         }
         after.setState(of: node, .left, tokens: [])
         if let removing {
-            // Ranges that a removal or decommission has handed over were streamed, and their new replicas have accepted
-            // writes since.
-            let streamed: TokenRanges =
-                changes.first { $0.node == node && ($0.kind == .remove || $0.kind == .leave) }?.handedOver
-                ?? TokenRanges.none
-            let unstreamed: TokenRanges = TokenRanges.wholeRing.subtracting(streamed)
-            after.noteUnstreamed(unstreamed, of: removal, in: removing)
-            after.retain(movedBy: removal, in: removing, bypassed: [])
-            noteHandover(removal, removing, unstreamed, &after)
+            // The successors keep what they have received in a removal or decommission of this node.
+            let earlier: RingChange? = changes.first { $0.departing == node }
+            removal.handedOver = earlier?.handedOver ?? TokenRanges.none
+            removal.beganEpoch = earlier?.beganEpoch ?? epoch &+ 1
+            noteHandover(removal, removing, &after)
         }
         after.settleReplications()
         after.voters = after.chosenVoters
@@ -352,8 +330,7 @@ extension ClusterMetadata {
         member.tokens = tokens ?? member.tokens
         set(member)
         guard state == .left else { return }
-        retained.forget(node)
-        missed.forget(node)
+        handovers.forget(node)
         lostNodes.remove(node)
     }
 }

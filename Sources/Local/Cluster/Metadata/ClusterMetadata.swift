@@ -27,10 +27,8 @@ package struct ClusterMetadata: Hashable, Sendable {
     package var access = AccessRules()
     /// By keyspace: the previous replication, which determines placement until the one in the schema takes effect.
     package private(set) var formerReplications: [String: [String: String]] = [:]
-    /// Ranges that nodes no longer own and must not delete.
-    package var retained = RetainedRanges()
-    /// Ranges that nodes own without having streamed them, until those nodes have recorded that locally.
-    package var missed = MissedRanges()
+    /// The ranges that changed replicas without a stream between them.
+    package var handovers: Handovers = Handovers()
     /// Members that an operator has declared lost and that are still in the ring. They are not chosen as voters, and
     /// ring changes do not wait for them.
     package var lostNodes: Set<NodeID> = []
@@ -94,6 +92,19 @@ package struct ClusterMetadata: Hashable, Sendable {
         }
     }
 
+    /// Removes a member without a trace, so that it can join again.
+    mutating func removeMember(_ id: NodeID) {
+        placementEpoch = epoch &+ 1
+        members.removeAll { $0.id == id }
+    }
+
+    /// Infers the phase that formats before 15 do not store.
+    mutating func inferPhases() {
+        for index in changes.indices where changes[index].phase == .streaming && remaining(of: changes[index]).isEmpty {
+            changes[index].phase = .finishing
+        }
+    }
+
     package func change(_ id: UUID) -> RingChange? { changes.first { $0.id == id } }
 
     /// Adds a ring change, or replaces the one with the same ID.
@@ -143,8 +154,7 @@ package struct ClusterMetadata: Hashable, Sendable {
 
     private mutating func forget(keyspace name: String) {
         formerReplications[name] = nil
-        retained.forget(keyspace: name)
-        missed.forget(keyspace: name)
+        handovers.forget(keyspace: name)
         if let change = replicationChange(of: name) { removeChange(change.id) }
     }
 

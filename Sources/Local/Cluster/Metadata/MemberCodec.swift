@@ -12,11 +12,7 @@ package enum MemberCodec {
     package static func encode(_ member: Member) -> [UInt8] {
         var writer = ByteWriter(capacity: 256)
         writer.write(member.id.uuid.bytes)
-        for address in [member.internode, member.native] {
-            writer.write(UInt8(clamping: address.host.count))
-            writer.write(address.host)
-            writer.write(address.port)
-        }
+        for address in [member.internode, member.native] { write(address, to: &writer) }
         writer.writeText(member.datacenter)
         writer.writeText(member.rack)
         writer.write(member.state.rawValue)
@@ -52,7 +48,13 @@ package enum MemberCodec {
             state: state, releaseVersion: release)
     }
 
-    private static func address(_ reader: inout ByteReader) throws(DecodingError) -> SocketAddress {
+    static func write(_ address: SocketAddress, to writer: inout ByteWriter) {
+        writer.write(UInt8(clamping: address.host.count))
+        writer.write(address.host)
+        writer.write(address.port)
+    }
+
+    static func address(_ reader: inout ByteReader) throws(DecodingError) -> SocketAddress {
         let byteCount = Int(try reader.readUInt8())
         guard byteCount == 4 || byteCount == 16 else {
             throw .invalid(offset: reader.offset, what: "an address that is neither IPv4 nor IPv6")

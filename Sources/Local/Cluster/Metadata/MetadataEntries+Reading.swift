@@ -66,11 +66,11 @@ extension MetadataEntries {
             epoch: epoch, clusterID: cluster.id, clusterName: cluster.name, members: members, voters: voters,
             schema: schema, changes: changes, placementEpoch: placementEpoch, formats: formats, access: access,
             formerReplications: ownership.formerReplications)
-        metadata.retained = ownership.retained
-        metadata.missed = ownership.missed
+        metadata.handovers = ownership.handovers
         metadata.lostNodes = ownership.lostNodes
         metadata.backupRecords = backupRecords
         try MetadataEntries.checkReferences(metadata)
+        if formats < .rangeStates { metadata.inferPhases() }
         return metadata
     }
 

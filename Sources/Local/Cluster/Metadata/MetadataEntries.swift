@@ -16,7 +16,7 @@ import Primitives
 ///     table/KEYSPACE/NAME     the table (SchemaCodec)
 ///     function/KEYSPACE/ID    a function or aggregate (SchemaCodec); the ID is a digest of its signature
 ///     role/… and others       roles and permissions (AccessEntries)
-///     retained/… and others   data ownership beyond tokens and schema (OwnershipEntries)
+///     handover/… and others   data ownership beyond tokens and schema (OwnershipEntries)
 ///     backup/NAME             a backup job or schedule
 ///
 /// A map is validated when it is decoded: every part must be present, match its key, and be consistent with the others.
@@ -150,7 +150,9 @@ struct MetadataEntries: Hashable, Sendable {
         for member in metadata.members where metadata.formats >= .nodeNames && !member.name.isEmpty {
             entries.append(("name/\(member.id)", Array(member.name.utf8)))
         }
-        for change in metadata.changes { entries.append(("change/\(change.id)", RingChangeCodec.encode(change))) }
+        for change in metadata.changes {
+            entries.append(("change/\(change.id)", RingChangeCodec.encode(change, metadata.formats)))
+        }
         for (name, value) in metadata.backupRecords { entries.append(("backup/" + name, value)) }
         return entries + OwnershipEntries.all(of: metadata)
     }

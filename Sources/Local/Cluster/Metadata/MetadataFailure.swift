@@ -19,6 +19,10 @@ package enum MetadataFailure: Error, Equatable, Sendable, CustomStringConvertibl
     /// The node belongs to one cluster and its seeds to another.
     case seedsOfAnotherCluster(own: String, ownID: UUID, seed: SocketAddress, reason: String)
     case anotherCluster(name: String, configured: String)
+    /// `clone_name` is set, but a seed runs without it or with another one.
+    case seedIsNotClone(SocketAddress, name: String)
+    /// This node and a peer have decided different edits for an epoch.
+    case forked(SocketAddress, epoch: UInt64)
     case addressTaken(SocketAddress, by: NodeID)
     /// The node has left the cluster permanently.
     case left
@@ -37,6 +41,13 @@ package enum MetadataFailure: Error, Equatable, Sendable, CustomStringConvertibl
                 + ". Start the nodes that are down; if they are permanently lost, run 'nodetool recovervoters'"
         case .contended(let isUncertain):
             "Every attempt conflicted with a concurrent metadata change" + MetadataFailure.consequence(isUncertain)
+        case .seedIsNotClone(let seed, let name):
+            "clone_name is '\(name)', but the seed \(seed) is not part of that clone. Give a clone its own seeds, and "
+                + "stop all of its nodes before you set clone_name; if this node is not part of a clone, unset it"
+        case .forked(let peer, let epoch):
+            "This node and \(peer) have different schema or topology changes at epoch \(epoch): nodes with older disk images "
+                + "have changed the cluster without the newer ones. Replace this node with an empty one, or restore all images again "
+                + "and start the newest first"
         case .notStarted: "The node has not found its cluster yet"
         case .stopped: "The node is stopping"
         case .noCluster(let seeds) where seeds.isEmpty:

@@ -43,10 +43,7 @@ extension MetadataLog {
         // The lost voters may have chosen this edit and told a client.
         if let edit = try await acceptedBySurvivors(lost, before) { before = try before.applying(edit) }
         var after: ClusterMetadata = before
-        if after.formats < .replicationChanges {
-            after.formats = .replicationChanges
-            after.retainEverything()
-        }
+        if after.formats < .replicationChanges { after.upgrade(to: .replicationChanges) }
         after.lostNodes.formUnion(lost.filter { before.member($0).map { $0.state != .left } ?? false })
         // A lost node may have run its own recovery, from fewer losses, that no survivor knows of. The smallest loss
         // skips one gap, which is what release 1.10 skips for every loss.

@@ -54,8 +54,7 @@ extension MetadataLog {
                     continue
                 }
                 survey.members.append(node)
-                moved(node, to: seed)
-                if snapshot.epoch > metadata.epoch {
+                if moved(node, to: seed), snapshot.epoch > metadata.epoch {
                     // If it cannot be stored now, the next message with that epoch triggers another fetch.
                     try? await adopt(snapshot)
                 }
@@ -70,19 +69,22 @@ extension MetadataLog {
 
     /// Records that a member was seen at an address. If the metadata has another address, and the member cannot update
     /// it because it reaches no majority, this node updates it.
-    package func moved(_ node: NodeID, to address: SocketAddress) {
-        guard node != identity.id, let member = metadata?.member(node), member.state != .left,
-            member.internode != address, address.port != 0
-        else { return }
-        addressSeen?(node, address)
-        movedMembers[node] = address
-        guard !isUpdatingMovedMembers else { return }
+    ///
+    /// - Returns: false if the process at that address does not count as the member.
+    @discardableResult
+    package func moved(_ node: NodeID, to address: SocketAddress) -> Bool {
+        guard node != identity.id, let member = metadata?.member(node), member.state != .left else { return true }
+        guard address.port != 0, addressSeen?(node, address) != false else { return false }
+        movedMembers[node] = member.internode == address ? nil : address
+        guard !isUpdatingMovedMembers, !movedMembers.isEmpty else { return true }
         isUpdatingMovedMembers = true
         inBackground("metadata-moved-members") { log in await log.updateMovedMembers() }
+        return true
     }
 
     private func updateMovedMembers() async {
         defer { isUpdatingMovedMembers = false }
+        await waitForLatecomers()
         while !isStopped, let metadata {
             movedMembers = movedMembers.filter { node, address in
                 metadata.member(node).map { $0.state != .left && $0.internode != address } ?? false

@@ -64,7 +64,7 @@ extension MetadataLog {
     }
 
     private func foundCluster(with schema: Schema, formats: FormatVersion) async throws {
-        let id = UUID.version4(high: host.entropy.next(), low: host.entropy.next())
+        let id: UUID = clusterID(from: .version4(high: host.entropy.next(), low: host.entropy.next()))
         let founder: Member = ownEntry(tokens: identity.node.tokens, in: formats)
         try await adopt(
             ClusterMetadata(
@@ -89,7 +89,12 @@ extension MetadataLog {
             var refusal: String?
             for seed in others {
                 switch await querySeed(seed) {
-                case .cluster(let snapshot, _): return try await adopt(snapshot)
+                case .cluster(let snapshot, _):
+                    // The next start would otherwise take this node out of the cluster that it joins now.
+                    guard clusterID(from: snapshot.clusterID) == snapshot.clusterID else {
+                        throw MetadataFailure.seedIsNotClone(seed, name: settings.cloneName)
+                    }
+                    return try await adopt(snapshot)
                 case .none: break
                 case .refused(let reason), .outdated(let reason): refusal = reason
                 case .silence: silentCount += 1
@@ -183,6 +188,7 @@ extension MetadataLog {
 
     /// Updates the addresses, name and release in this node's member entry. Retries until it succeeds.
     func updateOwnEntry() async {
+        await waitForLatecomers()
         while !isStopped {
             guard let metadata, let entry = metadata.member(identity.id) else { return }
             let desired: Member = ownEntry(tokens: [], in: metadata.formats)

@@ -72,6 +72,8 @@ package actor MetadataLog {
         package var unresolvedSeedTimeout: Duration = .seconds(5)
         /// How long a restarting node waits to catch up from its peers.
         package var catchUpTimeout: Duration = .seconds(2)
+        /// How long a cluster whose nodes have all moved waits for one more member before it records the addresses.
+        package var latecomerTimeout: Duration = .seconds(60)
         package var seedTimeout: Duration = .seconds(1)
         package var seedInterval: Duration = .milliseconds(100)
         /// The base of the exponential backoff between attempts. `maximumBackoff` is its cap.
@@ -87,6 +89,8 @@ package actor MetadataLog {
         package var retainedByteCount = 8 << 20
         /// The initial schema of a cluster that this node founds.
         package var foundingSchema = Schema()
+        /// `clone_name`: if not empty, it determines half of the cluster ID.
+        package var cloneName: String = ""
 
         package init() {}
     }
@@ -121,7 +125,7 @@ package actor MetadataLog {
     var movedMembers: [NodeID: SocketAddress] = [:]
     var isUpdatingMovedMembers = false
     /// Called with a member's new address before the metadata has it.
-    private(set) var addressSeen: (@Sendable (NodeID, SocketAddress) -> Void)?
+    private(set) var addressSeen: (@Sendable (NodeID, SocketAddress) -> Bool)?
     private var listener: (@Sendable (ClusterMetadata) async -> Void)?
     private var undelivered: [ClusterMetadata] = []
     private var deliveredEpoch: UInt64 = 0
@@ -156,7 +160,8 @@ package actor MetadataLog {
     }
 
     /// Sets the callback that is notified immediately of a member's new address. Must be called before `start`.
-    package func onAddressChanged(_ body: @escaping @Sendable (NodeID, SocketAddress) -> Void) {
+    /// It returns false if the process at that address does not count as the member.
+    package func onAddressChanged(_ body: @escaping @Sendable (NodeID, SocketAddress) -> Bool) {
         addressSeen = body
     }
 
@@ -317,15 +322,21 @@ package actor MetadataLog {
 
     /// Fetches the metadata that a peer has and this node lacks.
     ///
+    /// - Parameter address: if given, the peer is the node at this address.
     /// - Returns: whether the peer responded and this node has reached its epoch.
-    func catchUp(from node: NodeID, timeout: Duration? = nil) async -> Bool {
+    func catchUp(from node: NodeID, at address: SocketAddress? = nil, timeout: Duration? = nil) async -> Bool {
         guard node != identity.id, let clusterID = metadata?.clusterID else { return node == identity.id }
         while !isStopped {
             let known: UInt64 = metadata?.epoch ?? 0
             let body: [UInt8] = MetadataMessages.encode(.init(clusterID: clusterID, after: known))
             do {
-                let answer: [UInt8] = try await messenger.request(
-                    .metadataFetch, body, to: node, timeout: timeout ?? settings.fetchTimeout)
+                let limit: Duration = timeout ?? settings.fetchTimeout
+                let answer: [UInt8] =
+                    if let address {
+                        try await messenger.request(.metadataFetch, body, at: address, timeout: limit).body
+                    } else {
+                        try await messenger.request(.metadataFetch, body, to: node, timeout: limit)
+                    }
                 switch try MetadataMessages.decodeFetched(answer) {
                 case .nothing: return false
                 case .snapshot(let snapshot): try await adopt(snapshot)

@@ -29,6 +29,29 @@ package struct RingChange: Hashable, Sendable {
         case replication = 6
     }
 
+    ///     streaming ─▶ finishing ─▶ ended
+    ///         └────────────┴─▶ reverting ─▶ closing ─▶ aborted
+    package enum Phase: Sendable {
+        /// Receivers fetch their ranges, which are handed over as they arrive.
+        case streaming
+        /// All ranges are handed over, and the last writes are on their way.
+        case finishing
+        /// The change is aborted, and its ranges have yet to go back to their old replicas.
+        case reverting
+        /// The change is aborted, and its pending replicas still get writes.
+        case closing
+    }
+
+    /// What a handover needs.
+    package enum Mode: Comparable, Sendable {
+        /// Streams from enough replicas.
+        case strict
+        /// Streams between the replicas that are up.
+        case forced
+        /// Nothing. The new replicas own their ranges without the data.
+        case withoutData
+    }
+
     package var id: UUID
     package var kind: Kind
     /// The node whose tokens change, or `.none` for `.replication`.
@@ -46,12 +69,11 @@ package struct RingChange: Hashable, Sendable {
     /// The epochs of the start and of the latest step.
     package var beganEpoch: UInt64
     package var stepEpoch: UInt64
-    package var isAborting = false
-    /// Whether the change proceeds with the available data when too few source replicas are up.
-    package var isForced = false
-    /// Whether streaming is skipped, so that the new replicas own their ranges without the data.
-    package var isWithoutData = false
-    /// The nodes that gain ranges and have not cleared them yet, so they may still hold rows of an earlier ownership.
+    package var phase: Phase = .streaming
+    package var mode: Mode = .strict
+    /// Whether the change was aborted only because its joining node was down, which may therefore join again.
+    package var isRolledBack: Bool = false
+    /// Before format 15, the gainers that have not yet confirmed that they discarded the rows of an earlier ownership.
     package var uncleared: [NodeID] = []
     /// The members that were down when the change started or was last forced, sorted. Nil before format 11.
     package var absent: [NodeID]?
@@ -69,6 +91,11 @@ package struct RingChange: Hashable, Sendable {
         self.beganEpoch = beganEpoch
         self.stepEpoch = beganEpoch
     }
+
+    package var isAborting: Bool { phase == .reverting || phase == .closing }
+
+    /// The node that leaves the ring if the change succeeds.
+    package var departing: NodeID? { kind == .leave ? node : dead }
 
     /// The node that is permanently dead if the change succeeds. It serves no requests, and no node waits for it.
     package var dead: NodeID? {
@@ -99,17 +126,19 @@ package struct RingChange: Hashable, Sendable {
 ///     id 16 │ kind 1 │ flags 1 │ node 16 │ replaced 16, zeros for none │ driver 16 │ began 8 │ step 8
 ///     │ tokens: count, 8 each │ handed over: count, (after 8, through 8) each
 ///     flags: 1 aborting, 2 forced, 4 without data, 8 ends with the uncleared nodes: count, 16 each,
-///            16 the absent nodes follow in the same form
+///            16 the absent nodes follow in the same form; from format 15 on, 32 finishing, 64 rolled back
 ///     a change of replication continues: keyspace │ replication options
 enum RingChangeCodec {
     /// Far more ranges than any ring has.
     static let maximumRangeCount = 1 << 18
 
-    static func encode(_ change: RingChange) -> [UInt8] {
+    static func encode(_ change: RingChange, _ formats: FormatVersion) -> [UInt8] {
         var writer = ByteWriter(capacity: 256)
         writer.write(change.id.bytes)
         writer.write(change.kind.rawValue)
-        let flags: UInt8 = (change.isAborting ? 1 : 0) | (change.isForced ? 2 : 0) | (change.isWithoutData ? 4 : 0)
+        var flags: UInt8 =
+            (change.isAborting ? 1 : 0) | (change.mode == .forced ? 2 : 0) | (change.mode == .withoutData ? 4 : 0)
+        if formats >= .rangeStates { flags |= (change.phase == .finishing ? 32 : 0) | (change.isRolledBack ? 64 : 0) }
         writer.write(flags | (change.uncleared.isEmpty ? 0 : 8) | (change.absent == nil ? 0 : 16))
         writer.write(change.node.uuid.bytes)
         writer.write((change.replaced ?? .none).uuid.bytes)
@@ -135,7 +164,7 @@ enum RingChangeCodec {
             throw .invalid(offset: reader.offset, what: "an unknown kind of ring change")
         }
         let flags: UInt8 = try reader.readUInt8()
-        guard flags & ~31 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a change") }
+        guard flags & ~127 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a change") }
         let node = NodeID(try reader.readUUID())
         let replaced = NodeID(try reader.readUUID())
         guard (kind == .replace) == (replaced != .none), kind == .replication ? node == .none : node != replaced else {
@@ -157,10 +186,11 @@ enum RingChangeCodec {
             id: id, kind: kind, node: node, tokens: tokens, replaced: kind == .replace ? replaced : nil,
             driver: driver, beganEpoch: began)
         change.stepEpoch = step
-        change.isAborting = flags & 1 != 0
-        change.isForced = flags & 2 != 0
-        change.isWithoutData = flags & 4 != 0
+        change.mode = flags & 4 != 0 ? .withoutData : flags & 2 != 0 ? .forced : .strict
+        change.isRolledBack = flags & 64 != 0
         change.handedOver = try reader.readRingRanges(limit: maximumRangeCount)
+        if flags & 32 != 0 { change.phase = .finishing }
+        if flags & 1 != 0 { change.phase = change.handedOver.isEmpty ? .closing : .reverting }
         if kind == .replication {
             let keyspace: String = try reader.readText(limit: MetadataEntries.maximumKeyByteCount)
             change.target = KeyspaceReplication(keyspace: keyspace, options: try reader.readOptions())

@@ -50,6 +50,8 @@ struct CompactionSpace {
         if needed > Self.usable(of: free) { throw outOfSpaceError(needed: needed, free: free) }
     }
 
+    private var streamByteCount: Int { shard.maintenance.compactor.streamSpace?.claimedByteCount ?? 0 }
+
     private static func usable(of free: Int) -> Int { free - free / 16 }
 
     private func freeByteCount(needing neededByteCount: Int) async throws(StorageError) -> Int {
@@ -60,13 +62,14 @@ struct CompactionSpace {
             free = try await freeByteCount()
         }
         guard neededByteCount > Self.usable(of: free) else { return free }
-        await shard.backups.reclaimDiskSpace(for: neededByteCount + neededByteCount / 8)
+        await shard.backups.reclaimDiskSpace(for: neededByteCount + neededByteCount / 8 + streamByteCount)
         return try await freeByteCount()
     }
 
     private func freeByteCount() async throws(StorageError) -> Int {
         do throws(DiskError) {
-            return try await shard.host.disk.freeByteCount(shard.directory.folder)
+            let free: Int = try await shard.host.disk.freeByteCount(shard.directory.folder)
+            return max(0, free - streamByteCount)
         } catch { throw StorageError(error) }
     }
 

@@ -9,6 +9,8 @@ final class Compactor: @unchecked Sendable {
     private unowned let shard: ShardStore
     /// Determines which tombstones compactions keep regardless of age. If nil, only `gc_grace_seconds` applies.
     var purgeRule: PurgeRule?
+    /// The disk space that compactions leave to incoming streams.
+    var streamSpace: StreamSpace?
     /// Returns the current second from a better clock while this node's clock is known to be wrong.
     var agreedSeconds: @Sendable () -> Int64? = { nil }
     /// The time at which compactions expire cells. It must not be ahead, since the tombstones reach other replicas.

@@ -11,11 +11,12 @@ struct CorruptSSTable: Sendable {
     var isReadable: Bool
     /// The tokens with unreadable data. Nil until the entire SSTable has been examined.
     var lost: TokenRanges?
-    /// Whether rows from an incomplete replica are live in those tokens. Some of them may be deleted ones.
-    var isTainted = false
+    let foundSeconds: Int64
 
-    /// The tokens in which all reads fail, and not only those that meet a corrupt block.
-    var refused: [ClosedRange<Token>] { !isReadable ? [entry.tokens] : isTainted ? lost?.runs ?? [entry.tokens] : [] }
+    /// The tokens whose data is or may be missing.
+    var missing: TokenRanges {
+        (isReadable ? lost ?? TokenRanges([entry.tokens]) : TokenRanges([entry.tokens])).subtracting(entry.discarded)
+    }
 }
 
 /// Quarantines the corrupt SSTables of one shard and determines which tokens they have lost.
@@ -44,55 +45,8 @@ final class CorruptionHandler: @unchecked Sendable {
     func quarantine(_ entry: ShardManifest.File, of table: TableStore, _ reason: StorageError) {
         table.rangeState.corruptSSTables[entry.generation] = CorruptSSTable(
             entry: entry, path: shard.directory.folder + "/" + SSTableName.file(entry.generation), reason: reason,
-            isReadable: false, isTainted: entry.deletions == .tainted)
+            isReadable: false, foundSeconds: shard.host.time.wallSeconds)
         reportCorruption(entry.generation, of: table)
-    }
-
-    /// Records that a corrupt commit log may have held this node's only copy of writes to these tables. Reads of the
-    /// tables fail until the data has been fetched from other replicas.
-    ///
-    /// This is modeled as a missing SSTable: a zero-byte placeholder stays in the manifest until the tables are healed.
-    func recordCommitLogLoss(of tables: [TableStore], _ reason: StorageError) async throws(StorageError) {
-        let unmarkedTables: [TableStore] = tables.filter { table in
-            !(shard.directory.manifest.table(table.id)?.files.contains {
-                $0.byteCount == 0 && $0.tokens == shard.tokens && $0.gainedSeconds == nil
-            } ?? false)
-        }
-        let entries: [(table: TableStore, file: ShardManifest.File)] = unmarkedTables.map { table in
-            let generation: UInt64 = shard.directory.allocateGeneration()
-            return (table, ShardManifest.File(generation: generation, byteCount: 0, tokens: shard.tokens))
-        }
-        try await shard.directory.editManifest { manifest in
-            for (table, file) in entries { manifest.change(table.id) { $0.files.append(file) } }
-        }
-        for (table, file) in entries { quarantine(file, of: table, reason) }
-    }
-
-    /// Marks tokens of tables as incomplete, durably, as if SSTables that covered them were missing.
-    func markIncomplete(
-        _ ranges: TokenRanges, of tables: [TableStore], isGained: Bool, reason: String
-    ) async throws(StorageError) {
-        let runs: [ClosedRange<Token>] = ranges.clamped(to: shard.tokens).runs
-        let entries: [(table: TableStore, file: ShardManifest.File)] = tables.flatMap { table in
-            runs.map { run -> (table: TableStore, file: ShardManifest.File) in
-                var file = ShardManifest.File(
-                    generation: shard.directory.allocateGeneration(), byteCount: 0, tokens: run)
-                if isGained { file.firstWriteSeconds = shard.host.time.wallSeconds }
-                return (table, file)
-            }
-        }
-        if entries.isEmpty { return }
-        // A truncation holds this gate while it reads the list of SSTables.
-        await shard.maintenance.flusher.flushGate.enter()
-        defer { shard.maintenance.flusher.flushGate.leave() }
-        try await shard.directory.editManifest { manifest in
-            for (table, file) in entries where !table.isDropped { manifest.change(table.id) { $0.files.append(file) } }
-        }
-        for (table, file) in entries where !table.isDropped {
-            let path: String = shard.directory.folder + "/" + SSTableName.file(file.generation)
-            quarantine(file, of: table, .damaged(file: path, offset: 0, reason: reason))
-            scheduleExamination(at: [file.generation], of: table)
-        }
     }
 
     /// Subscribes to corruption that reads find in a live SSTable.
@@ -119,7 +73,8 @@ final class CorruptionHandler: @unchecked Sendable {
             let file = table.sstables.first(where: { $0.generation == generation })
         else { return }
         table.rangeState.corruptSSTables[generation] = CorruptSSTable(
-            entry: file.entry, path: file.table.path, reason: reason, isReadable: true)
+            entry: file.entry, path: file.table.path, reason: reason, isReadable: true,
+            foundSeconds: shard.host.time.wallSeconds)
         reportCorruption(generation, of: table)
         // The other SSTables are compacted without it.
         shard.maintenance.scheduler.requestCompaction(table)
@@ -130,16 +85,6 @@ final class CorruptionHandler: @unchecked Sendable {
     func recordCorruption(of path: String, in table: TableStore, _ reason: StorageError) {
         guard let file = table.sstables.first(where: { $0.table.path == path }) else { return }
         corruptionFound(in: file.generation, of: table, reason)
-    }
-
-    /// Quarantines again the readable SSTables whose healing from an incomplete replica was cut short by a restart.
-    func resumeInterruptedHealing(of table: TableStore) {
-        for file in table.sstables where file.entry.deletions == .tainted {
-            corruptionFound(
-                in: file.generation, of: table,
-                .damaged(file: file.table.path, offset: 0, reason: "its healing was interrupted"))
-            table.rangeState.corruptSSTables[file.generation]?.isTainted = true
-        }
     }
 
     /// Examines quarantined SSTables in the background, and rewrites those that have lost no data.
@@ -175,8 +120,7 @@ final class CorruptionHandler: @unchecked Sendable {
         guard let file = table.rangeState.corruptSSTables[generation] else { return nil }
         return QuarantinedSSTable(
             path: file.path, table: table.id, name: table.displayName, shard: shard.index, generation: generation,
-            reason: file.reason, isReadable: file.isReadable, lost: file.lost, tokens: file.entry.tokens,
-            gainedSeconds: file.entry.gainedSeconds)
+            reason: file.reason, isReadable: file.isReadable, lost: file.lost, tokens: file.entry.tokens)
     }
 
     /// Determines which tokens a corrupt SSTable has lost.
@@ -190,11 +134,6 @@ final class CorruptionHandler: @unchecked Sendable {
         } else {
             lost = try await recover(corruptSSTable, of: table)
         }
-        // More of the SSTable may have been unreadable when the rows were fetched.
-        if !lost.contains(corruptSSTable.entry.tokens), table.rangeState.corruptSSTables[generation]?.isTainted == true
-        {
-            try await keepTaint(of: corruptSSTable, in: table)
-        }
         guard table.rangeState.corruptSSTables[generation] != nil else { return TokenRanges.none }
         if let known = table.rangeState.corruptSSTables[generation]?.lost { return known }
         table.rangeState.corruptSSTables[generation]?.lost = lost
@@ -204,16 +143,9 @@ final class CorruptionHandler: @unchecked Sendable {
         return lost
     }
 
-    /// Keeps a reappeared SSTable's tokens incomplete, because deleted rows may have been fetched in its absence.
-    private func keepTaint(of file: CorruptSSTable, in table: TableStore) async throws(StorageError) {
-        try await markIncomplete(
-            TokenRanges([file.entry.tokens]), of: [table], isGained: false, reason: "its healing was interrupted")
-    }
-
     /// Schedules an SSTable for reexamination if it could not be opened before and now can.
     func forgetLoss(ifReturned generation: UInt64, of table: TableStore) async throws(StorageError) {
-        guard let corruptSSTable = table.rangeState.corruptSSTables[generation], !corruptSSTable.isReadable,
-            corruptSSTable.entry.byteCount > 0
+        guard let corruptSSTable = table.rangeState.corruptSSTables[generation], !corruptSSTable.isReadable
         else {
             return
         }
@@ -262,19 +194,8 @@ final class CorruptionHandler: @unchecked Sendable {
             await file.table.close()
             return lost
         }
-        guard current.entry.discarded.isEmpty else {
-            do throws(StorageError) {
-                if current.isTainted { try await keepTaint(of: current, in: table) }
-            } catch {
-                await file.table.close()
-                throw error
-            }
-            try await DeferredCleanup(table: table, shard: shard)
-                .finish(LiveSSTable(file.table, entry: current.entry), lost: lost)
-            return TokenRanges.none
-        }
         table.rangeState.corruptSSTables[generation]?.isReadable = true
-        table.replaceSSTables(removing: [], adding: [file])
+        table.replaceSSTables(removing: [], adding: [LiveSSTable(file.table, entry: current.entry)])
         return lost
     }
 

@@ -33,9 +33,10 @@ extension ShardDirectory {
         } catch {
             // A full disk must not prevent startup. The next edit makes the new ID durable.
             guard case .outOfSpace = error else { throw error }
-            await manifestGate.enter()
-            renew(&manifest)
-            manifestGate.leave()
+            try await editManifestLazily { manifest in
+                renew(&manifest)
+                return false
+            }
         }
     }
 }

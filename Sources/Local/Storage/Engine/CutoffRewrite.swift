@@ -9,6 +9,8 @@ struct CutoffRewrite {
     let file: LiveSSTable
     /// Ascending.
     let cutoffs: [HealingProof.Cutoff]
+    /// The only cells that may be omitted, by `RowUnits.identity`. Nil for all.
+    let cells: Set<UInt64>?
     /// The tokens that cannot be read from a corrupt SSTable.
     let unreadable: TokenRanges?
 
@@ -24,7 +26,7 @@ struct CutoffRewrite {
             in: shard.directory.folder, disk: shard.host.disk, options: options)
         let description: SSTableDescription?
         do throws(StorageError) {
-            try await copy(to: writer, nowSeconds: shard.maintenance.compactor.expirySeconds)
+            try await copy(to: writer, of: table, nowSeconds: shard.maintenance.compactor.expirySeconds)
             description = try await writer.finish()
         } catch {
             await writer.abort()
@@ -39,13 +41,14 @@ struct CutoffRewrite {
         return copy
     }
 
-    private func copy(to writer: SSTableWriter, nowSeconds: Int64) async throws(StorageError) {
+    private func copy(to writer: SSTableWriter, of table: TableStore, nowSeconds: Int64) async throws(StorageError) {
         let source: any SourceCursor = file.table.makeCursor(
             ReadCommand(partitions: .all), cache: nil, avoiding: unreadable)
         let cursor = ReadCursor(sources: [source], isReversed: false)
         var remainingCutoffs: ArraySlice<HealingProof.Cutoff> = cutoffs[...]
         var shadow: Deletion = .none
         var scratch = ByteWriter(capacity: 256)
+        var units: RowUnits = RowUnits(at: nowSeconds)
         var isInPartition = false
         // Start the partition lazily, so that an empty one is not written.
         func beginPartition() {
@@ -64,13 +67,15 @@ struct CutoffRewrite {
                     shadow = Deletion(timestamp: cutoff.timestamp, localSeconds: 0)
                 }
                 if !cursor.partitionDeletion.isNone || !cursor.rangeDeletions.isEmpty { beginPartition() }
-                if try CutoffRewrite.writeRemainder(cursor.staticRow, above: shadow, at: nowSeconds, in: &scratch) {
+                units.enterPartition(of: cursor)
+                if try writeRemainder(cursor.staticRow, &units, above: shadow, at: nowSeconds, in: &scratch) {
                     beginPartition()
                     try writer.setStaticRow(scratch.unsafeBytes)
                 }
                 for range in cursor.rangeDeletions { writer.addRangeDeletion(range) }
             case .row:
-                if try CutoffRewrite.writeRemainder(cursor.row, above: shadow, at: nowSeconds, in: &scratch) {
+                units.enterRow(of: cursor)
+                if try writeRemainder(cursor.row, &units, above: shadow, at: nowSeconds, in: &scratch) {
                     beginPartition()
                     try writer.addRow(clustering: cursor.clustering, row: scratch.unsafeBytes)
                 }
@@ -79,28 +84,37 @@ struct CutoffRewrite {
                 if isInPartition { writer.endPartition() }
                 return
             }
+            if table.compaction.isBlocked { throw .cancelled }
             if writer.needsDrain { try await writer.drain() }
             if step % CutoffRewrite.stepsPerYield == 0 { await Task.yield() }
         }
     }
 
     /// Writes the remainder of a row to `scratch`. Returns false if nothing remains.
-    private static func writeRemainder(
-        _ row: UnsafeRawBufferPointer, above shadow: Deletion, at nowSeconds: Int64, in scratch: inout ByteWriter
+    private func writeRemainder(
+        _ row: UnsafeRawBufferPointer, _ units: inout RowUnits, above shadow: Deletion, at nowSeconds: Int64,
+        in scratch: inout ByteWriter
     ) throws(StorageError) -> Bool {
         if row.isEmpty { return false }
         scratch.removeAll()
         do throws(DecodingError) {
             let bytes: RawSpan = unsafe RawSpan(_unsafeBytes: row)
             var source: RowReader = try RowReader(bytes)
-            let marker: RowMarker? = source.marker.flatMap {
-                $0.isLive(at: nowSeconds) && shadow.covers($0.timestamp) ? nil : $0
+            var marker: RowMarker? = source.marker
+            if let present = marker, present.isLive(at: nowSeconds), shadow.covers(present.timestamp),
+                cells?.contains(units.identity(of: nil, in: bytes)) != false
+            {
+                marker = nil
             }
             var kept: ByteWriter = ByteWriter(capacity: row.count)
             var output: RowWriter = RowWriter(
                 marker: marker, baseTimestamp: marker?.timestamp ?? 0, deletion: source.deletion, to: &kept)
             while let cell = try source.next() {
-                if cell.isLive(at: nowSeconds), shadow.covers(cell.timestamp) { continue }
+                if cell.isLive(at: nowSeconds), shadow.covers(cell.timestamp),
+                    cells?.contains(units.identity(of: cell, in: bytes)) != false
+                {
+                    continue
+                }
                 output.copy(cell, from: bytes, to: &kept)
             }
             output.finish(&kept)

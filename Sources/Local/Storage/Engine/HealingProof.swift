@@ -21,20 +21,38 @@ package struct HealingProof: Sendable {
         }
     }
 
-    /// The replicas from which a fetch accepts data.
-    package enum Sources: Sendable {
-        case allReplicas
-        case completeReplicas
+    /// What a fetch stores.
+    package enum Request: Sendable, Equatable {
+        /// The rows that this node lacks.
+        case differences
+        /// Nothing that is needed. The proof is limited to the `Surplus` up to this timestamp.
+        case surplus(upTo: Int64)
+        /// The rows of those partitions that this node lacks, from the complete replicas alone.
+        case refill
     }
 
     /// Disjoint.
     package var runs: [Run]
-    /// Whether data came from a replica that has lost tombstones of its own.
-    package var hadIncompleteSource: Bool
+    /// The requested tokens that stay incomplete.
+    package var unhealed: TokenRanges
+    /// The cells that the proof is limited to, as in `Surplus`.
+    private(set) var cells: Set<UInt64>?
 
-    package init(runs: [Run] = [], hadIncompleteSource: Bool = false) {
+    package init(runs: [Run] = [], unhealed: TokenRanges = .none) {
         self.runs = runs
-        self.hadIncompleteSource = hadIncompleteSource
+        self.unhealed = unhealed
+    }
+
+    /// Returns the proof for some of its data.
+    package func limited(to surplus: Surplus) -> HealingProof {
+        let parts: [Run] = runs.flatMap { run in
+            surplus.tokens.clamped(to: run.tokens).runs.map {
+                Run(tokens: $0, purgedBeforeSeconds: run.purgedBeforeSeconds, delaySeconds: run.delaySeconds)
+            }
+        }
+        var limited: HealingProof = HealingProof(runs: parts, unhealed: unhealed)
+        limited.cells = surplus.cells
+        return limited
     }
 
     /// A token range and the timestamp up to which its cells are removed.

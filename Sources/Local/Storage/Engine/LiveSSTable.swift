@@ -14,9 +14,10 @@ struct LiveSSTable: Sendable {
     init(_ table: SSTable, entry: ShardManifest.File) {
         var entry: ShardManifest.File = entry
         // The statistics of a salvaged SSTable describe only what remains of it.
-        if table.toleratedCorruption == nil, entry.deletions != .tainted {
+        if table.toleratedCorruption == nil {
             entry.deletions = DeletionSummary(table.statistics).merged(with: entry.deletions.measured)
         }
+        table.hide(entry.discarded)
         self.table = table
         self.entry = entry
         self.maximumTimestamp = table.statistics.maxTimestamp
@@ -24,6 +25,7 @@ struct LiveSSTable: Sendable {
 
     var generation: UInt64 { entry.generation }
     var byteCount: Int { table.byteCount }
+    var hasHiddenRows: Bool { !entry.discarded.isEmpty && table.tokens != nil }
 
     /// Returns the same SSTable, recording that none of its data reached this node before `seconds`.
     func withFirstWrite(at seconds: Int64) -> LiveSSTable {
@@ -71,12 +73,7 @@ struct LiveSSTable: Sendable {
         do throws(StorageError) {
             table = try await SSTable.open(path: path, disk: disk, clip: entry.tokens, of: owner)
         } catch .disk(.notFound) {
-            // See `CorruptionHandler.recordCommitLogLoss`.
-            let reason: String =
-                entry.byteCount == 0
-                ? "it is a placeholder for data lost with a commit log segment or a shard directory, or for a range that was not streamed"
-                : "the manifest lists it, and it is missing"
-            throw .damaged(file: path, offset: 0, reason: reason)
+            throw .damaged(file: path, offset: 0, reason: "the manifest lists it, and it is missing")
         } catch .disk(let error) where error.isUnreadable {
             throw .damaged(file: path, offset: 0, reason: "the disk cannot read it (\(error))")
         }

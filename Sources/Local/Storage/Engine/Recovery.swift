@@ -31,26 +31,18 @@ final class Recovery: @unchecked Sendable {
 
     /// Opens the SSTables of all manifests and quarantines the corrupt ones. A table that is in a manifest but not in
     /// the schema gets an orphan store. This keeps its data until the table is created or dropped.
-    ///
-    /// An intact SSTable is also quarantined if cleanup removed tokens while it could not be opened
-    /// (`DeferredCleanup`), so that those rows are not served.
     func openFiles() async throws(StorageError) {
         for shard in shards {
             for table in shard.directory.manifest.tables where !table.isDropped {
+                if let store = shard.table(table.id) { ShardRanges(shard).load(store) }
                 guard !table.files.isEmpty else { continue }
                 let store: TableStore = store(of: table.id, in: shard)
                 var sstables: [LiveSSTable] = []
                 for entry in table.files {
                     do throws(StorageError) {
-                        let opened: LiveSSTable = try await LiveSSTable.open(
-                            entry, folder: shard.directory.folder, disk: host.disk, of: table.id)
-                        guard entry.discarded.isEmpty else {
-                            await opened.table.close()
-                            throw .damaged(
-                                file: opened.table.path, offset: 0,
-                                reason: "the SSTable missed a cleanup, which will run now")
-                        }
-                        sstables.append(opened)
+                        sstables.append(
+                            try await LiveSSTable.open(
+                                entry, folder: shard.directory.folder, disk: host.disk, of: table.id))
                     } catch {
                         guard case .damaged = error else { throw error }
                         shard.maintenance.corruption.quarantine(entry, of: store, error)
@@ -142,7 +134,7 @@ final class Recovery: @unchecked Sendable {
     func recordCommitLogLoss(of tables: Set<UUID>, _ corruption: StorageError) async throws(StorageError) {
         for shard in shards {
             let stores: [TableStore] = shard.tableIDs.filter { tables.contains($0) }.compactMap { shard.table($0) }
-            try await shard.maintenance.corruption.recordCommitLogLoss(of: stores, corruption)
+            try await ShardRanges(shard).markIncomplete(.all, of: stores, .lost, cause: corruption)
         }
     }
 

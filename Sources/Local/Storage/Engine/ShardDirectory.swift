@@ -19,10 +19,7 @@ final class ShardDirectory: @unchecked Sendable {
     /// Whether the manifest is known to exist on disk.
     private var hasManifest = false
     private var nextGeneration: UInt64
-    /// Whether the manifest may include the fields added in format 5.
-    private(set) var writesRecords: Bool
-    /// Whether the manifest may list discarded tokens, which requires format 7.
-    var defersCleanup: Bool = false
+    private(set) var manifestFormat: ShardManifest.Format
     /// The format of newly written SSTables.
     var sstableFormat: SSTableFormat
     /// Compaction outputs whose manifest edit may or may not have reached the disk.
@@ -47,7 +44,7 @@ final class ShardDirectory: @unchecked Sendable {
         self.manifestFile = ManifestFile(
             path: folder + "/manifest", magic: ShardManifest.magic, disk: host.disk, hasCopy: true)
         self.nextGeneration = manifest.nextGeneration
-        self.writesRecords = options.writesRecords
+        self.manifestFormat = options.manifestFormat
         self.sstableFormat = options.sstableFormat
     }
 
@@ -55,15 +52,26 @@ final class ShardDirectory: @unchecked Sendable {
 
     /// Edits the manifest durably. If it throws, the shard keeps the old version, and the disk may have either.
     func editManifest(_ edit: (inout ShardManifest) -> Void) async throws(StorageError) {
+        try await editManifestLazily { manifest in
+            edit(&manifest)
+            return true
+        }
+    }
+
+    /// - Parameter edit: returns whether the edit must be durable now. Otherwise it is saved with the next one.
+    func editManifestLazily(_ edit: (inout ShardManifest) -> Bool) async throws(StorageError) {
         await manifestGate.enter()
         defer { manifestGate.leave() }
         var next: ShardManifest = manifest
-        edit(&next)
+        guard edit(&next) else {
+            manifest = next
+            return
+        }
         next.nextGeneration = nextGeneration
         // Persist the changed hash tree leaves atomically with the edit that changed them.
         next.hashSave = savedHashes()
         if next == manifest { return }
-        try await manifestFile.write(next.encoded(withRecords: writesRecords))
+        try await manifestFile.write(next.encoded(manifestFormat))
         manifest = next
         hasManifest = true
         await removeStrays()
@@ -75,16 +83,16 @@ final class ShardDirectory: @unchecked Sendable {
         await manifestGate.enter()
         defer { manifestGate.leave() }
         if hasManifest { return }
-        try await manifestFile.write(manifest.encoded(withRecords: writesRecords))
+        try await manifestFile.write(manifest.encoded(manifestFormat))
         hasManifest = true
     }
 
-    /// Sets whether the manifest may include the fields added in format 5, and persists any held only in memory.
-    func setWritesRecords(_ isAllowed: Bool) async throws(StorageError) {
+    /// Sets the fields that the manifest may include, and persists any held only in memory.
+    func setManifestFormat(_ format: ShardManifest.Format) async throws(StorageError) {
         await manifestGate.enter()
         defer { manifestGate.leave() }
-        if isAllowed, !writesRecords { try await manifestFile.write(manifest.encoded(withRecords: true)) }
-        writesRecords = isAllowed
+        if format > manifestFormat { try await manifestFile.write(manifest.encoded(format)) }
+        manifestFormat = format
     }
 
     func allocateGeneration() -> UInt64 {

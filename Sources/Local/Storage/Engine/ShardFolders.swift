@@ -13,8 +13,7 @@ struct ShardFolders {
     let dataDirectory: String
     /// Is notified of corrupt files that were restored from their backup copy.
     let health: StorageHealth
-    /// Whether manifests may include the fields added in format 5.
-    var writesRecords = false
+    var manifestFormat: ShardManifest.Format = .first
     /// If non-nil, every shard has had a manifest.
     var origin: DataOrigin?
     /// Corrects the manifest of a shard that has lost its directory.
@@ -148,7 +147,7 @@ struct ShardFolders {
                 marked, in: folder(of: manifest.shard, in: layout),
                 tokens: ShardSlices(count: layout.shardCount).tokens(of: manifest.shard))
         }
-        try await manifestFile(folder(of: manifest.shard, in: layout)).write(marked.encoded(withRecords: writesRecords))
+        try await manifestFile(folder(of: manifest.shard, in: layout)).write(marked.encoded(manifestFormat))
         return marked
     }
 
@@ -179,13 +178,21 @@ struct ShardFolders {
         let slices = ShardSlices(count: shardCount)
         var next: [ShardManifest] = (0..<shardCount).map { ShardManifest(shard: $0) }
         // Incremental backups are named by shard and generation, so generations must not be reused.
-        for shard in next.indices { next[shard].nextGeneration = manifests.map(\.nextGeneration).max() ?? 1 }
+        for shard in next.indices {
+            next[shard].nextGeneration = manifests.map(\.nextGeneration).max() ?? 1
+            next[shard].appliedEpoch = manifests.map(\.appliedEpoch).min() ?? 0
+        }
         for manifest in manifests {
             let source: String = folder(of: manifest.shard, in: old)
             for table in manifest.tables {
                 for shard in next.indices {
                     next[shard].change(table.id) { entry in
                         entry.isDropped = entry.isDropped || table.isDropped
+                        for run in table.states.runs where run.value != .complete {
+                            entry.states.update(TokenRanges([run.tokens]).clamped(to: slices.tokens(of: shard))) {
+                                $0 = run.value
+                            }
+                        }
                         // A shard that has not recorded the incarnation yet may hold the rows of a predecessor.
                         entry.incarnation = manifests.map { $0.table(table.id)?.incarnation ?? 0 }.min() ?? 0
                         // Each old counter ID has stale counts for some of the new shard's tokens.
@@ -201,7 +208,7 @@ struct ShardFolders {
         }
         for shard in next.indices {
             // Writing the manifest syncs its directory, which also makes the links durable.
-            try await manifestFile(folder(of: shard, in: layout)).write(next[shard].encoded(withRecords: writesRecords))
+            try await manifestFile(folder(of: shard, in: layout)).write(next[shard].encoded(manifestFormat))
         }
         try await layoutFile.write(layout.encoded())
         return (layout, next)

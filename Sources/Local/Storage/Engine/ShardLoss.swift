@@ -22,11 +22,9 @@ struct ShardLoss {
         let emptied: [TableDefinition] = tables.filter(wasEmptiedSinceLastStart)
         let end: LogPosition = emptied.isEmpty ? .start : try await endOfLog()
         for table in emptied { marked.add([], to: table.id, flushed: end) }
-        // An entry without a file keeps a table incomplete until it is healed (`CorruptionHandler.recordCommitLogLoss`).
+        let loss: ReplicaState.Event = .missedData(.lost, atSeconds: host.time.wallSeconds)
         for table in tables where logLoss(table.id) != .tolerable {
-            let placeholder = ShardManifest.File(generation: marked.nextGeneration, byteCount: 0, tokens: tokens)
-            marked.nextGeneration += 1
-            marked.change(table.id) { $0.files.append(placeholder) }
+            marked.change(table.id) { $0.states.apply(loss, to: TokenRanges([tokens])) }
         }
         return marked
     }
@@ -42,7 +40,7 @@ struct ShardLoss {
         guard isPredecessor || truncatedSeconds != nil else { return }
         var copies: [(path: String, name: String)] = []
         var newestSeconds: Int64 = .min
-        for file in entry.files where file.byteCount > 0 {
+        for file in entry.files {
             do throws(StorageError) {
                 let opened = try await LiveSSTable.open(file, folder: folder, disk: host.disk, of: table.id)
                 copies.append((opened.table.path, SnapshotFileName.of(opened, shard: manifest.shard)))

@@ -28,6 +28,7 @@ extension ShardStore {
             try await table.change(nil) { () throws(StorageError) in
                 try await directory.editManifest { manifest in
                     manifest.truncate(table.id, at: position, isDropped: isDropped)
+                    ShardRanges(self).apply(.filled, to: .all, of: table, in: &manifest)
                     if !isDropped { directory.renewCounterID(of: table.definition, in: &manifest) }
                 }
                 for memtable in discardedMemtables {
@@ -35,6 +36,7 @@ extension ShardStore {
                     memtable.resumeWaiters(nil)
                 }
                 table.replaceSSTables(removing: files.map(\.generation) + lost, adding: [])
+                ShardRanges(self).load(table)
             }
         } catch {
             if !isDropped { observer?.truncationFailed(table) }
@@ -71,6 +73,7 @@ extension ShardStore {
                 directory.renewCounterID(of: definition, in: &manifest)
             }
         }
+        defer { if let table = table(id) { ShardRanges(self).load(table) } }
         guard let table = table(id) else { return addTable(TableStore(definition, isLogged: isLogged, shard: self)) }
         table.replaceDefinition(definition)
         table.isLogged = isLogged

@@ -196,7 +196,7 @@ public final class ShardStore: @unchecked Sendable {
     /// - Throws: the same errors as `apply`. No mutation is applied in that case.
     package func apply(together writes: [(mutation: [UInt8], table: TableStore)]) throws(StorageError) -> LogPosition {
         mustBeOnLoop()
-        require(directory.writesRecords, "a record has several mutations only from formats 5 on")
+        require(directory.manifestFormat >= .records, "a record has several mutations only from formats 5 on")
         let byteCount: Int = writes.reduce(0) { $0 + $1.mutation.count }
         if budget.isLimited { try admit(byteCount) }
         if isClosed || writes.contains(where: { $0.table.isDropped }) { throw .closed }

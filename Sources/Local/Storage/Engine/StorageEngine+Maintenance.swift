@@ -117,6 +117,7 @@ extension StorageEngine {
         let perShard: [[StorageError?]] = try await fromEachShardAsync("verify files") { (shard) throws(StorageError) in
             var outcomes: [StorageError?] = []
             for file in shard.table(id)?.rangeState.lostFiles ?? [] { outcomes.append(file.reason) }
+            if let report = shard.table(id)?.incompleteRangeReport { outcomes.append(report.reason) }
             for file in shard.table(id)?.sstables ?? [] where path == nil || file.table.path == path {
                 do throws(StorageError) {
                     // Reopen it, because the parts that are read at open may have been corrupted since.
@@ -342,9 +343,10 @@ extension StorageEngine {
     }
 
     func fromEachShardAsync<Value: Sendable>(
-        _ name: StaticString, _ body: @escaping @Sendable (ShardStore) async throws(StorageError) -> Value
+        _ name: StaticString, among chosen: [ShardStore]? = nil,
+        _ body: @escaping @Sendable (ShardStore) async throws(StorageError) -> Value
     ) async throws(StorageError) -> [Value] {
-        let calls: [LoopCall<Value>] = shards.map { shard in
+        let calls: [LoopCall<Value>] = (chosen ?? shards).map { shard in
             LoopCall<Value>(name, on: shard.loop, of: host) { () throws(StorageError) in try await body(shard) }
         }
         var values: [Value] = []

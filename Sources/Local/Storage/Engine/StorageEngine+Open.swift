@@ -100,7 +100,7 @@ extension StorageEngine {
         let orphans = OrphanedLog(options, host: host)
         var message: String?
         var folders = ShardFolders(disk: host.disk, dataDirectory: options.dataDirectory, health: health)
-        folders.writesRecords = options.writesRecords
+        folders.manifestFormat = options.manifestFormat
         folders.origin = origin
         folders.willCreate = { () throws(StorageError) in message = try await orphans.moveAside() }
         folders.loss = ShardLoss(options: options, host: host, tables: tables, origin: origin, logLoss: logLoss)
@@ -240,7 +240,6 @@ extension StorageEngine {
                 shard.maintenance.scheduler.requestCompaction(table)
                 shard.maintenance.corruption.scheduleExamination(
                     at: table.rangeState.lostFiles.map(\.entry.generation), of: table)
-                shard.maintenance.corruption.resumeInterruptedHealing(of: table)
             }
             shard.maintenance.scheduler.restartIdleTimer()
         }

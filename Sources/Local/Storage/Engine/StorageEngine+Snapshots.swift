@@ -172,7 +172,9 @@ extension StorageEngine {
         }
         let now: Int64 = host.time.wallMicroseconds / 1_000
         let manifest = SnapshotManifest(
-            files: try await names(in: directory).filter { $0.hasSuffix(".sst") }, createdMilliseconds: now,
+            files: try await names(in: directory).filter {
+                $0.hasSuffix(".sst") || $0.hasSuffix(StaleTokensFile.suffix)
+            }, createdMilliseconds: now,
             expiresMilliseconds: ttlMilliseconds.map { now + $0 })
         // The columns of a table that was dropped while the node was down are not known.
         let describe = definition.partitionKey.isEmpty ? nil : shards[0].backups.tableText.function

@@ -96,10 +96,10 @@ public final class StorageEngine: Sendable {
         dropsInProgress.withLock { _ = $0.insert(id) }
     }
 
-    /// Sets whether manifests may include the fields added in format 5.
-    package func setWritesRecords(_ isAllowed: Bool) async throws(StorageError) {
-        try await onEachShard("change the form of manifests") { (shard) throws(StorageError) in
-            try await shard.directory.setWritesRecords(isAllowed)
+    /// Sets the fields that manifests may include.
+    package func setManifestFormat(_ format: ShardManifest.Format) async throws(StorageError) {
+        try await onEachShard("change the format of manifests") { (shard) throws(StorageError) in
+            try await shard.directory.setManifestFormat(format)
         }
     }
 

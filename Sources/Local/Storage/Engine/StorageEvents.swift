@@ -78,6 +78,8 @@ package final class StorageHealth: Sendable {
         var rejections: [(component: Component, reason: StorageError)] = []
         var quarantined: [QuarantinedSSTable] = []
         var healedCount = 0
+        /// The range states by table and shard, unless all are `complete`.
+        var ranges: [UUID: [Int: RangeMap<ReplicaState>]] = [:]
     }
 
     private let state = Mutex(State())
@@ -96,9 +98,28 @@ package final class StorageHealth: Sendable {
 
     package var quarantinedSSTables: [QuarantinedSSTable] { state.withLock { $0.quarantined } }
 
-    /// Returns the tokens of a table for which this node has lost data.
-    package func incompleteRanges(of table: UUID) -> TokenRanges {
-        TokenRanges(quarantinedSSTables.filter { $0.table == table }.flatMap(\.incompleteRanges.runs))
+    /// Returns the range states of a table.
+    package func states(of table: UUID) -> RangeMap<ReplicaState> {
+        state.withLock { $0.ranges[table] ?? [:] }.values.reduce(RangeMap(.complete)) { all, shard in
+            all.combined(with: shard) { $1 == .complete ? $0 : $1 }
+        }
+    }
+
+    /// Returns the state of some of `tokens` that does not permit a use, or nil if all do.
+    package func state(denying use: ReplicaState.Use, of table: UUID, in tokens: ClosedRange<Token>) -> ReplicaState? {
+        state.withLock { $0.ranges[table] ?? [:] }.values.lazy.flatMap(\.runs)
+            .filter { $0.tokens.overlaps(tokens) && !$0.value.permits(use) }.min {
+                $0.tokens.lowerBound < $1.tokens.lowerBound
+            }?.value
+    }
+
+    package func incompleteRanges(of table: UUID) -> TokenRanges { states(of: table).incomplete }
+
+    func setStates(_ states: RangeMap<ReplicaState>, of table: UUID, shard: Int) {
+        state.withLock { state in
+            state.ranges[table, default: [:]][shard] = states == RangeMap(.complete) ? nil : states
+            if state.ranges[table]?.isEmpty == true { state.ranges[table] = nil }
+        }
     }
 
     /// The tables for which this node has lost data, as `keyspace.table`, ascending.
@@ -155,14 +176,15 @@ package final class StorageHealth: Sendable {
     }
 }
 
-/// A quarantined SSTable, which is corrupt or missing.
+/// The report of a corrupt or missing SSTable, or of a shard's other incomplete ranges of a table.
 package struct QuarantinedSSTable: Sendable, Equatable {
     package var path: String
     package var table: UUID
     /// The table as `keyspace.table`.
     package var name: String
     package var shard: Int
-    package var generation: UInt64
+    /// Nil if the report is not about an SSTable.
+    package var generation: UInt64?
     package var reason: StorageError
     /// Whether its intact parts can still be read.
     package var isReadable: Bool
@@ -170,8 +192,7 @@ package struct QuarantinedSSTable: Sendable, Equatable {
     package var lost: TokenRanges?
     /// The token range that the SSTable covers.
     package var tokens: ClosedRange<Token>
-    /// Set if no data was lost: the second at which the node became a replica of the tokens without streaming them.
-    package var gainedSeconds: Int64?
+    package var kind: ReplicaState.Reason = .lost
 
     /// The tokens whose data is or may be lost.
     package var incompleteRanges: TokenRanges { lost ?? TokenRanges([tokens]) }

@@ -45,8 +45,12 @@ public struct StorageOptions: Sendable, Hashable {
     /// The format of newly written SSTables. Every node that may read them must support it.
     public var sstableFormat: SSTableFormat = .newest
 
+    package var manifestFormat: ShardManifest.Format = .first
     /// Whether manifests may include the fields added in format 5.
-    public var writesRecords: Bool = false
+    public var writesRecords: Bool {
+        get { manifestFormat >= .records }
+        set { manifestFormat = newValue ? max(manifestFormat, .records) : .first }
+    }
     /// Whether new SSTables are linked into the `backups` directory (`incremental_backups`).
     public var hasIncrementalBackups: Bool = false
     /// When each table was last truncated, in microseconds. A shard that has lost its manifest replays nothing older.

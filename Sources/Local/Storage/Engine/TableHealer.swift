@@ -4,7 +4,7 @@ package import Primitives
 
 /// Fetches the data of some tokens from other replicas and stores it durably in a table.
 package typealias HealingFetch =
-    @Sendable (TokenRanges, HealingProof.Sources) async throws(StorageError) -> HealingProof
+    @Sendable (TokenRanges, HealingProof.Request) async throws(StorageError) -> HealingProof
 
 /// Rewrites a table's corrupt SSTables on one shard, restoring the lost data from other replicas or dropping it.
 struct TableHealer {
@@ -18,13 +18,15 @@ struct TableHealer {
 
     private let table: TableStore
     private let shard: ShardStore
+    private let space: StreamSpace
 
-    init(_ table: TableStore, in shard: ShardStore) {
+    init(_ table: TableStore, in shard: ShardStore, space: StreamSpace = StreamSpace()) {
+        self.space = space
         self.table = table
         self.shard = shard
     }
 
-    /// Restores the data lost from a table's corrupt and missing SSTables by fetching it from other replicas.
+    /// Fills the table's incomplete ranges from other replicas.
     ///
     /// Rows of healthy SSTables are kept, except those that `HealingProof` covers.
     func heal(fetch: HealingFetch) async throws(StorageError) {
@@ -32,57 +34,85 @@ struct TableHealer {
         throw .cancelled
     }
 
-    /// - Returns: false if the losses changed during the fetch. Nothing has been removed in that case.
+    /// - Returns: false if the losses changed during the fetch.
     private func healOnce(fetch: HealingFetch) async throws(StorageError) -> Bool {
         guard shard.isOpen else { throw .overloaded }
+        try await shard.removeHiddenRows(of: table)
         var losses: [UInt64: TokenRanges] = [:]
         for generation in table.rangeState.corruptSSTables.keys.sorted() {
             try await shard.maintenance.corruption.forgetLoss(ifReturned: generation, of: table)
             losses[generation] = try await shard.maintenance.corruption.examine(generation, of: table)
         }
-        let lost = TokenRanges(losses.values.flatMap(\.runs))
-        var deletions: DeletionSummary = losses.filter { !$0.value.isEmpty }.keys.reduce(.none) { sum, generation in
-            sum.merged(with: table.rangeState.corruptSSTables[generation]?.entry.deletions ?? .none)
-        }
-        let unopenedCount: Int = table.rangeState.lostFiles.count
-        var held: Set<UInt64> = []
+        let (lost, lossCount): (TokenRanges, Int) = (table.incompleteRanges, table.rangeState.lossCount)
+        // Other SSTables are counted when they are replaced.
+        let healedCount: Int = table.rangeState.lostFiles.count + (table.incompleteRangeReport == nil ? 0 : 1)
+        let proof: HealingProof = lost.isEmpty ? HealingProof() : try await fetch(lost, .differences)
+        let (unhealed, deletions): (TokenRanges, DeletionSummary) = (proof.unhealed, lostDeletions(losses))
+        let held: Set<UInt64> = deletions == .none || proof.runs.isEmpty ? [] : try await hold(lost)
         defer {
             table.compaction.release(held)
             shard.maintenance.scheduler.requestCompaction(table)
         }
-        if !lost.isEmpty {
-            if deletions != .none { held = try await hold(lost) }
-            var proof: HealingProof = try await fetch(lost, .allReplicas)
-            if proof.hadIncompleteSource, !proof.runs.isEmpty {
-                // The data from that source may also lack its tombstones, so it is treated like this node's own rows.
-                deletions = .unknown
-                held.formUnion(try await hold(lost))
-                if !rewrites(of: held, losses, proof, deletions).isEmpty {
-                    proof = try await fetch(lost, .completeReplicas)
-                }
-            }
-            // An SSTable that has reappeared must be kept, and held like the others.
-            for (generation, tokens) in losses.sorted(by: { $0.key < $1.key }) where !tokens.isEmpty {
-                try await shard.maintenance.corruption.forgetLoss(ifReturned: generation, of: table)
-                guard table.rangeState.corruptSSTables[generation]?.lost == tokens else { return false }
-            }
-            // A scrub may have rewritten a held SSTable, whose rows would then escape the cutoff.
-            guard proof.runs.isEmpty || held.isSubset(of: table.sstables.map(\.generation)) else { throw .cancelled }
-            #if PLANTS
-            if InjectedBug.isEnabled(.healDropsHealthyRows) {
-                for other in table.sstables.map(\.generation) where held.contains(other) && losses[other] == nil {
-                    try await rewrite(other, without: lost)
-                }
-            }
-            #endif
-            try await replace(rewrites(of: held, losses, proof, deletions), losses)
+        var surplus: HealingProof = HealingProof()
+        if let timestamp = rewrites(of: held, losses, proof, deletions).flatMap(\.cutoffs).map(\.timestamp).max() {
+            surplus = try await fetch(lost, .surplus(upTo: timestamp))
         }
+        // An SSTable that has reappeared must be kept, and held like the others.
+        for (generation, tokens) in losses.sorted(by: { $0.key < $1.key }) where !tokens.isEmpty {
+            try await shard.maintenance.corruption.forgetLoss(ifReturned: generation, of: table)
+            guard table.rangeState.corruptSSTables[generation]?.lost == tokens else { return false }
+        }
+        guard table.rangeState.lossCount == lossCount else { return false }
+        #if PLANTS
+        if InjectedBug.isEnabled(.healDropsHealthyRows), !lost.isEmpty {
+            for other in table.sstables.prefix(1).map(\.generation) where losses[other] == nil {
+                try await rewrite(other, without: lost)
+            }
+        }
+        #endif
+        let destroyed: TokenRanges = table.rangeState.states.tokens { $0.reason == .lost }
+        // The cutoff also removes valid rows, so the ranges count as lost until those are back.
+        let cut: TokenRanges = surplus.runs.isEmpty ? .none : TokenRanges(proof.runs.map(\.tokens))
+        try await ShardRanges(shard).apply(
+            .missedData(.lost, atSeconds: shard.host.time.wallSeconds),
+            to: cut.isEmpty ? destroyed.intersection(unhealed) : destroyed.union(cut), of: [table])
+        // One at a time, to need little space.
+        for generation in held.sorted() where !cut.isEmpty {
+            // A scrub may have rewritten a held SSTable, whose rows would then escape the cutoff.
+            guard !table.sstables([generation]).isEmpty else { throw .cancelled }
+            for rewrite in rewrites(of: [generation], losses, surplus, deletions) { try await replace(rewrite) }
+        }
+        if !cut.isEmpty { _ = try await fetch(TokenRanges(surplus.runs.map(\.tokens)), .refill) }
         for (generation, lost) in losses.sorted(by: { $0.key < $1.key }) {
             try await rewriteCorrupt(generation, without: lost)
         }
-        // Count only the unopened SSTables. The others were counted when they were replaced.
-        for _ in 0..<unopenedCount { shard.health.recordHealed() }
+        guard try await fill(lost.subtracting(unhealed), unlessLossesExceed: lossCount) else { return false }
+        for _ in 0..<healedCount { shard.health.recordHealed() }
         return true
+    }
+
+    /// Returns what the tombstones that this node lacks may shadow.
+    private func lostDeletions(_ losses: [UInt64: TokenRanges]) -> DeletionSummary {
+        if table.incompleteRangeReport?.kind ?? .unstreamed > .unstreamed { return .unknown }
+        return losses.filter { !$0.value.isEmpty }.keys.reduce(.none) { sum, generation in
+            sum.merged(with: table.rangeState.corruptSSTables[generation]?.entry.deletions ?? .none)
+        }
+    }
+
+    /// Declares tokens complete. Returns false if more was lost in the meantime.
+    @discardableResult
+    private func fill(_ tokens: TokenRanges, unlessLossesExceed lossCount: Int = .max) async throws(StorageError)
+        -> Bool
+    {
+        if table.incompleteRangeReport == nil { return true }
+        try await shard.directory.renewLossSalts(of: [table])
+        try await shard.directory.editManifest { manifest in
+            if table.rangeState.lossCount <= lossCount {
+                ShardRanges(shard).apply(.filled, to: tokens, of: table, in: &manifest)
+            }
+        }
+        ShardRanges(shard).load(table)
+        return table.rangeState.lossCount <= lossCount
     }
 
     /// Flushes, then excludes the SSTables that overlap `lost` from compaction, to keep them apart from fetched data.
@@ -105,31 +135,27 @@ struct TableHealer {
                 firstWriteSeconds: file.entry.firstWriteSeconds, lost: deletions)
             if cutoffs.isEmpty { return nil }
             let unreadable: TokenRanges? = losses[file.generation].flatMap { $0.isEmpty ? nil : $0 }
-            return CutoffRewrite(file: file, cutoffs: cutoffs, unreadable: unreadable)
+            return CutoffRewrite(file: file, cutoffs: cutoffs, cells: proof.cells, unreadable: unreadable)
         }
     }
 
-    /// Replaces SSTables with their rewrites in one manifest edit. A corrupt SSTable must not be removed before the
-    /// rows that its tombstones shadowed.
-    private func replace(
-        _ rewrites: [CutoffRewrite], _ losses: [UInt64: TokenRanges]
-    ) async throws(StorageError) {
-        if rewrites.isEmpty { return }
-        let old: [LiveSSTable] = rewrites.map(\.file)
-        await shard.backups.reclaimDiskSpace(for: old.reduce(0) { $0 + $1.byteCount })
-        try await shard.backups.keepRecoverable(
-            old.filter { losses[$0.generation] == nil }, of: table, for: .selfHealing)
-        try await shard.backups.keepRecoverable(old.filter { losses[$0.generation] != nil }, of: table, for: .corrupt)
+    /// Replaces an SSTable with its rewrite, if it has any partition that is cut off.
+    private func replace(_ rewrite: CutoffRewrite) async throws(StorageError) {
+        guard try await shard.mayHavePartitions(rewrite.file, in: TokenRanges(rewrite.cutoffs.map(\.tokens))) else {
+            return
+        }
+        let old: [LiveSSTable] = [rewrite.file]
+        let isCorrupt: Bool = table.rangeState.corruptSSTables[rewrite.file.generation] != nil
+        let claim: StreamSpace.Claim = try await space.claim(rewrite.file.byteCount, in: shard)
+        defer { claim.release() }
+        try await shard.backups.keepRecoverable(old, of: table, for: isCorrupt ? .corrupt : .selfHealing)
         try await shard.directory.renewLossSalts(of: [table])
         await table.compactionLock.lockExclusive()
         defer { table.compactionLock.unlockExclusive() }
-        var rewritten: [LiveSSTable] = []
+        let rewritten: [LiveSSTable]
         do throws(StorageError) {
-            for rewrite in rewrites {
-                if let copy = try await rewrite.run(for: table, in: shard) { rewritten.append(copy) }
-            }
+            rewritten = try await rewrite.run(for: table, in: shard).map { [$0] } ?? []
         } catch {
-            await shard.directory.discard(rewritten, of: table)
             if case .damaged = error { shard.maintenance.corruption.examineAgain(table) }
             throw error
         }
@@ -150,8 +176,12 @@ struct TableHealer {
         shard.directory.retire(old)
     }
 
-    /// Rewrites a corrupt SSTable, permanently accepting its data loss.
-    func acceptLoss(_ generation: UInt64) async throws(StorageError) {
+    /// Permanently accepts the data loss of a corrupt SSTable or, with nil, of the other incomplete ranges.
+    func acceptLoss(_ generation: UInt64?) async throws(StorageError) {
+        guard let generation else {
+            try await fill(.all)
+            return
+        }
         try await rewriteCorrupt(
             generation, without: try await shard.maintenance.corruption.examine(generation, of: table))
     }
@@ -234,6 +264,14 @@ struct TableHealer {
                 }
             }
         }
+        guard let report = table.incompleteRangeReport else { return outcome }
+        var finding: ScrubOutcome.Finding = ScrubOutcome.Finding(file: report, outcome: try await recover(report))
+        if finding.outcome == .lost {
+            if !table.sstables.isEmpty { finding.outcome = .lostWithDeletions }
+            try await fill(report.incompleteRanges)
+        }
+        outcome.fileCount += 1
+        outcome.corrupt.append(finding)
         return outcome
     }
 
@@ -291,11 +329,11 @@ struct TableHealer {
 
 extension StorageEngine {
     /// Restores from other replicas the data lost from a corrupt SSTable, and from all others of its table and shard.
-    package func heal(_ file: QuarantinedSSTable, fetch: @escaping HealingFetch) async throws(StorageError) {
+    package func heal(_ file: QuarantinedSSTable, space: StreamSpace = StreamSpace(), fetch: @escaping HealingFetch)
+        async throws(StorageError)
+    {
         try await withTable(on: file) { (shard, table) throws(StorageError) in
-            if table.rangeState.corruptSSTables[file.generation] != nil {
-                try await TableHealer(table, in: shard).heal(fetch: fetch)
-            }
+            try await TableHealer(table, in: shard, space: space).heal(fetch: fetch)
         }
     }
 
@@ -303,29 +341,13 @@ extension StorageEngine {
     /// before they become live, so that healing removes the deleted ones even if the node restarts in between.
     package func noteIncompleteSource(for file: QuarantinedSSTable) async throws(StorageError) {
         try await withTable(on: file) { (shard, table) throws(StorageError) in
-            for generation in table.rangeState.corruptSSTables.keys.sorted() {
-                table.rangeState.corruptSSTables[generation]?.isTainted = true
-            }
-            try await shard.directory.editManifest { manifest in
-                manifest.change(table.id) { entry in
-                    for index in entry.files.indices
-                    where table.rangeState.corruptSSTables[entry.files[index].generation] != nil {
-                        entry.files[index].deletions = .tainted
-                    }
+            for reason in [ReplicaState.Reason.lost, .outdated] {
+                let tokens: TokenRanges = table.rangeState.states.tokens {
+                    $0.reason.map { max($0, .outdated) } == reason
                 }
+                try await ShardRanges(shard).apply(
+                    .missedData(reason, atSeconds: shard.host.time.wallSeconds), to: tokens, of: [table])
             }
-        }
-    }
-
-    /// Marks tokens of tables as incomplete until they are fetched from other replicas.
-    ///
-    /// - Parameter isGained: whether the node has only just become a replica of them (`QuarantinedSSTable.gainedSeconds`).
-    package func markIncomplete(
-        _ ranges: TokenRanges, tables: [UUID], isGained: Bool, reason: String
-    ) async throws(StorageError) {
-        try await onEachShard("mark ranges as incomplete") { (shard) throws(StorageError) in
-            try await shard.maintenance.corruption.markIncomplete(
-                ranges, of: tables.compactMap { shard.table($0) }, isGained: isGained, reason: reason)
         }
     }
 

@@ -10,7 +10,7 @@ extension TableStore {
 
     /// Whether the strategy may have any work to do.
     var mayNeedCompaction: Bool {
-        sstables.count > 1 || !rangeState.cleanupCandidates.isEmpty
+        sstables.count > 1 || hasHiddenRows || !rangeState.cleanupCandidates.isEmpty
             || sstables.contains { $0.table.toleratedCorruption != nil || $0.table.statistics.tombstoneCount > 0 }
     }
 
@@ -55,8 +55,8 @@ extension TableStore {
             }
             if requests.isEmpty, let (kind, files) = duplicateTextRequest(among: rest) { addRequest(kind, files) }
         }
-        if requests.isEmpty, rangeState.owned != nil {
-            for file in unclaimed where rangeState.cleanupCandidates.contains(file.generation) {
+        if requests.isEmpty {
+            for file in unclaimed where rangeState.cleanupCandidates.contains(file.generation) || file.hasHiddenRows {
                 addRequest(.clean, [file])
             }
         }
@@ -91,8 +91,7 @@ extension TableStore {
         let now: Int64 = shard.maintenance.compactor.expirySeconds
         // The grace period of a table without a schema is unknown.
         if isOrphan { return .min }
-        // The rows that fill an incomplete range may be older than its tombstones.
-        if incompleteRanges.intersects(tokens) { return .min }
+        if rangeState.unpurgeable.intersects(tokens) { return .min }
         return shard.maintenance.compactor.purgeRule?(definition)?(tokens, now)
             ?? definition.options.graceStart(at: now)
     }
@@ -169,10 +168,9 @@ extension TableStore {
             return CompactionPurge(nowSeconds: now, graceStartSeconds: .max) { _, _ in .max }
         }
         #endif
-        let incomplete: TokenRanges = incompleteRanges
+        let unpurgeable: TokenRanges = rangeState.unpurgeable
         var purge = CompactionPurge(nowSeconds: now, graceStartSeconds: graceStart) { [self] token, key in
-            // The rows that fill an incomplete range may be older than its tombstones.
-            if incomplete.contains(token) { return .min }
+            if unpurgeable.contains(token) { return .min }
             var limit: Int64 = .max
             if let memtable, memtable.find(token, key) != nil {
                 limit = min(limit, memtable.statistics.minimumTimestamp)

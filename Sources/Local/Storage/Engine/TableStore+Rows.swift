@@ -48,7 +48,7 @@ extension TableStore {
         // Load it once, because each access to an unowned reference costs reference counting.
         let shard: ShardStore = self.shard
         shard.mustBeOnLoop()
-        guard frozen.count <= 1, rangeState.sstablesRejectingReads.isEmpty else { return .needsCursor }
+        guard frozen.count <= 1, rangeState.refused.isEmpty, !hasHiddenRows else { return .needsCursor }
         counters.readCount &+= 1
         if let sampler = shard.sampler { sampler.recordRead(id, target.key) }
         let weight: UInt64 = TableMeters.weight(of: counters.readCount)

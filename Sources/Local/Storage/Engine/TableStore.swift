@@ -42,9 +42,16 @@ public final class TableStore: @unchecked Sendable {
     var frozen: [FrozenMemtable] = []
     /// Sorted by maximum timestamp, newest first.
     private(set) var sstables: [LiveSSTable] = []
+    /// Whether any of them has hidden rows, which only cursors skip. Hot: once per read.
+    private(set) var hasHiddenRows: Bool = false
     /// Every change invalidates the compaction requests, which depend on it.
     var rangeState = TableRangeState() {
-        didSet { compaction.invalidateRequests() }
+        didSet {
+            compaction.invalidateRequests()
+            if rangeState.states != oldValue.states {
+                shard.health.setStates(rangeState.states, of: id, shard: shard.index)
+            }
+        }
     }
     /// Whether rows have been removed since `rangeState.owned` was set.
     var hasDroppedForeignRows = false
@@ -147,11 +154,21 @@ public final class TableStore: @unchecked Sendable {
         for index in indexes { shard.directory.retire(index.remove(gone)) }
         for file in added { shard.maintenance.corruption.watch(file, of: self) }
         sstables += added
+        hasHiddenRows = sstables.contains(where: \.hasHiddenRows)
         sstables.sort { left, right in
             left.maximumTimestamp != right.maximumTimestamp
                 ? left.maximumTimestamp > right.maximumTimestamp : left.generation > right.generation
         }
         if !added.isEmpty { shard.maintenance.indexBuilder.requestIndexing(self) }
+    }
+
+    /// Adopts changed manifest entries of the same SSTables.
+    func updateEntries(_ entries: [ShardManifest.File]) {
+        for entry in entries {
+            rangeState.corruptSSTables[entry.generation]?.entry = entry
+            sstables = sstables.map { $0.generation == entry.generation ? LiveSSTable($0.table, entry: entry) : $0 }
+        }
+        replaceSSTables(removing: [], adding: [])
     }
 
     // MARK: Reads
@@ -205,17 +222,15 @@ public final class TableStore: @unchecked Sendable {
 
     /// The tokens for which this shard has lost, or may have lost, data of the table.
     package var incompleteRanges: TokenRanges {
-        TokenRanges(rangeState.corruptSSTables.values.flatMap { $0.lost?.runs ?? [$0.entry.tokens] })
+        rangeState.incomplete
     }
 
-    /// Whether this shard has lost, or may have lost, data for a token.
-    package func isIncomplete(_ token: Token) -> Bool {
-        !rangeState.corruptSSTables.isEmpty && incompleteRanges.contains(token)
-    }
+    /// Whether this shard may lack data for a token.
+    package func isIncomplete(_ token: Token) -> Bool { rangeState.unserved.contains(token) }
 
-    /// Returns failing cursors for the corrupt SSTables that reject reads of some of the requested tokens.
+    /// Returns a failing cursor if reads of some of the requested tokens are refused.
     func lostSources(_ command: ReadCommand) -> [any SourceCursor] {
-        if rangeState.sstablesRejectingReads.isEmpty { return [] }
+        if rangeState.refused.isEmpty { return [] }
         #if PLANTS
         if InjectedBug.isEnabled(.countIncompleteReplica) { return [] }
         #endif
@@ -224,9 +239,9 @@ public final class TableStore: @unchecked Sendable {
             command.partitions.start < PartitionPosition.after(run.upperBound)
                 && PartitionPosition.before(run.lowerBound) < command.partitions.end
         }
-        return rangeState.sstablesRejectingReads.filter { $0.refused.contains(where: overlapsRead) }.map {
-            LostSource($0.reason)
-        }
+        guard rangeState.refused.runs.contains(where: overlapsRead) else { return [] }
+        let file: CorruptSSTable? = rangeState.lostFiles.first { overlapsRead($0.entry.tokens) }
+        return (file?.reason ?? incompleteRangeReport?.reason).map { [LostSource($0)] } ?? []
     }
 
     private func clearCorruption(of removed: [UInt64], isReplaced: Bool) {

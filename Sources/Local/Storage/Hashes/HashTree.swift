@@ -56,6 +56,12 @@ package struct HashTree: Sendable, Equatable {
         return index < leaves.count ? leaves[index].tokens : nil
     }
 
+    /// Returns the valid leaves that lie within `tokens`, whatever their frames.
+    func validLeaves(in tokens: ClosedRange<Token>) -> [Leaf] {
+        leaves[lowerBoundIndex(of: tokens.lowerBound)...].prefix { $0.tokens.upperBound <= tokens.upperBound }
+            .filter { $0.isValid && $0.tokens.lowerBound >= tokens.lowerBound }
+    }
+
     /// Inserts ascending, disjoint leaves, replacing those that they overlap. At most `leafLimit` leaves are kept.
     package mutating func put(_ added: [Leaf]) {
         guard let first = added.first, let last = added.last else { return }

@@ -9,10 +9,6 @@ package struct DeletionSummary: Equatable, Sendable {
     /// Assumes the worst.
     package static let unknown = DeletionSummary(maxTimestamp: .max, firstDeletionSeconds: .min)
 
-    /// A worst-case summary that is kept even when the SSTable is readable. It marks an SSTable whose rows were
-    /// refetched from a replica that had itself lost tombstones.
-    static let tainted = DeletionSummary(maxTimestamp: .max, firstDeletionSeconds: .min + 1)
-
     package init(maxTimestamp: Int64, firstDeletionSeconds: Int64) {
         self.maxTimestamp = maxTimestamp
         self.firstDeletionSeconds = firstDeletionSeconds
@@ -33,7 +29,7 @@ package struct DeletionSummary: Equatable, Sendable {
     }
 
     /// The summary if it comes from the statistics of SSTables, and `none` if it is an assumption.
-    var measured: DeletionSummary { self == .unknown || self == .tainted ? .none : self }
+    var measured: DeletionSummary { self == .unknown ? .none : self }
 
     func merged(with other: DeletionSummary) -> DeletionSummary {
         DeletionSummary(

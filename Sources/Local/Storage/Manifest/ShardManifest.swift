@@ -15,12 +15,8 @@ package struct ShardManifest: Equatable, Sendable {
         package var deletions: DeletionSummary = .unknown
         /// No data in the SSTable reached this node before this second. `.min` if unknown.
         package var firstWriteSeconds: Int64 = .min
-        /// The tokens that cleanup removed while the SSTable could not be opened (`DeferredCleanup`).
+        /// The tokens whose rows are from an earlier ownership. They are hidden until the SSTable is rewritten.
         package var discarded: TokenRanges = .none
-
-        /// For an entry without a file: when the node became a replica of its tokens, if that is why they are
-        /// incomplete.
-        var gainedSeconds: Int64? { byteCount == 0 && firstWriteSeconds != .min ? firstWriteSeconds : nil }
 
         package init(generation: UInt64, byteCount: UInt64, tokens: ClosedRange<Token>) {
             self.generation = generation
@@ -41,6 +37,8 @@ package struct ShardManifest: Equatable, Sendable {
         package var incarnation: UInt64 = 0
         /// Distinguishes the node's counter ID from its host ID (`TableStore.counterID`).
         package var counterSalt: UInt64 = 0
+        /// The tokens of other shards are always `complete`.
+        package var states: RangeMap<ReplicaState> = RangeMap(.complete)
 
         package init(id: UUID, flushed: LogPosition = .start, isDropped: Bool = false, files: [File] = []) {
             self.id = id
@@ -67,6 +65,8 @@ package struct ShardManifest: Equatable, Sendable {
     package var shard: Int
     package var nextGeneration: UInt64
     package var hashSave: HashSave?
+    /// The metadata epoch whose assignments the range states reflect, or 0 if it is unknown.
+    package var appliedEpoch: UInt64 = 0
     /// Sorted by ID.
     package private(set) var tables: [Table]
 
@@ -109,6 +109,7 @@ package struct ShardManifest: Equatable, Sendable {
     package mutating func truncate(_ id: UUID, at position: LogPosition, isDropped: Bool = false) {
         change(id) { table in
             table.files.removeAll()
+            if isDropped { table.states = RangeMap(.complete) }
             table.flushed = max(table.flushed, position)
             table.isDropped = table.isDropped || isDropped
         }
@@ -136,11 +137,23 @@ package struct ShardManifest: Equatable, Sendable {
 extension ShardManifest {
     package static let magic: UInt32 = 0x4D52_4D46  // MRMF
 
-    /// - Parameter withRecords: whether to write the fields added in format 5. Incarnations require them, so a
-    ///   manifest that has one always includes them.
-    package func encoded(withRecords: Bool = false) -> [UInt8] {
-        let hasDiscards: Bool = tables.contains { $0.files.contains { !$0.discarded.isEmpty } }
-        let withRecords: Bool = withRecords || hasDiscards || tables.contains { $0.incarnation != 0 }
+    /// The optional fields that all nodes can read.
+    package enum Format: Comparable, Sendable {
+        case first
+        /// Format 5. Incarnations require these fields, so a manifest that has one always includes them.
+        case records
+        /// Format 15.
+        case rangeStates
+    }
+
+    package func encoded(_ format: Format = .first) -> [UInt8] {
+        (format == .rangeStates ? self : withPlaceholders).encodedFields(format)
+    }
+
+    private func encodedFields(_ format: Format) -> [UInt8] {
+        let hasDiscards: Bool =
+            format == .rangeStates || tables.contains { $0.files.contains { !$0.discarded.isEmpty } }
+        let withRecords: Bool = format >= .records || hasDiscards || tables.contains { $0.incarnation != 0 }
         var writer = ByteWriter(capacity: 1024)
         writer.write(UInt32(truncatingIfNeeded: shard))
         writer.write(nextGeneration)
@@ -169,6 +182,7 @@ extension ShardManifest {
         }
         if withRecords { writeRecords(to: &writer) }
         if hasDiscards { writeDiscards(to: &writer) }
+        if format == .rangeStates { writeStates(to: &writer) }
         return writer.array()
     }
 
@@ -236,6 +250,7 @@ extension ShardManifest {
         if !reader.isAtEnd { self.hashSave = try HashSave(from: &reader) }
         if !reader.isAtEnd { try readRecords(from: &reader) }
         if !reader.isAtEnd { try readDiscards(from: &reader) }
+        if reader.isAtEnd { convertPlaceholders() } else { try readStates(from: &reader) }
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after the last table") }
     }
 }

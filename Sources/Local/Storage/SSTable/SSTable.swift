@@ -35,6 +35,9 @@ public final class SSTable: Sendable {
     package let toleratedCorruption: StorageError?
     /// The tokens that a salvage found incomplete. The rebuilt trees do not show which partitions lost their deletions.
     let lostInSalvage: TokenRanges
+    private let hidden: Mutex<TokenRanges> = Mutex(.none)
+    /// Spares readers the lock.
+    private let hasHidden: Atomic<Bool> = Atomic(false)
 
     private static let nextID = Atomic<UInt64>(1)
 
@@ -71,6 +74,16 @@ public final class SSTable: Sendable {
     }
 
     package var generation: UInt64 { statistics.generation }
+
+    /// The tokens that cursors skip, or nil if there are none.
+    var hiddenTokens: TokenRanges? { hasHidden.load(ordering: .acquiring) ? hidden.withLock { $0 } : nil }
+
+    /// Hides the partitions of some tokens from all later cursors.
+    package func hide(_ tokens: TokenRanges) {
+        if tokens.isEmpty { return }
+        hidden.withLock { $0 = $0.union(tokens) }
+        hasHidden.store(true, ordering: .releasing)
+    }
 
     /// Whether rewriting the SSTable would upgrade its format.
     func isOlder(than format: SSTableFormat) -> Bool {

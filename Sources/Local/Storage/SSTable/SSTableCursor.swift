@@ -54,6 +54,8 @@ package final class SSTableCursor: SourceCursor {
     private let fullySelectedTokens: (after: Token, before: Token)?
     /// The tokens to skip, along with any corruption in them.
     private let avoided: TokenRanges?
+    /// The avoided tokens and the hidden ones.
+    private let skipped: TokenRanges?
     /// The start and the error of a skipped corrupt range, kept until its end is known.
     private var skippedCorruption: (ordinal: UInt64, reason: StorageError)?
 
@@ -80,6 +82,7 @@ package final class SSTableCursor: SourceCursor {
 
     init(_ table: SSTable, _ command: ReadCommand, cache: BlockCache?, avoiding avoided: TokenRanges? = nil) {
         self.avoided = avoided
+        self.skipped = table.hiddenTokens?.union(avoided ?? TokenRanges.none) ?? avoided
         self.table = table
         self.command = command
         self.fullySelectedTokens = command.fullySelectedTokens
@@ -87,7 +90,7 @@ package final class SSTableCursor: SourceCursor {
         if case .one(let token, _) = command.partitions {
             self.isOnePartition = true
             self.fetcher = BlockFetcher(table, cache: cache, isScan: false)
-            if !table.mightContain(token) {
+            if !table.mightContain(token) || skipped?.contains(token) == true {
                 stage = .ended
             } else if table.filterParts != nil {
                 stage = .checkFilter(token)
@@ -124,7 +127,7 @@ package final class SSTableCursor: SourceCursor {
     }
 
     package var lane: PartitionLane {
-        guard let fullySelectedTokens, token > fullySelectedTokens.after, avoided == nil, let block else {
+        guard let fullySelectedTokens, token > fullySelectedTokens.after, skipped == nil, let block else {
             return PartitionLane(closedAt: token)
         }
         return PartitionLane(block, from: segmentIndex, before: min(fullySelectedTokens.before, table.clip.upperBound))
@@ -305,7 +308,9 @@ package final class SSTableCursor: SourceCursor {
     /// target.
     private func firstPartitionSegment(in block: Block) -> Int? {
         let start: PartitionPosition = command.partitions.start
-        guard let key = start.key, !start.isAfter, table.clip.contains(start.token) else { return nil }
+        guard let key = start.key, !start.isAfter, table.clip.contains(start.token),
+            skipped?.contains(start.token) != true
+        else { return nil }
         return key.withUnsafeBytes { key in
             guard let index = block.find(start.token.ordinal, key),
                 block.segment(index).flags.contains(.continuesBefore),
@@ -329,7 +334,7 @@ package final class SSTableCursor: SourceCursor {
                 stage = .ended
                 return
             }
-            if let avoided, avoided.contains(token) {
+            if let skipped, skipped.contains(token) {
                 segmentIndex += 1
                 continue
             }

@@ -25,15 +25,15 @@ extension StorageEngine {
         let perShard: [BackupCapture?] = try await fromEachShard("capture a table") { (shard) -> BackupCapture? in
             guard let table = shard.table(id), !table.isDropped else { return nil }
             var capture: BackupCapture = BackupCapture()
-            // Cleanup runs one SSTable at a time, so unowned tokens may have rows whose tombstones are gone.
-            capture.incompleteRanges = table.incompleteRanges.union(
-                TokenRanges(table.rangeState.owned?.missing(in: shard.tokens) ?? []))
+            capture.incompleteRanges = table.rangeState.states.tokens(denying: .vouch)
             for file in table.sstables {
                 guard let tokens = file.table.tokens else { continue }
                 guard table.rangeState.corruptSSTables[file.generation] == nil else {
                     capture.incompleteRanges = capture.incompleteRanges.union(TokenRanges([tokens]))
                     continue
                 }
+                // The file is uploaded whole, with its hidden rows.
+                capture.incompleteRanges = capture.incompleteRanges.union(file.entry.discarded)
                 let captured: CapturedFile = CapturedFile(
                     table: file.table, tokens: tokens, deletions: file.entry.deletions)
                 capture.files.append(.init(captured: captured, shard: shard, table: id, generation: file.generation))

@@ -93,13 +93,24 @@ final class ShardBackups: @unchecked Sendable {
     {
         // This list retains the SSTables, so that compaction cannot delete one before it is linked.
         let files: [LiveSSTable] = table.sstables
+        let unneeded: TokenRanges = table.rangeState.states.tokens { !$0.isNeeded }
         for (fileIndex, file) in files.enumerated() {
             if let linksPerSecond, fileIndex > 0 {
                 try await pause(.nanoseconds(1_000_000_000 / Int64(linksPerSecond)))
             }
+            let name: String = SnapshotFileName.of(file, shard: index)
+            var stale: TokenRanges = file.entry.discarded
+            // An unreadable index must not prevent the snapshot.
+            if !unneeded.isEmpty, (try? await table.shard.mayHavePartitions(file, in: unneeded)) != false {
+                stale = stale.union(unneeded)
+            }
             do throws(DiskError) {
-                try await host.disk.link(
-                    file.table.path, to: "\(directory)/\(SnapshotFileName.of(file, shard: index))")
+                if !stale.isEmpty {
+                    try await host.disk.replace(
+                        name + StaleTokensFile.suffix, with: StaleTokensFile.text(of: stale), in: directory,
+                        shard: index)
+                }
+                try await host.disk.link(file.table.path, to: "\(directory)/\(name)")
             } catch {
                 throw StorageError(error)
             }
@@ -140,7 +151,7 @@ final class ShardBackups: @unchecked Sendable {
     /// Links an SSTable that could not be opened into a safety snapshot, if it exists.
     func keepRecoverable(unopened file: CorruptSSTable, of table: TableStore) async throws(StorageError) {
         // A file that the disk cannot even look up must not block self-healing.
-        guard file.entry.byteCount > 0, case .file? = try? await host.disk.kind(of: file.path) else { return }
+        guard case .file? = try? await host.disk.kind(of: file.path) else { return }
         let name: String = SnapshotFileName.of(
             generation: file.entry.generation, shard: index, tokens: file.entry.tokens)
         try await keepLinks([(file.path, name)], of: table, for: .corrupt)

@@ -2,6 +2,21 @@ import DataModel
 import Environment
 import Primitives
 
+/// The heads and rows that a receiver wants from the merged view of all SSTables.
+package struct RowSelection: Sendable, Hashable {
+    /// The last wanted position, or nil for no limit.
+    package var end: StreamPosition?
+    /// The wanted units, as a `UnitPage` at `nowSeconds` has them. Empty for all units.
+    package var hashes: [UInt64]
+    package var nowSeconds: Int64
+
+    package init(end: StreamPosition? = nil, hashes: [UInt64] = [], nowSeconds: Int64 = 0) {
+        self.end = end
+        self.hashes = hashes
+        self.nowSeconds = nowSeconds
+    }
+}
+
 /// Reads the rows of a stream capture in token order, one chunk at a time. Rows are merged, and nothing is purged.
 ///
 ///     chunk     := flags u8 · partition*
@@ -16,7 +31,7 @@ import Primitives
 package final class CapturedRows: @unchecked Sendable {
     private let capture: StreamCapture
     /// The remaining token ranges, ascending. Each is within one shard.
-    private var pieces: ArraySlice<Piece>
+    private var pieces: ArraySlice<CapturePiece>
     private var position: StreamPosition?
     /// The cursor over the first piece.
     private var cursor: ReadCursor?
@@ -24,24 +39,23 @@ package final class CapturedRows: @unchecked Sendable {
     private var output = ByteWriter(capacity: 1 << 12)
     package private(set) var isAtEnd = false
     package private(set) var rowCount = 0
-
-    private struct Piece {
-        let part: ShardCapture
-        let run: ClosedRange<Token>
-    }
+    private let end: StreamPosition?
+    /// Empty if all units are wanted.
+    private let wanted: Set<UInt64>
+    private var units: RowUnits
+    private var selected: ByteWriter = ByteWriter()
 
     private static let rowsPerYield: Int = 128
+    /// Bounds the seeks, and so the time, of one request.
+    private static let piecesPerChunk: Int = 512
 
-    init(_ capture: StreamCapture, _ requested: TokenRanges, from position: StreamPosition?) {
+    init(_ capture: StreamCapture, _ requested: TokenRanges, from position: StreamPosition?, selection: RowSelection?) {
         self.capture = capture
         self.position = position
-        var pieces: [Piece] = []
-        for part in capture.parts where !part.rowSources.isEmpty {
-            for run in requested.clamped(to: part.shard.tokens).runs where capture.ranges.contains(run) {
-                pieces.append(Piece(part: part, run: run))
-            }
-        }
-        self.pieces = pieces[...]
+        self.end = selection?.end
+        self.wanted = Set(selection?.hashes ?? [])
+        self.units = RowUnits(at: selection?.nowSeconds ?? 0)
+        self.pieces = capture.pieces(in: requested, includesEntireFiles: selection != nil)[...]
     }
 
     /// Returns the next chunk, of about `byteCount` bytes. Rows are never split, so a large row makes the chunk larger.
@@ -50,13 +64,15 @@ package final class CapturedRows: @unchecked Sendable {
         let continues: Bool = isInPartition
         output.removeAll(keepingAtMost: 4 << 20)
         output.write(UInt8(0))
-        while output.count < byteCount, let piece = pieces.first {
-            let call = LoopCall<Bool>("read rows for a stream", on: piece.part.shard.loop, of: capture.host) {
+        let endIndex: Int = pieces.startIndex + CapturedRows.piecesPerChunk
+        while output.count < byteCount, pieces.startIndex < endIndex, let piece = pieces.first {
+            let call = LoopCall<Bool>("read rows for a stream", on: piece.shard.loop, of: capture.host) {
                 [self] () throws(StorageError) in try await fill(piece, byteCount)
             }
             if try await call.value() {
                 pieces.removeFirst()
                 cursor = nil
+                endPartition()
             }
         }
         isAtEnd = pieces.isEmpty
@@ -68,24 +84,23 @@ package final class CapturedRows: @unchecked Sendable {
     }
 
     /// Fills the chunk from a piece and returns whether the piece is exhausted. Runs on its shard's event loop.
-    private func fill(_ piece: Piece, _ byteCount: Int) async throws(StorageError) -> Bool {
-        if self.cursor == nil { self.cursor = try makeCursor(piece) }
+    private func fill(_ piece: CapturePiece, _ byteCount: Int) async throws(StorageError) -> Bool {
+        if self.cursor == nil { self.cursor = piece.makeCursor(after: position) }
         guard let cursor = self.cursor else { return true }
         var rowsUntilYield: Int = CapturedRows.rowsPerYield
         while true {
             switch try cursor.step() {
             case .blocked: try await cursor.load()
-            case .end:
-                endPartition()
-                return true
+            case .end: return true
             case .partition:
+                if end?.precedesPartition(of: cursor) == true { return true }
                 endPartition()
-                beginPartition(cursor)
-                if output.count >= byteCount { return false }
+                try addHead(of: cursor)
             case .row:
-                addRow(cursor)
-                if output.count >= byteCount { return false }
+                if end?.precedesRow(of: cursor) == true { return true }
+                try addRow(of: cursor)
             }
+            if output.count >= byteCount { return false }
             rowsUntilYield -= 1
             if rowsUntilYield == 0 {
                 rowsUntilYield = CapturedRows.rowsPerYield
@@ -94,29 +109,31 @@ package final class CapturedRows: @unchecked Sendable {
         }
     }
 
-    /// Returns nil if nothing remains to be read in the piece.
-    private func makeCursor(_ piece: Piece) throws(StorageError) -> ReadCursor? {
-        let command: ReadCommand
-        if let position {
-            guard let rest = position.command(in: piece.run) else { return nil }
-            command = rest
-        } else {
-            command = ReadCommand(partitions: PartitionRange(piece.run))
-        }
-        let sources: [any SourceCursor] = piece.part.rowSources.compactMap { file in
-            guard let tokens = file.tokens, tokens.overlaps(piece.run) else { return nil }
-            return file.makeCursor(command, cache: nil, avoiding: piece.part.avoided[file.path])
-        }
-        return sources.isEmpty ? nil : ReadCursor(sources: sources, isReversed: false)
+    private func addHead(of cursor: ReadCursor) throws(StorageError) {
+        if wanted.isEmpty { return beginPartition(cursor, withDeletions: true, cursor.staticRow) }
+        units.enterPartition(of: cursor)
+        if position?.isInPartition(of: cursor) == true { return }
+        let wantsDeletions: Bool = units.deletions(of: cursor).map { wanted.contains($0.low) } ?? false
+        let staticRow: UnsafeRawBufferPointer = try wantedPart(of: cursor.staticRow)
+        if wantsDeletions || !staticRow.isEmpty { beginPartition(cursor, withDeletions: wantsDeletions, staticRow) }
     }
 
-    private func beginPartition(_ cursor: ReadCursor) {
+    /// The result is valid until the next call.
+    private func wantedPart(of row: UnsafeRawBufferPointer) throws(StorageError) -> UnsafeRawBufferPointer {
+        selected.removeAll(keepingAtMost: 64 << 10)
+        do throws(DecodingError) {
+            try units.select(wanted, of: unsafe RawSpan(_unsafeBytes: row), to: &selected)
+        } catch { throw .decoding(error) }
+        return selected.unsafeBytes
+    }
+
+    private func beginPartition(_ cursor: ReadCursor, withDeletions: Bool, _ staticRow: UnsafeRawBufferPointer) {
         isInPartition = true
         output.write(cursor.token.value)
         write(cursor.key)
-        cursor.partitionDeletion.write(to: &output)
-        write(cursor.staticRow)
-        let ranges: [RangeDeletion] = cursor.rangeDeletions
+        (withDeletions ? cursor.partitionDeletion : Deletion.none).write(to: &output)
+        write(staticRow)
+        let ranges: [RangeDeletion] = withDeletions ? cursor.rangeDeletions : []
         output.write(UInt32(truncatingIfNeeded: ranges.count))
         for range in ranges {
             range.start.withUnsafeBytes { write($0) }
@@ -125,10 +142,17 @@ package final class CapturedRows: @unchecked Sendable {
         }
     }
 
-    private func addRow(_ cursor: ReadCursor) {
+    private func addRow(of cursor: ReadCursor) throws(StorageError) {
+        var row: UnsafeRawBufferPointer = cursor.row
+        if !wanted.isEmpty {
+            units.enterRow(of: cursor)
+            row = try wantedPart(of: row)
+            if row.isEmpty { return }
+        }
+        if !isInPartition { beginPartition(cursor, withDeletions: false, UnsafeRawBufferPointer(start: nil, count: 0)) }
         output.write(UInt8(1))
         write(cursor.clustering)
-        write(cursor.row)
+        write(row)
         rowCount += 1
     }
 

@@ -47,7 +47,7 @@ package final class FileIngest: @unchecked Sendable {
     }
 
     static func begin(_ ingest: TableIngest, _ offer: OfferedFile) async throws(StorageError) -> FileIngest {
-        let first: ShardIngest = ingest.shards[ingest.slices.shard(of: offer.tokens.lowerBound)]
+        let first: ShardIngest = try ingest.part(ingest.slices.shard(of: offer.tokens.lowerBound))
         let call = LoopCall<UInt64>("number a streamed file", on: first.shard.loop, of: ingest.host) {
             () throws(StorageError) in
             try await first.shard.directory.ensureManifest()
@@ -73,6 +73,7 @@ package final class FileIngest: @unchecked Sendable {
         } catch { throw StorageError(error) }
         checksum = Checksum.crc32c(bytes.span.bytes, seed: checksum)
         byteCount += bytes.count
+        ingest.claim.use(bytes.count)
     }
 
     /// Syncs the file, verifies it and checks it against the offer. It becomes live only when the ingest is committed.
@@ -98,7 +99,7 @@ package final class FileIngest: @unchecked Sendable {
         try await verify(path)
         let last: Int = ingest.slices.shard(of: offer.tokens.upperBound)
         for index in first.shard.index...last {
-            try await linkAndOpen(path, into: ingest.shards[index], isFirst: index == first.shard.index)
+            try await linkAndOpen(path, into: ingest.part(index), isFirst: index == first.shard.index)
         }
         isEnded = true
     }

@@ -20,6 +20,10 @@ final class RowIngest: @unchecked Sendable {
     /// The partition being written, and its last row.
     private var partition: (token: Token, key: [UInt8])?
     private var clustering: [UInt8]?
+    /// Whether the previous chunk ended inside `partition`.
+    private var isContinued: Bool = false
+    /// Whether a new sequence of chunks starts. It may resume `partition`, which the writer therefore keeps open.
+    private var mayResume: Bool = false
     /// The last partition in the current SSTable.
     private var last: (token: Token, key: [UInt8])?
     /// The position that the stream has reached.
@@ -40,23 +44,29 @@ final class RowIngest: @unchecked Sendable {
         self.fileByteCountLimit = fileByteCountLimit
     }
 
+    var storedByteCount: Int { files.reduce(writer?.byteCount ?? 0) { $0 + $1.byteCount } }
+
     /// Writes a chunk.
     ///
     /// - Returns: whether it was the last chunk.
     /// - Throws: `.decoding` if it does not follow the previous chunk. The rows already written must then be discarded.
     func add(_ bytes: [UInt8]) async throws(StorageError) -> Bool {
         var chunk: RowChunk = try decoded { () throws(DecodingError) in try RowChunk(bytes) }
-        guard chunk.flags.contains(.continues) == (partition != nil) else {
+        guard chunk.flags.contains(.continues) == isContinued else {
             throw .decoding(.invalid(offset: 0, what: "a chunk that does not continue the one before"))
         }
         var rowsUntilYield: Int = RowIngest.rowsPerYield
         while true {
             let part: RowChunk.Part = try decoded { () throws(DecodingError) in try chunk.next() }
             switch part {
-            case .end: return chunk.flags.contains(.isLast)
+            case .end:
+                isContinued = chunk.flags.contains(.endsInPartition)
+                if chunk.flags.contains(.isLast) { mayResume = true }
+                return chunk.flags.contains(.isLast)
             case .partition(let head): try await begin(head, chunk.bytes)
             case .row(let clustering, let body): try add(clustering, body, chunk.bytes)
-            case .endOfPartition: endPartition()
+            case .endOfPartition:
+                position = partition.map { StreamPosition(token: $0.token, key: $0.key, clustering: nil) }
             }
             rowsUntilYield -= 1
             if let writer, rowsUntilYield == 0 || writer.needsDrain {
@@ -69,9 +79,8 @@ final class RowIngest: @unchecked Sendable {
 
     /// Finishes the current SSTable, so that the next chunk does not have to continue it.
     func interrupt() async throws(StorageError) {
-        if partition != nil { writer?.endPartition() }
-        partition = nil
-        clustering = nil
+        endPartition()
+        isContinued = false
         try await finishFile()
     }
 
@@ -90,6 +99,9 @@ final class RowIngest: @unchecked Sendable {
         guard ranges.contains(head.token) else {
             throw .decoding(.invalid(offset: 0, what: "a partition that was not asked for"))
         }
+        defer { mayResume = false }
+        if mayResume, partition?.key == head.key { return }
+        endPartition()
         if let last {
             let isAfter: Bool =
                 head.token == last.token ? ByteOrder.precedes(last.key, head.key) : last.token < head.token
@@ -136,10 +148,8 @@ final class RowIngest: @unchecked Sendable {
     }
 
     private func endPartition() {
-        guard let partition else { return }
-        writer?.endPartition()
-        position = StreamPosition(token: partition.token, key: partition.key, clustering: nil)
-        self.partition = nil
+        if partition != nil { writer?.endPartition() }
+        partition = nil
         clustering = nil
     }
 

@@ -73,8 +73,44 @@ package final class StreamCapture: Sendable {
     /// Returns a reader for the rows in `requested`, from the SSTables that are not streamed as entire files.
     ///
     /// - Parameter position: where an earlier reader of the same ranges stopped.
-    package func rows(in requested: TokenRanges, from position: StreamPosition? = nil) -> CapturedRows {
-        CapturedRows(self, requested, from: position)
+    /// - Parameter selection: if given, the reader returns these rows, and from all SSTables.
+    package func rows(
+        in requested: TokenRanges, from position: StreamPosition? = nil, selection: RowSelection? = nil
+    ) -> CapturedRows {
+        CapturedRows(self, requested, from: position, selection: selection)
+    }
+
+    /// Returns the captured runs of `requested`, ascending and split at the bounds of shards.
+    func pieces(in requested: TokenRanges, includesEntireFiles: Bool) -> [CapturePiece] {
+        parts.flatMap { (part: ShardCapture) -> [CapturePiece] in
+            let files: [SSTable] = includesEntireFiles ? part.allFiles : part.rowSources
+            if files.isEmpty { return [] }
+            return requested.clamped(to: part.shard.tokens).runs.filter { ranges.contains($0) }.map {
+                CapturePiece(shard: part.shard, files: files, avoided: part.avoided, run: $0)
+            }
+        }
+    }
+}
+
+/// A token range of a capture within one shard. Streams and comparisons read rows only through it.
+struct CapturePiece: Sendable {
+    let shard: ShardStore
+    let files: [SSTable]
+    let avoided: [String: TokenRanges]
+    let run: ClosedRange<Token>
+
+    /// Returns nil if nothing remains to be read. Runs on the shard's event loop.
+    func makeCursor(after position: StreamPosition?, skipsRows: Bool = false) -> ReadCursor? {
+        let whole: ReadCommand = ReadCommand(partitions: PartitionRange(run), slices: skipsRows ? [] : [.everything])
+        guard let command: ReadCommand = position == nil ? whole : position?.command(in: run) else { return nil }
+        // Single tokens come in thousands, and share their index blocks.
+        let isPoint: Bool = run.lowerBound == run.upperBound
+        let sources: [any SourceCursor] = files.compactMap { file in
+            guard let tokens = file.tokens, tokens.overlaps(run) else { return nil }
+            if isPoint, !file.mightContain(run.lowerBound) { return nil }
+            return file.makeCursor(command, cache: isPoint ? shard.cache : nil, avoiding: avoided[file.path])
+        }
+        return sources.isEmpty ? nil : ReadCursor(sources: sources, isReversed: false)
     }
 }
 
@@ -89,12 +125,15 @@ struct ShardCapture: Sendable {
     var avoided: [String: TokenRanges] = [:]
     var incompleteRanges: TokenRanges = .none
 
+    var allFiles: [SSTable] { rowSources + entireFiles.map(\.table) }
+
     /// Creates an empty capture.
     init(of shard: ShardStore) {
         self.shard = shard
     }
 
-    init(_ table: TableStore, _ ranges: TokenRanges, entireSSTableByteCount: Int) {
+    /// Captures the rows that this node can read and will keep, whether or not it may stream them.
+    init(own table: TableStore, _ ranges: TokenRanges) {
         self.shard = table.shard
         self.incompleteRanges = TokenRanges(table.incompleteRanges.runs.flatMap { ranges.clamped(to: $0).runs })
         // Cleanup runs one SSTable at a time, so these tokens may have rows whose tombstones are already gone.
@@ -102,25 +141,46 @@ struct ShardCapture: Sendable {
         for file in table.sstables.sorted(by: { $0.generation < $1.generation }) {
             guard let tokens = file.table.tokens, ranges.intersects(tokens) else { continue }
             if foreign.intersects(tokens) { avoided[file.table.path] = foreign }
-            if let corruptSSTable = table.rangeState.corruptSSTables[file.generation] {
-                // Streaming rows detects unreadable ones on this node. In an entire file, only the receiver would
-                // detect them.
-                rowSources.append(file.table)
-                if let lost = corruptSSTable.lost, !lost.isEmpty {
-                    avoided[file.table.path] = lost.union(foreign)
-                    incompleteRanges = incompleteRanges.union(
-                        TokenRanges(lost.runs.flatMap { ranges.clamped(to: $0).runs }))
-                }
-            } else if ranges.contains(tokens), !foreign.intersects(tokens), file.byteCount >= entireSSTableByteCount,
+            rowSources.append(file.table)
+            if let lost = table.rangeState.corruptSSTables[file.generation]?.lost, !lost.isEmpty {
+                avoided[file.table.path] = lost.union(foreign)
+            }
+        }
+    }
+
+    /// Captures what this node streams as a source.
+    init(_ table: TableStore, _ ranges: TokenRanges, entireSSTableByteCount: Int) {
+        self.init(own: table, ranges)
+        rowSources = []
+        incompleteRanges = table.rangeState.states.tokens(denying: .stream).intersection(ranges)
+        // A former replica has missed deletions.
+        let withheld: TokenRanges = table.rangeState.states.tokens { !$0.isNeeded }.intersection(ranges)
+        for file in table.sstables.sorted(by: { $0.generation < $1.generation }) {
+            guard let tokens = file.table.tokens, ranges.intersects(tokens) else { continue }
+            if withheld.intersects(tokens) {
+                avoided[file.table.path] = withheld.union(avoided[file.table.path] ?? TokenRanges.none)
+            }
+            if ranges.contains(tokens), avoided[file.table.path] == nil, !file.hasHiddenRows,
+                file.byteCount >= entireSSTableByteCount,
+                // Streaming rows detects unreadable ones on this node. In an entire file, only the receiver would.
+                table.rangeState.corruptSSTables[file.generation] == nil,
                 // An imported SSTable may have a newer format that peers cannot read yet.
                 file.table.format <= shard.directory.sstableFormat
             {
                 entireFiles.append(CapturedFile(table: file.table, tokens: tokens, deletions: file.entry.deletions))
-                continue
             } else {
                 rowSources.append(file.table)
+                rowDeletions = rowDeletions.merged(with: file.entry.deletions.measured)
             }
-            rowDeletions = rowDeletions.merged(with: file.entry.deletions.measured)
+        }
+    }
+}
+
+extension TableStore {
+    /// Finds the unreadable tokens of all corrupt SSTables, so that a capture can avoid them.
+    func examineCorruptSSTables() async throws(StorageError) {
+        for generation in rangeState.corruptSSTables.keys.sorted() {
+            try await shard.maintenance.corruption.examine(generation, of: self)
         }
     }
 }
@@ -135,20 +195,19 @@ extension StorageEngine {
     package func capture(
         table id: UUID, ranges: TokenRanges, entireSSTableByteCount: Int = 256 << 10
     ) async throws(StorageError) -> StreamCapture? {
-        let perShard: [ShardCapture?] = try await fromEachShardAsync("capture a table") {
+        let chosen: [ShardStore] = shards.filter { ranges.isEmpty || ranges.intersects($0.tokens) }
+        let perShard: [ShardCapture?] = try await fromEachShardAsync("capture a table", among: chosen) {
             (shard) throws(StorageError) in
             guard let table = shard.table(id) else { return nil }
             guard ranges.intersects(shard.tokens) else { return ShardCapture(of: shard) }
             try await shard.maintenance.flusher.flush(table)
-            for generation in table.rangeState.corruptSSTables.keys.sorted() {
-                try await shard.maintenance.corruption.examine(generation, of: table)
-            }
+            try await table.examineCorruptSSTables()
             // The table may have been dropped, or even recreated, during the flush.
             guard let current = shard.table(id) else { return nil }
             return ShardCapture(current, ranges, entireSSTableByteCount: entireSSTableByteCount)
         }
         let parts: [ShardCapture] = perShard.compactMap(\.self)
-        guard parts.count == shards.count else { return nil }
+        guard parts.count == chosen.count else { return nil }
         return StreamCapture(id, ranges, parts, host: host)
     }
 }

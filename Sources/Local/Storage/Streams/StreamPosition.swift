@@ -1,4 +1,5 @@
 package import DataModel
+import Primitives
 
 /// The progress of a row stream. Everything before the position has been delivered.
 package struct StreamPosition: Sendable, Hashable {
@@ -29,6 +30,25 @@ package struct StreamPosition: Sendable, Hashable {
         let rest = ClusteringSlice(start: clustering + [0], end: ClusteringBound.afterEverything)
         return ReadCommand(
             partitions: .range(start: .before(token, key), end: end), firstPartitionSlices: [rest])
+    }
+
+    package func precedes(_ other: StreamPosition) -> Bool {
+        if token != other.token { return token < other.token }
+        if key != other.key { return ByteOrder.precedes(key, other.key) }
+        guard let clustering else { return false }
+        return other.clustering.map { ByteOrder.precedes(clustering, $0) } ?? true
+    }
+
+    func isInPartition(of cursor: ReadCursor) -> Bool { token == cursor.token && key.elementsEqual(cursor.key) }
+
+    func precedesPartition(of cursor: ReadCursor) -> Bool {
+        token == cursor.token ? key.withUnsafeBytes { ByteOrder.compare($0, cursor.key) < 0 } : token < cursor.token
+    }
+
+    /// Whether the cursor is on a later row of the same partition.
+    func precedesRow(of cursor: ReadCursor) -> Bool {
+        guard isInPartition(of: cursor), let clustering else { return false }
+        return clustering.withUnsafeBytes { ByteOrder.compare($0, cursor.clustering) < 0 }
     }
 
     /// Returns the part of `ranges` that may still have undelivered data.

@@ -24,9 +24,17 @@ package final class TableIngest: Sendable {
     private let origin: FileOrigin
     let host: Host
     package let slices: ShardSlices
+    let tokens: TokenRanges
+    /// The shards that have some of the tokens.
     let shards: [ShardIngest]
+    var shardIndices: [Int] { shards.map(\.shard.index) }
+    let claim: StreamSpace.Claim = StreamSpace.Claim()
 
-    private init(_ tableID: UUID, _ origin: FileOrigin, _ slices: ShardSlices, _ shards: [ShardIngest], host: Host) {
+    private init(
+        _ tableID: UUID, _ tokens: TokenRanges, _ origin: FileOrigin, _ slices: ShardSlices, _ shards: [ShardIngest],
+        host: Host
+    ) {
+        self.tokens = tokens
         self.origin = origin
         self.tableID = tableID
         self.slices = slices
@@ -38,10 +46,11 @@ package final class TableIngest: Sendable {
     ///
     /// - Parameter fileByteCountLimit: the size limit for SSTables written from rows.
     package static func begin(
-        _ tableID: UUID, in engine: StorageEngine, origin: FileOrigin = .stream, fileByteCountLimit: Int = 1 << 30
+        _ tableID: UUID, in engine: StorageEngine, tokens: TokenRanges = .all, origin: FileOrigin = .stream,
+        fileByteCountLimit: Int = 1 << 30
     ) async throws(StorageError) -> TableIngest? {
         var shards: [ShardIngest] = []
-        for shard in engine.shards {
+        for shard in engine.shards where tokens.isEmpty || tokens.intersects(shard.tokens) {
             let call = LoopCall<ShardIngest?>("begin an ingest", on: shard.loop, of: engine.host) {
                 () throws(StorageError) in
                 guard let table = shard.table(tableID), !table.isOrphan, !table.isDropped else { return nil }
@@ -50,7 +59,7 @@ package final class TableIngest: Sendable {
             guard let found = try await call.value() else { return nil }
             shards.append(found)
         }
-        return TableIngest(tableID, origin, engine.slices, shards, host: engine.host)
+        return TableIngest(tableID, tokens, origin, engine.slices, shards, host: engine.host)
     }
 
     // MARK: Rows
@@ -76,10 +85,13 @@ package final class TableIngest: Sendable {
     package func addRows(
         _ chunk: [UInt8], on shard: Int
     ) async throws(StorageError) -> (position: StreamPosition?, isLast: Bool, rowCount: Int) {
-        try await on(shard) { (part) throws(StorageError) in
+        try await on(shard) { [claim] (part) throws(StorageError) in
+            try await claim.checkFreeSpace(of: part.shard)
             guard let rows = part.rows else { throw .closed }
             let before: Int = rows.rowCount
+            let storedBefore: Int = rows.storedByteCount
             let isLast: Bool = try await rows.add(chunk)
+            claim.use(rows.storedByteCount - storedBefore)
             return (rows.position, isLast, rows.rowCount - before)
         }
     }
@@ -104,7 +116,7 @@ package final class TableIngest: Sendable {
     /// Records the source's deletion summaries, as `StreamCapture.deletions` lists them for the offered files.
     package func inherit(_ deletions: [DeletionSummary], of offers: [OfferedFile]) async throws(StorageError) {
         let keys: [UUID?] = offers.map { $0.fingerprint } + [nil]
-        for index in shards.indices {
+        for index in shardIndices {
             try await on(index) { (part) throws(StorageError) in
                 part.deletions.merge(zip(keys, deletions)) { $0.merged(with: $1) }
             }
@@ -113,14 +125,14 @@ package final class TableIngest: Sendable {
 
     /// Links imported files into every shard that has some of their tokens.
     func link(_ files: [ImportedFiles.File]) async throws(StorageError) {
-        for index in shards.indices {
+        for index in shardIndices {
             try await on(index) { (part) throws(StorageError) in try await part.link(files) }
         }
     }
 
     /// Discards all rows received so far, and all entire SSTables except those with these fingerprints.
     package func discardAll(except fingerprints: Set<UUID>) async throws(StorageError) {
-        for index in shards.indices {
+        for index in shardIndices {
             try await on(index) { (part) throws(StorageError) in await part.discardAll(except: fingerprints) }
         }
     }
@@ -129,7 +141,7 @@ package final class TableIngest: Sendable {
 
     /// Returns what a commit would return now: `.live` unless the table was truncated or dropped during the ingest.
     package func check() async throws(StorageError) -> Outcome {
-        for index in shards.indices {
+        for index in shardIndices {
             let outcome: Outcome = try await on(index) { (part) throws(StorageError) in part.outcome }
             if outcome != .live { return outcome }
         }
@@ -139,6 +151,7 @@ package final class TableIngest: Sendable {
     /// Makes all ingested SSTables live, atomically per shard. A crash may leave them live on only some shards, in
     /// which case all the data is fetched again.
     package func commit() async throws(StorageError) -> Outcome {
+        defer { claim.release() }
         // An ingest that started during a truncation may be valid on only some shards.
         var outcome: Outcome = try await check()
         guard outcome == .live else {
@@ -147,7 +160,7 @@ package final class TableIngest: Sendable {
         }
         var failure: StorageError?
         let origin: FileOrigin = origin
-        for index in shards.indices {
+        for index in shardIndices {
             do throws(StorageError) {
                 let found: Outcome = try await on(index) { (part) throws(StorageError) in try await part.commit(origin)
                 }
@@ -160,17 +173,22 @@ package final class TableIngest: Sendable {
 
     /// Discards all ingested data.
     package func abort() async {
-        for index in shards.indices {
+        claim.release()
+        for index in shardIndices {
             // The closure never throws.
             try? await on(index) { (part) throws(StorageError) in await part.discardAll(except: []) }
         }
     }
 
+    func part(_ shard: Int) throws(StorageError) -> ShardIngest {
+        guard let part = shards.first(where: { $0.shard.index == shard }) else { throw .closed }
+        return part
+    }
+
     func on<Value>(
         _ shard: Int, _ body: @escaping @Sendable (ShardIngest) async throws(StorageError) -> Value
     ) async throws(StorageError) -> Value {
-        guard shards.indices.contains(shard) else { throw .closed }
-        let part: ShardIngest = shards[shard]
+        let part: ShardIngest = try part(shard)
         let call = LoopCall<Value>("ingest", on: part.shard.loop, of: host) { () throws(StorageError) in
             try await body(part)
         }
@@ -185,6 +203,8 @@ final class ShardIngest: @unchecked Sendable {
     let fileByteCountLimit: Int
     private let truncationCount: Int
     var rows: RowIngest?
+    /// The SSTables that a comparison reads instead of the current ones.
+    var pinned: ShardCapture?
     /// The finished SSTables, which are not live yet.
     var files: [LiveSSTable] = []
     /// The fingerprints of the SSTables that were streamed as entire files, by generation.

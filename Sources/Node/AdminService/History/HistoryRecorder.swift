@@ -7,6 +7,7 @@ import NodeMetrics
 import NodeRuntime
 import Primitives
 import Query
+import RingChanges
 import Storage
 
 /// Records this node's metric history while it runs, and keeps it across restarts.

@@ -1,4 +1,5 @@
 import NodeMetrics
+import RingChanges
 
 /// An event of the cluster, with all nodes that have recorded it.
 struct ObservedEvent: Sendable, Equatable {

@@ -46,8 +46,10 @@ struct ImportRoutes: Sendable {
             let folders: [SSTableFolder] = try await FolderSearch.folders(
                 paths, on: services.host.disk, withEmptyTables: true)
             operation.note("\(folders.reduce(0) { $0 + $1.cassandra.count + $1.martlet.count }) SSTables")
+            let stale: String? = folders.first { $0.martlet.contains { !$0.stale.isEmpty } }?.path
             // Linked files reach neither a change feed nor pending replicas, which may have streamed the table already.
-            if let targetTable, folders.allSatisfy(\.cassandra.isEmpty), !services.hasFeed(targetTable.id),
+            if let targetTable, stale == nil, folders.allSatisfy(\.cassandra.isEmpty),
+                !services.hasFeed(targetTable.id),
                 let replicas = services.settledReplicas(of: targetTable)
             {
                 for folder in folders {
@@ -77,7 +79,7 @@ struct ImportRoutes: Sendable {
                 to: LiveImportTarget(services), from: services.host.disk, nowSeconds: services.host.time.wallSeconds,
                 into: targetTable, verifies: verifies, progress: progress
             )
-            let report: JSONValue = try ImportRoutes.report(try await tableImport.run(folders))
+            let report: JSONValue = try ImportRoutes.report(try await tableImport.run(folders), staleFolder: stale)
             try await requireOpenArchive(services)
             return report
         }
@@ -90,7 +92,8 @@ struct ImportRoutes: Sendable {
 
     /// Returns a warning that some rows may not be served, if the node does not own all tokens of the table.
     private static func warning(for table: TableDefinition, _ services: any ImportServices) -> String? {
-        guard let metadata = services.metadata.current, let owned = services.ring.owned(in: metadata)[table.keyspace],
+        guard let metadata = services.metadata.current,
+            let owned = metadata.ranges(ownedBy: NodeID(services.local.hostID))[table.keyspace],
             !owned.contains(TokenRanges.wholeRing)
         else { return nil }
         return "Only rows in this node's token ranges were imported; no row was sent to another node. If the ring has "
@@ -119,10 +122,15 @@ struct ImportRoutes: Sendable {
     }
 
     /// - Throws: if any table failed, with the reasons and a list of what was imported.
-    private static func report(_ all: [TableImport.Outcome]) throws(AdminFailure) -> JSONValue {
+    private static func report(_ all: [TableImport.Outcome], staleFolder: String?) throws(AdminFailure) -> JSONValue {
         let outcomes: [TableImport.Outcome] = all.filter { !$0.isSkipped }
         let succeeded: [TableImport.Outcome] = outcomes.filter { $0.failure == nil }
-        let warnings: [String] = all.compactMap(\.warning)
+        var warnings: [String] = all.compactMap(\.warning)
+        if let staleFolder {
+            warnings.append(
+                "Rows of ranges that their node had handed over were skipped, as in \(staleFolder). "
+                    + "The snapshots of the new replicas have them.")
+        }
         guard succeeded.count == outcomes.count else {
             let done: [String] = succeeded.map { outcome in
                 "\(outcome.table ?? outcome.folder) was imported: \(outcome.counts.rows) rows in "

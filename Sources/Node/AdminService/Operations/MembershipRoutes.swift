@@ -5,6 +5,7 @@ import DataModel
 import Environment
 import NodeCore
 import Primitives
+import RingChanges
 import Synchronization
 
 /// The routes that add, remove and move nodes, and report on those changes.

@@ -9,6 +9,7 @@ import NodeCore
 import NodeRuntime
 import Primitives
 import Query
+import RingChanges
 import Storage
 import Views
 

@@ -48,6 +48,7 @@ struct SystemViewRows: Sendable {
             case "cql_metrics": return SystemViewRows.statementRows(try await statistics.requests())
             case "batch_metrics": return SystemViewRows.batchRows(try await statistics.requests())
             case "repair_status": return try repairs.repairRows()
+            case "range_states": return try rangeStateRows()
             case "tombstones": return try await tombstoneRows()
             case "pending_hints": return try await hintRows()
             case "internode_outbound": return try await trafficRows()

@@ -1,12 +1,15 @@
 package import Environment
+package import Primitives
 
 /// Opens the destinations that `backup_destinations` allows. Nothing else opens an object store.
 package struct BackupDestinations: Sendable {
     private let allowed: [BackupURL]
     private let s3Settings: [String: String]
     private let host: Host
+    private let clusterID: UUID?
 
-    package init(allowed: [BackupURL], s3Settings: [String: String], host: Host) {
+    package init(allowed: [BackupURL], s3Settings: [String: String], host: Host, clusterID: UUID? = nil) {
+        self.clusterID = clusterID
         self.allowed = allowed
         self.s3Settings = s3Settings
         self.host = host
@@ -23,12 +26,13 @@ package struct BackupDestinations: Sendable {
         try require(url)
         guard let bucket = url.bucket else {
             let store: FileObjectStore = FileObjectStore(root: "/" + url.path.joined(separator: "/"), host: host)
-            return BackupRepository(url: url, store: store, prefix: "", host: host)
+            return BackupRepository(url: url, store: store, prefix: "", host: host, clusterID: clusterID)
         }
         guard let service = host.objects else {
             throw BackupError.invalid("This program has no S3 support. Use a file:/// destination.")
         }
         let store: any ObjectStore = try await service.open(bucket: bucket, settings: s3Settings)
-        return BackupRepository(url: url, store: store, prefix: url.path.map { $0 + "/" }.joined(), host: host)
+        return BackupRepository(
+            url: url, store: store, prefix: url.path.map { $0 + "/" }.joined(), host: host, clusterID: clusterID)
     }
 }

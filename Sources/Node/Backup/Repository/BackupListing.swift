@@ -43,7 +43,11 @@ extension BackupRepository {
         let advice: String = "SHOW BACKUPS lists the backups; name one by its ID."
         // The unreadable backup may be the newest.
         if let corrupt = listing.unreadable.first { throw BackupError.corrupt("\(corrupt.reason) \(advice)") }
-        let found: [BackupManifest] = listing.backups.filter { scope.map($0.holds) ?? true }
+        var found: [BackupManifest] = listing.backups.filter { scope.map($0.holds) ?? true }
+        // A clone keeps the schedules of its original, and the first half of its ID.
+        if found.contains(where: { $0.clusterID == clusterID }) {
+            found.removeAll { $0.clusterID != clusterID && $0.clusterID.high == clusterID?.high }
+        }
         guard let first = found.first else {
             throw BackupError.invalid(
                 "\(url) has no backup\(id.map { " \($0)" } ?? "")\(scope.map { " of the \($0)" } ?? ""). "

@@ -10,6 +10,8 @@ struct BackupRepository: Sendable {
     private let store: any ObjectStore
     private let prefix: String
     let host: Host
+    /// The cluster of this node.
+    let clusterID: UUID?
 
     private static let version: Int = 1
     private static let attemptCount: Int = 3
@@ -17,7 +19,8 @@ struct BackupRepository: Sendable {
     /// The limit for an object that is read into memory.
     private static let maximumByteCount: Int = 64 << 20
 
-    init(url: BackupURL, store: any ObjectStore, prefix: String, host: Host) {
+    init(url: BackupURL, store: any ObjectStore, prefix: String, host: Host, clusterID: UUID? = nil) {
+        self.clusterID = clusterID
         self.url = url
         self.store = store
         self.prefix = prefix

@@ -31,9 +31,6 @@ package final class RestoreStaging: @unchecked Sendable {
         }
     }
 
-    /// Why the tables of a missed restore are incomplete.
-    package static let missedReason: String = "the table was restored while this node was down"
-
     private let engine: StorageEngine
     private let metadata: MetadataLog
     private let local: NodeID
@@ -114,8 +111,7 @@ package final class RestoreStaging: @unchecked Sendable {
                     try await engine.createTable(table, isLogged: keyspace.logsWrites(to: table))
                     try await engine.renewLossSalts(of: [table.id])
                     try await engine.markIncomplete(
-                        owned[keyspace.name] ?? TokenRanges.none, tables: [table.id], isGained: false,
-                        reason: RestoreStaging.missedReason)
+                        owned[keyspace.name] ?? TokenRanges.none, tables: [table.id], .lost)
                 }
             }
             try await host.disk.createDirectory(folder)

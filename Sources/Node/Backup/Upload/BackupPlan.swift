@@ -49,13 +49,22 @@ struct BackupPlan {
     /// Rejects ranges that changed owners without streaming: their replicas may count as complete and yet lack rows.
     func requireStreamedRanges(name: (NodeID) -> String) throws(BackupError) {
         let keyspaces: [String] = metadata.keyspacesWithData(among: catalog.schema.sortedKeyspaces.map(\.name))
+        let topology: Topology = Topology(metadata, local: .none)
+        for change in metadata.changes where change.mode != .strict && !change.handedOver.isEmpty {
+            for (strategy, moved) in metadata.keyspaces(movedBy: change) where moved.contains(where: keyspaces.contains)
+            {
+                if topology.moves(of: change.id, strategy).flatMap(\.losers).allSatisfy({ $0 == change.departing }) {
+                    continue
+                }
+                throw .unavailable("Ranges are changing owners without streaming. See 'nodetool ringchanges'.")
+            }
+        }
         for keyspace in keyspaces {
-            let unstreamed: TokenRanges = metadata.retained.unstreamed(of: keyspace)
+            let unstreamed: TokenRanges = metadata.handovers.unstreamed(of: keyspace)
             if unstreamed.isEmpty { continue }
             let owners: [String] = replicas.filter { !tokens(of: $0, in: keyspace).intersection(unstreamed).isEmpty }
                 .map(name)
-            let formerOwners: [String] = metadata.members.map(\.id)
-                .filter { !metadata.retained[keyspace, $0].unstreamed.isEmpty }.map(name)
+            let formerOwners: [String] = metadata.handovers.holders(of: keyspace).map(\.node).map(name)
             let recovery: String =
                 owners.isEmpty
                 ? "give the keyspace replicas with ALTER KEYSPACE"
@@ -64,18 +73,6 @@ struct BackupPlan {
                 "Ranges of \(keyspace) changed owners without streaming, so a backup could lack rows that only their "
                     + "former owners have. To recover the rows, \(recovery). To discard them, run "
                     + "'nodetool cleanup --force \(keyspace)' on \(formerOwners.joined(separator: ", ")).")
-        }
-        // The metadata lists ranges as unstreamed only once their change finishes.
-        let topology: Topology = Topology(metadata, local: .none)
-        for change in metadata.changes where (change.isWithoutData || change.isForced) && !change.handedOver.isEmpty {
-            let departing: NodeID? = change.kind == .leave ? change.node : change.dead
-            for (strategy, moved) in metadata.keyspaces(movedBy: change) where moved.contains(where: keyspaces.contains)
-            {
-                if topology.moves(of: change.id, strategy).flatMap(\.losers).allSatisfy({ $0 == departing }) {
-                    continue
-                }
-                throw .unavailable("Ranges are changing owners without streaming. See 'nodetool ringchanges'.")
-            }
         }
     }
 

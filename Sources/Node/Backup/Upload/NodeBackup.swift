@@ -85,7 +85,7 @@ struct NodeBackup {
         var all: [Captured] = []
         for keyspace in catalog.schema.sortedKeyspaces {
             let owned: TokenRanges = try topology.tokens(of: context.local, in: keyspace)
-            let missed: TokenRanges = metadata.missed[keyspace.name, context.local]
+            let missed: TokenRanges = metadata.handovers[keyspace.name, context.local].tokens(where: \.isUnconfirmed)
             for table in keyspace.backedUpTables where !owned.isEmpty {
                 try Task.checkCancellation()
                 all.append(try await capture(table, owned, missed: missed))

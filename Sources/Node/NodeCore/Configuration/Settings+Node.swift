@@ -3,7 +3,9 @@ import NodeRuntime
 extension Settings {
     static let node: [Setting] = [
         .clusterName, .numTokens, .dataCenter, .dataCenterAlias, .rack, .shards, .dataFileDirectories,
-        .commitlogDirectory, .seeds, .foundCluster, .upgradeDelay, .nodeName, .autoBootstrap, .replaceAddressFirstBoot,
+        .commitlogDirectory, .seeds, .foundCluster, .upgradeDelay, .nodeName, .bootstrapRollbackDelay, .cloneName,
+        .autoBootstrap,
+        .replaceAddressFirstBoot,
         .listenAddress, .storagePort, .broadcastAddress, .internodeCompression, .internodeEncryption,
         .serverEncryptionOptional, .serverEncryptionCertificate, .serverEncryptionKey,
         .serverEncryptionTrustedCertificates, .serverEncryptionRequireClientAuth,
@@ -61,6 +63,11 @@ extension Setting {
         meaning: "How long a downgrade remains possible after all nodes run a newer release.")
     package static let nodeName: SettingKey<String> = .text(
         "node_name", default: "", meaning: "A stable node name: a new node replaces a dead node with the same name.")
+    package static let bootstrapRollbackDelay: SettingKey<Duration> = .duration(
+        "bootstrap_rollback_delay", default: "60s",
+        meaning: "How long a joining node may be down before its bootstrap is rolled back.")
+    package static let cloneName: SettingKey<String> = .text(
+        "clone_name", default: "", meaning: "Gives a cluster that was copied from disk images its own cluster ID.")
     package static let autoBootstrap: SettingKey<Bool> = .boolean(
         "auto_bootstrap", default: "true",
         meaning: "Whether a new node streams the data of its tokens before it accepts clients.")

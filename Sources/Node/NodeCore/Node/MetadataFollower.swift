@@ -9,6 +9,7 @@ import Logging
 import NodeRuntime
 import Primitives
 import Query
+import RingChanges
 import Storage
 import Views
 
@@ -35,7 +36,6 @@ actor MetadataFollower {
         var changes: NodeChanges
         var access: NodeAccess
         var backups: BackupService
-        var missed: MissedRangeMarker
         var repair: NodeRepair
     }
 
@@ -49,6 +49,8 @@ actor MetadataFollower {
     nonisolated let departed: DepartedPeers
     private var services: Services?
     private var latest: ClusterMetadata?
+    /// The epoch of the first version, which comes from the disk unless the node is new.
+    private var storedEpoch: UInt64 = 0
     private var members: [Member]?
     private var placementEpoch: UInt64 = 0
     private var replications: [String: [String: String]] = [:]
@@ -81,6 +83,7 @@ actor MetadataFollower {
                 metadata: ["formats": "\(metadata.formats)"])
         }
         await services?.backups.archiver.follow(metadata)
+        if latest == nil { storedEpoch = metadata.epoch }
         latest = metadata
         messages.identify(local, at: address, clusterID: metadata.clusterID, written: metadata.formats)
         await departed.setMembers(metadata.members, liveness: services?.gossip.liveness)
@@ -107,12 +110,10 @@ actor MetadataFollower {
         do {
             if formats != metadata.formats {
                 try await services.storage.setSSTableFormat(SSTableFormat(metadata.formats))
-                try await services.storage.setWritesRecords(metadata.formats >= .storageRecords)
-                if metadata.formats >= .deferredCleanup { try await services.storage.allowDeferredCleanup() }
+                try await services.storage.setManifestFormat(ShardManifest.Format(metadata.formats))
                 formats = metadata.formats
             }
-            await services.ring.prepare(for: metadata)
-            if let schema { try await services.missed.mark(metadata, in: schema) }
+            try await services.ring.assigner.prepare(for: metadata, storedEpoch: storedEpoch)
             services.repair.followPlacement()
             let effective: [String: [String: String]] = metadata.effectiveReplications
             if members != metadata.members || placementEpoch != metadata.placementEpoch || replications != effective {
@@ -129,7 +130,7 @@ actor MetadataFollower {
                 schema = metadata.schema
                 services.watch.schemaChanged(metadata.epoch)
             }
-            try await services.missed.finish(metadata)
+            try await services.ring.assigner.finish(metadata)
         } catch {
             let reason: String = StorageFailure.message(error)
             log.error(
@@ -200,6 +201,7 @@ actor MetadataFollower {
         await services.hints.setMembers(members) { liveness.isAlive($0) }
         let otherCount: Int = members.count { $0.state != .left && $0.id != local }
         await services.delivery.setOtherNodeCount(otherCount)
+        await services.delivery.redirect(allExcept: Set(members.filter { $0.state != .left }.map(\.id)), to: local)
         services.coordination.batchLog.setOtherNodeCount(otherCount)
         services.watch.membersChanged(members)
         log.info(

@@ -2,6 +2,7 @@ import AntiEntropy
 import Cluster
 package import DataModel
 package import Primitives
+import RingChanges
 
 /// Topology operations for a program that runs the node in its own process.
 extension Node {

@@ -1,4 +1,4 @@
-package import AntiEntropy
+import AntiEntropy
 package import Backup
 package import Cluster
 package import Coordination
@@ -6,6 +6,7 @@ package import Environment
 package import Logging
 package import NodeRuntime
 package import Query
+package import RingChanges
 package import Storage
 package import Views
 

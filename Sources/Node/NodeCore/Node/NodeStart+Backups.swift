@@ -1,4 +1,5 @@
 import Backup
+import Cluster
 import NodeRuntime
 import Storage
 
@@ -18,7 +19,8 @@ extension NodeStart {
             BackupContext(
                 metadata: membership.metadata, engine: engine, coordination: data.coordination,
                 watermarks: repair.watermarks,
-                destinations: BackupDestinations(allowed: allowed, s3Settings: s3, host: host),
+                destinations: BackupDestinations(
+                    allowed: allowed, s3Settings: s3, host: host, clusterID: membership.metadata.current?.clusterID),
                 staging: staging, features: configuration.restorableFeatures, log: logs.logger("backup")),
             directory: repair.directory)
         try await service.archiver.start()

@@ -1,15 +1,16 @@
 import AntiEntropy
 import Cluster
+import DataModel
 import Environment
 import Logging
 import NodeRuntime
+import Primitives
+import RingChanges
 
 /// Replacing a dead node, identified either by `replace_address_first_boot` or by having the same `node_name`.
 extension NodeStart {
-    /// For how many consecutive one-second checks a node of the same name must be unreachable from all nodes.
-    private static let requiredSilentCheckCount = 10
-    /// The maximum number of such checks.
-    private static let maximumCheckCount = 45
+    /// For how long a node of the same name must be unreachable from all nodes. No operator has declared it dead.
+    private static let silenceSeconds: Int = 10
 
     /// Returns a predicate for whether a new node may join without bootstrapping, as it may in a cluster without data.
     func mayJoinWithoutBootstrap(_ node: NodeID) throws(ConfigurationError) -> @Sendable (ClusterMetadata) -> Bool {
@@ -24,19 +25,41 @@ extension NodeStart {
         }
     }
 
+    /// The member that this node has begun to replace. The metadata forgets it if the replacement is rolled back.
+    var replacementRecord: DurableRecord {
+        DurableRecord(
+            disk: host.disk, directory: configuration.dataDirectory + "/metadata", name: "replaces", magic: 0x4D4C_5250)
+    }
+
     /// Returns the member that this node is to replace, if any.
     func deadNode(
         _ metadata: ClusterMetadata, _ membership: ClusterMembership, _ ring: RingOperations, for node: NodeID
     ) async throws -> Member? {
         let text: String = configuration[.replaceAddressFirstBoot]
-        guard text.isEmpty else { return try await addressedNode(text, metadata, membership) }
+        guard text.isEmpty else { return try await addressedNode(text, metadata, membership, ring) }
+        if let id = try await replacementRecord.load() {
+            guard let member = metadata.members.first(where: { $0.id.uuid.bytes == id && $0.state != .left }) else {
+                throw ConfigurationError(
+                    "The node that this one was replacing has left the ring: empty the data directory to join as a new node."
+                )
+            }
+            return member
+        }
         let name: String = configuration[.nodeName]
-        guard let member = metadata.nameConflict(of: node, called: name) else { return nil }
+        // An earlier attempt to join under this name is rolled back when the new one begins.
+        let named: Member? = metadata.members.first { $0.name == name && $0.id != node && $0.state.isOwner }
+        guard !name.isEmpty, let member = named else { return nil }
         try check(member, called: name)
         log.notice(
             "A node with this name is already a member; it will be replaced if it is dead",
             metadata: ["node.name": "\(name)", "host.id": "\(member.id)", "internode.address": "\(member.internode)"])
-        try await waitUntilSilent(member, called: name, membership, ring)
+        do {
+            try await ring.witness.waitUntilSeenDown(member.id, forSeconds: NodeStart.silenceSeconds, pings: true)
+        } catch RingFailure.isAlive {
+            throw ConfigurationError(
+                "The name \(name) belongs to the node at \(member.internode), which is up: node_name must be unique or unset."
+            )
+        }
         try NodeStart.checkReplicas(of: member, called: name, in: metadata)
         return member
     }
@@ -68,20 +91,21 @@ extension NodeStart {
         }
     }
 
-    private func addressedNode(_ text: String, _ metadata: ClusterMetadata, _ membership: ClusterMembership)
-        async throws
+    private func addressedNode(
+        _ text: String, _ metadata: ClusterMetadata, _ membership: ClusterMembership, _ ring: RingOperations
+    ) async throws
         -> Member
     {
         let address: SocketAddress = try await NodeAddresses.resolve(text, configuration[.storagePort], host)
         let found: [Member] = metadata.members.filter { member in
             member.state != .left && (member.internode.host == address.host || member.native.host == address.host)
-        }
+        }.sorted { $0.state.isOwner && !$1.state.isOwner }
         guard let member = found.first(where: { $0.internode == address }) ?? found.first else {
             throw ConfigurationError("Cannot replace_address \(text) because it doesn't exist in gossip")
         }
         try check(member, called: text)
         // If the member had this node's address, the ping would only reach this node.
-        if member.internode != membership.internode, await respondsToPing(member, membership) {
+        if member.internode != membership.internode, await !ring.witness.responding(among: [member.id]).isEmpty {
             throw ConfigurationError("Cannot replace a live node: \(text) answers")
         }
         return member
@@ -91,7 +115,7 @@ extension NodeStart {
         guard member.state == .normal else {
             let advice: String =
                 member.state == .joining
-                ? ". If it is gone, run nodetool abortbootstrap --node \(member.id) on another node" : ""
+                ? ". Start this node without that setting" : ""
             throw ConfigurationError("Cannot replace \(text): it is \(member.state), not normal\(advice)")
         }
         guard member.datacenter == configuration[.dataCenter] else {
@@ -101,33 +125,4 @@ extension NodeStart {
         }
     }
 
-    /// No operator has declared the node dead, so one missed response is not enough.
-    private func waitUntilSilent(
-        _ member: Member, called name: String, _ membership: ClusterMembership, _ ring: RingOperations
-    ) async throws {
-        var silentCheckCount = 0
-        for _ in 0..<NodeStart.maximumCheckCount {
-            try await host.time.sleep(for: .seconds(1))
-            let isSeenAlive: Bool = await ring.witness.isSeenAlive(member.id)
-            if isSeenAlive {
-                silentCheckCount = 0
-            } else {
-                silentCheckCount = await respondsToPing(member, membership) ? 0 : silentCheckCount + 1
-            }
-            if silentCheckCount == NodeStart.requiredSilentCheckCount { return }
-        }
-        throw ConfigurationError(
-            "The name \(name) belongs to the node at \(member.internode), which is up: node_name must be unique or "
-                + "unset.")
-    }
-
-    private func respondsToPing(_ member: Member, _ membership: ClusterMembership) async -> Bool {
-        do throws(MessageFailure) {
-            _ = try await membership.messages.service.request(.ping, [], to: member.id, timeout: .seconds(2))
-            return true
-        } catch .refused(_, let code, _) {
-            // A `wrongNode` rejection means that a different node now has the address.
-            return code != TransportFailure.refusedConnection + UInt16(HandshakeRefusal.wrongNode)
-        } catch { return false }
-    }
 }

@@ -8,6 +8,7 @@ import Logging
 import NodeRuntime
 import Primitives
 import Query
+import RingChanges
 import Storage
 
 /// Joining and leaving the ring.
@@ -27,17 +28,16 @@ extension NodeStart {
         var services = RingOperations.Services(
             host: host, local: NodeID(local.hostID), log: membership.metadata, messenger: membership.messages.service,
             liveness: data.gossip.liveness, placementControl: data.coordination, receiver: streams, ranges: streams,
-            takeLeave: { await leave.drainBeforeLeaving() }, stay: { await leave.cancelLeave() },
-            forget: { [delivery = data.delivery, id = NodeID(local.hostID)] in await delivery.redirect($0, to: id) })
+            takeLeave: { await leave.drainBeforeLeaving() }, stay: { await leave.cancelLeave() })
         let log: Logger = self.log
         services.waits = { change, reason in
             log.info(
                 "A topology change is waiting",
                 metadata: ["change": "\(change.nounPhrase)", "reason": "\(reason)"])
         }
-        services.keepsRegained = { keyspace, reason in
+        services.recoveryFailed = { keyspace, reason in
             log.warning(
-                "Could not repair regained ranges; retrying",
+                "Could not recover ranges that were never streamed; retrying",
                 metadata: ["keyspace.name": "\(keyspace)", "reason": "\(reason)"])
         }
         services.commonFormats = { [metadata = membership.metadata, gossip = data.gossip] nodes in
@@ -47,7 +47,9 @@ extension NodeStart {
             return status.nodes.filter { nodes.contains($0.member.id) }.compactMap(\.formats).min() ?? present.formats
         }
         services.repairTables = { repair.tables() }
-        let ring = RingOperations(services)
+        var settings: RingOperations.Settings = RingOperations.Settings()
+        settings.rollbackDelay = configuration[.bootstrapRollbackDelay]
+        let ring = RingOperations(services, settings: settings)
         ring.register()
         return ring
     }
@@ -92,30 +94,31 @@ extension NodeStart {
         async throws
     {
         let id = NodeID(local.hostID)
-        guard let known = membership.metadata.current else { throw MetadataFailure.notStarted }
-        let end: RingChangeOutcome
-        switch known.member(id)?.state {
-        case nil:
-            let replaced: Member? = try await deadNode(known, membership, ring, for: id)
-            let bootstraps: Bool = configuration[.autoBootstrap]
-            // A replacement has no source for a keyspace whose other replicas are lost too, or that has none.
-            if !bootstraps || replaced != nil { try await changes.inheritTruncations(of: known.schema) }
-            let change: UUID = try await join(local, membership, ring, known, replacing: replaced)
-            // A truncation may have finished while the node waited for its turn.
-            if !bootstraps { try await changes.inheritTruncations(of: known.schema) }
-            end = try await ring.end(of: change)
-        case .joining:
-            guard let change = known.change(of: id) else { return }
-            log.info("Resuming the bootstrap", metadata: ["change.id": "\(change.id)"])
-            end = try await ring.end(of: change.id)
-        case .left: throw MetadataFailure.left
-        case .normal, .leaving, .moving: return
+        if membership.metadata.current?.member(id)?.state.isOwner == true { return }
+        // A bootstrap that was rolled back leaves no member behind, and starts again.
+        while let known = membership.metadata.current {
+            switch known.member(id)?.state {
+            case nil:
+                let replaced: Member? = try await deadNode(known, membership, ring, for: id)
+                let bootstraps: Bool = configuration[.autoBootstrap]
+                // A replacement has no source for a keyspace whose other replicas are lost too, or that has none.
+                if !bootstraps || replaced != nil { try await changes.inheritTruncations(of: known.schema) }
+                let change: UUID = try await join(local, membership, ring, known, replacing: replaced)
+                if let replaced { try await replacementRecord.store(replaced.id.uuid.bytes) }
+                // A truncation may have finished while the node waited for its turn.
+                if !bootstraps { try await changes.inheritTruncations(of: known.schema) }
+                _ = try await ring.end(of: change)
+            case .joining:
+                guard let change = known.change(of: id) else { return }
+                log.info("Resuming the bootstrap", metadata: ["change.id": "\(change.id)"])
+                _ = try await ring.end(of: change.id)
+            case .left:
+                throw ConfigurationError(
+                    "The bootstrap of this node was aborted: empty its data directory before it joins again.")
+            case .normal, .leaving, .moving: return log.info("Bootstrap complete: the node owns its tokens")
+            }
         }
-        guard end == .done, membership.metadata.current?.member(id)?.state != .left else {
-            throw ConfigurationError(
-                "The bootstrap of this node was aborted: empty its data directory before it joins again.")
-        }
-        log.info("Bootstrap complete: the node owns its tokens")
+        throw MetadataFailure.notStarted
     }
 
     private func join(
@@ -155,109 +158,5 @@ extension NodeStart {
             return TokenAllocation.tokens(
                 count: count, datacenter: entry.datacenter, rack: entry.rack, among: before.members, seed: seed)
         }
-    }
-}
-
-/// Delivers the hints and batch log entries of a decommissioning node before it leaves.
-actor DecommissionDrain {
-    private let local: NodeID
-    private let metadata: MetadataLog
-    private let hints: HintStore
-    private let delivery: HintDelivery
-    private let batches: BatchLog
-    private let liveness: Liveness
-    private let host: Host
-    private let log: Logger
-    private var isLeaving = false
-    private var isRefusing: Bool = false
-    /// The smallest hint backlog seen so far in bytes, and the deadline for further progress.
-    private var wait: (lowestByteCount: Int, endNanoseconds: UInt64) = (.max, 0)
-    private var deliveredCount = 0
-    private var lowestBatchCount: Int = .max
-    /// When the smallest backlog was reached, in Unix microseconds. Deliveries from files that existed then count as
-    /// progress.
-    private var sinceMicroseconds: Int64 = 0
-
-    /// How long to wait without progress.
-    private static let stallTimeoutNanoseconds: UInt64 = 30_000_000_000
-    /// The same for the final hints, once new ones are rejected.
-    private static let finalTimeoutNanoseconds: UInt64 = 5_000_000_000
-
-    init(
-        local: NodeID, metadata: MetadataLog, hints: HintStore, delivery: HintDelivery, batches: BatchLog,
-        liveness: Liveness, host: Host, log: Logger
-    ) {
-        self.local = local
-        self.metadata = metadata
-        self.hints = hints
-        self.delivery = delivery
-        self.batches = batches
-        self.liveness = liveness
-        self.host = host
-        self.log = log
-    }
-
-    /// Continues the drain, and returns what is still pending; nil if nothing is, or delivery has stalled.
-    func drainBeforeLeaving() async -> String? {
-        await batches.replay()
-        if !isLeaving { (wait, lowestBatchCount, isRefusing) = ((.max, 0), .max, false) }
-        isLeaving = true
-        await delivery.leave(to: successor)
-        if let waitReason = await remaining() { return waitReason }
-        guard isLeaving, !isRefusing, metadata.current?.change(of: local)?.isAborting == false else { return nil }
-        // A later hint would never be delivered. Rejecting from the start would deadlock two leaving nodes.
-        isRefusing = true
-        hints.setRefusing(true)
-        sinceMicroseconds = host.time.wallMicroseconds
-        wait.endNanoseconds = host.time.monotonicNanoseconds &+ DecommissionDrain.finalTimeoutNanoseconds
-        return await remaining()
-    }
-
-    private func remaining() async -> String? {
-        await hints.flush()
-        let backlog: [HintStore.Backlog] = await hints.backlog()
-        let byteCount: Int = backlog.reduce(0) { $0 + $1.byteCount }
-        let batchCount: Int? = batches.hasUnreadShards ? nil : batches.batchCount
-        if backlog.isEmpty, batchCount == 0 { return nil }
-        let now: UInt64 = host.time.monotonicNanoseconds
-        if let batchCount, batchCount < lowestBatchCount {
-            (lowestBatchCount, wait.endNanoseconds) = (batchCount, now &+ DecommissionDrain.stallTimeoutNanoseconds)
-        }
-        // The size drops only when a whole file is done, which can take much longer. Clients keep adding new hints.
-        let hasOldFiles: Bool = backlog.contains { $0.oldestMicroseconds ?? .max <= sinceMicroseconds }
-        let delivered: Int = await delivery.currentCounters().delivered
-        if byteCount < wait.lowestByteCount { sinceMicroseconds = host.time.wallMicroseconds }
-        if byteCount < wait.lowestByteCount || hasOldFiles && delivered > deliveredCount {
-            (wait, deliveredCount) = (
-                (min(byteCount, wait.lowestByteCount), now &+ DecommissionDrain.stallTimeoutNanoseconds), delivered
-            )
-        }
-        let amount: String =
-            byteCount == 0 && !backlog.isEmpty ? "hint files that cannot be opened" : "\(byteCount) bytes of hints"
-        let backlogSummary: String =
-            "\(amount) and \(batchCount?.description ?? "unreadable") batches remain to be delivered"
-        if now < wait.endNanoseconds { return backlogSummary }
-        if isRefusing {
-            log.warning(
-                "Leaving with undelivered writes: run nodetool repair on the other nodes",
-                metadata: ["reason": "\(backlogSummary)"])
-        }
-        return nil
-    }
-
-    /// Cancels the drain. Hints are kept for their original targets again.
-    func cancelLeave() async {
-        guard isLeaving else { return }
-        isLeaving = false
-        hints.setRefusing(metadata.current?.member(local)?.state == .left)
-        await delivery.leave(to: nil)
-    }
-
-    /// The live node that takes over the hints for down nodes, preferably in this datacenter.
-    private var successor: NodeID? {
-        let members: [Member] = metadata.current?.members ?? []
-        let datacenter: String = members.first { $0.id == local }?.datacenter ?? ""
-        let candidates: [Member] = members.filter { $0.id != local && $0.state == .normal && liveness.isAlive($0.id) }
-        return (candidates.first { $0.datacenter == datacenter } ?? candidates.first)?.id
     }
 }

@@ -8,6 +8,7 @@ import Logging
 import NodeRuntime
 import Primitives
 import Query
+import RingChanges
 import Storage
 import Views
 
@@ -47,7 +48,7 @@ extension NodeStart {
         }
         var options: StorageOptions = configuration.storage
         options.sstableFormat = SSTableFormat(formats)
-        options.writesRecords = formats >= .storageRecords
+        options.manifestFormat = ShardManifest.Format(formats)
         options.hasIncrementalBackups = configuration[.incrementalBackups]
         options.truncationTimes = try await openTruncations().all
         // Losing the writes of a dropped table, traces or the repair history is harmless.
@@ -125,7 +126,7 @@ extension NodeStart {
             // Shards report from their own threads, so repeat until the published reason reflects the latest change.
             func reason(_ health: StorageHealth) -> String? {
                 let isFilling: Bool = health.quarantinedSSTables.allSatisfy {
-                    $0.gainedSeconds != nil || $0.incompleteRanges.isEmpty
+                    $0.kind != .lost || $0.incompleteRanges.isEmpty
                 }
                 return NodeHealth.reason(incomplete: health.incompleteTables, isFilling: isFilling)
             }
@@ -141,32 +142,18 @@ extension NodeStart {
             RangeHealer.Services(
                 host: host, local: streams.local, engine: streams.engine, receiver: streams.receiver, repair: repair,
                 changes: data.changes, gossip: data.gossip,
-                declaredDead: { [metadata = streams.metadata] in metadata.current?.abandonedNodes ?? [] },
-                isLivenessKnown: { [metadata = streams.metadata] in confidence.update(metadata.current) },
-                formerOwners: { [metadata = streams.metadata] keyspace in
-                    guard let current = metadata.current else { return [] }
-                    return current.members.map { member in
-                        let entry: RetainedRanges.Entry = current.retained[keyspace, member.id]
-                        return (member.id, entry.unstreamed, entry.partial)
-                    }
-                },
-                hasMissedRanges: { [metadata = streams.metadata, local = streams.local] in
-                    metadata.current?.missed.of(local).isEmpty == false
-                },
-                name: { [metadata = streams.metadata] in NodeRepair.name(of: $0, in: metadata.current) },
-                log: logs.logger("storage")))
+                metadata: streams.metadata, confidence: confidence, log: logs.logger("storage")))
     }
 
     /// Keeps clients out while stale rows of regained ranges cannot be discarded: their reads would be served from those rows.
-    /// `MetadataFollower` logs the failure and retries. It may succeed only after self-healing.
+    /// `MetadataFollower` logs the failure and retries.
     func waitUntilStaleRowsAreGone(_ services: Node.Services) async throws {
         while services.staleRowsWaitReason != nil {
-            storage.whenLost { services.healer.begin($0) }
             try await host.time.sleep(for: NodeStart.fillingTimeout)
         }
     }
 
-    /// A range that is to have a single replica is handed over only when that replica is complete.
+    /// A range is handed over only when its new replica is complete.
     func healWhileJoining(_ services: Node.Services) {
         guard services.metadata.current?.member(NodeID(services.local.hostID))?.state.isOwner != true else { return }
         storage.whenLost { services.healer.begin($0) }
@@ -175,7 +162,7 @@ extension NodeStart {
     /// Briefly waits for self-healing to fill the ranges that this node gained without streaming. A small keyspace is
     /// then complete before clients connect, and a large one does not delay startup further.
     func fillGainedRanges(_ services: Node.Services) async throws {
-        func isFilling() -> Bool { services.engine.health.quarantinedSSTables.contains { $0.gainedSeconds != nil } }
+        func isFilling() -> Bool { services.engine.health.quarantinedSSTables.contains { $0.kind != .lost } }
         guard isFilling() else { return }
         storage.whenLost { services.healer.begin($0) }
         for _ in 0..<Int(NodeStart.fillingTimeout / NodeStart.fillingPollInterval) where isFilling() {
@@ -206,7 +193,9 @@ extension Node.Services {
     /// The reason why a starting node must not accept clients yet, if stale rows are the cause.
     package var staleRowsWaitReason: String? {
         let applied: AppliedEpoch = coordination.services.applied
-        guard applied.epoch == 0, metadata.current?.missed.of(NodeID(local.hostID)).isEmpty == false else { return nil }
+        guard applied.epoch == 0, metadata.current?.handovers.hasUnconfirmed(by: NodeID(local.hostID)) == true else {
+            return nil
+        }
         return "The node accepts no clients until it has deleted the stale rows of ranges that it has regained"
             + (applied.failure.map { "; it retries after this failure: \($0)" } ?? ".")
     }
@@ -216,5 +205,11 @@ extension SSTableFormat {
     /// The newest SSTable format that all nodes can read at the cluster's format version.
     init(_ formats: FormatVersion) {
         self = formats >= .packedFiles ? .packed : .first
+    }
+}
+
+extension ShardManifest.Format {
+    init(_ formats: FormatVersion) {
+        self = formats >= .rangeStates ? .rangeStates : formats >= .storageRecords ? .records : .first
     }
 }

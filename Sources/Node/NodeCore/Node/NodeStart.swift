@@ -10,6 +10,7 @@ import Logging
 import NodeRuntime
 import Primitives
 import Query
+import RingChanges
 import Storage
 import Views
 
@@ -96,7 +97,8 @@ struct NodeStart {
                 schema: live, storage: engine, watch: watch, ring: ring, seeds: membership.seeds, views: views,
                 changes: data.changes,
                 access: NodeAccess(authenticator, statements, sessions, on: host), backups: backups,
-                missed: MissedRangeMarker(streams, ring, directory: repair.directory, host: host), repair: repair))
+                repair: repair))
+        try await watchIdentity(membership, data, engine, repair)
         // Create the healer before gossip, so that no peer sees this node as up without seeing that it is incomplete.
         let healer: RangeHealer = makeHealer(streams, data, repair, views, ring.confidence)
         await beginGossip(data, membership, watch)
@@ -230,6 +232,7 @@ struct NodeStart {
     }
 
     private func identity(_ folder: String) async throws -> LocalNode {
+        try await requireNoRefusal()
         for case .corrupt(let path, let reason) in await DurableRecord.restoreCorrupt(
             in: folder + "/metadata", disk: host.disk)
         {
@@ -257,6 +260,7 @@ struct NodeStart {
         let configuredNative: SocketAddress
         let native: SocketAddress
         let seeds: SeedDirectory
+        let identity: IdentityWatch
     }
 
     private var founding: MetadataLog.Founding {
@@ -267,6 +271,14 @@ struct NodeStart {
         }
     }
 
+    private var metadataSettings: MetadataLog.Settings {
+        var settings: MetadataLog.Settings = MetadataLog.Settings()
+        settings.foundingSchema = SystemTables.initialSchema
+        settings.founding = founding
+        settings.cloneName = configuration[.cloneName]
+        return settings
+    }
+
     private func joinCluster(_ local: LocalNode, _ folder: String, _ ports: PortSecurity) async throws
         -> ClusterMembership
     {
@@ -275,7 +287,8 @@ struct NodeStart {
         let configuredNative = try await NodeAddresses.resolve(
             configuration[.rpcAddress], configuration[.nativeTransportPort], host)
         let settings = try await ports.secured(configuration.messages)
-        let messages = NodeMessages(settings, local, at: listenAddress, host, logs.logger("internode"))
+        let messages = try await NodeMessages(
+            settings, local, at: listenAddress, directory: folder + "/metadata", host, logs.logger("internode"))
         let listen: SocketAddress
         do {
             listen = try await messages.start(local)
@@ -289,9 +302,6 @@ struct NodeStart {
             listen, configuration[.broadcastAddress], setting: "broadcast_address", host)
         messages.identify(local, at: internode, clusterID: UUID(high: 0, low: 0))
         let native = try await self.native(configuredNative)
-        var metadataSettings = MetadataLog.Settings()
-        metadataSettings.foundingSchema = SystemTables.initialSchema
-        metadataSettings.founding = founding
         let metadata = MetadataLog(
             host: host, messenger: messages.service, directory: folder + "/metadata",
             identity: MetadataLog.Identity(
@@ -302,11 +312,11 @@ struct NodeStart {
         let follower = MetadataFollower(local, at: internode, messages, host, logs.logger("cluster"))
         await metadata.listen { await follower.follow($0) }
         messages.listen(metadata)
-        await metadata.onAddressChanged { messages.service.overrideAddress($0, at: $1) }
         let seeds = try SeedDirectory(configuration, host, logs.logger("cluster"))
         let skipsBootstrap: @Sendable (ClusterMetadata) -> Bool = try mayJoinWithoutBootstrap(NodeID(local.hostID))
         let hasData: Bool = try await StorageEngine.hasData(configuration.storage, on: host.disk)
         log.info("Looking for the cluster", metadata: ["seeds": "\(configuration[.seeds])"])
+        let identity: IdentityWatch = try await claimIdentity(local, at: internode, messages, metadata, seeds)
         let found = try await metadata.start(
             seeds: { await seeds.resolve() }, timeout: NodeStart.joinTimeout, hasData: hasData,
             joins: skipsBootstrap)
@@ -323,7 +333,7 @@ struct NodeStart {
             ])
         return ClusterMembership(
             messages: messages, metadata: metadata, follower: follower, internode: internode, listen: listen,
-            configuredNative: configuredNative, native: native, seeds: seeds)
+            configuredNative: configuredNative, native: native, seeds: seeds, identity: identity)
     }
 
     private func native(_ listening: SocketAddress) async throws -> SocketAddress {
@@ -359,7 +369,7 @@ struct NodeStart {
         guard let paxos = PaxosTable(SystemTables.paxos) else {
             throw ConfigurationError("The schema of system.paxos is not the one that this release expects.")
         }
-        let truncations: TruncationTimes = try await openTruncations()
+        let truncations: TruncationTimes = membership.identity.exchange.truncations
         let coordination = NodeCoordination(
             NodeCoordination.Services(
                 host: host, local: id, liveness: liveness, messages: membership.messages.service,

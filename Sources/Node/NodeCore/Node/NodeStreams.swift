@@ -2,7 +2,9 @@ package import AntiEntropy
 package import Cluster
 package import DataModel
 import Environment
-import Primitives
+package import Primitives
+import Query
+package import RingChanges
 package import Storage
 
 /// Streams ranges to and from this node for ring changes, resolving each keyspace to the tables that it currently has.
@@ -45,6 +47,7 @@ package struct NodeStreams: RangeReceiver, RangeStorage {
             StreamReceiver.Part(
                 tables: part.keyspaces.flatMap { tables(of: $0, schema) }, ranges: part.ranges, sources: part.sources)
         }
+        try await engine.removeHiddenRows(of: parts.flatMap(\.tables))
         try await receiver.pull(
             StreamReceiver.Pull(
                 id: pull.id, title: pull.title, parts: parts, includesPaxos: pull.includesPaxos),
@@ -56,8 +59,8 @@ package struct NodeStreams: RangeReceiver, RangeStorage {
         let runs: [ClosedRange<Token>] = tables(of: keyspace, current.schema).flatMap {
             engine.health.incompleteRanges(of: $0).runs
         }
-        // Missed ranges may not be marked in storage yet.
-        return TokenRanges(runs).intersection(.wholeRing).union(current.missed[keyspace, local])
+        // The range states may not reflect this metadata yet.
+        return TokenRanges(runs).union(current.handovers[keyspace, local].tokens(where: \.lacksWrites))
     }
 
     /// A stream would treat a table that storage does not have yet as dropped, and skip it.
@@ -76,24 +79,28 @@ package struct NodeStreams: RangeReceiver, RangeStorage {
         let description: String
     }
 
-    package func keepOnly(_ owned: [String: TokenRanges]?) async {
-        let schema: Schema = metadata.current?.schema ?? Schema()
-        for keyspace in schema.sortedKeyspaces where !keyspace.isVirtual {
-            let ranges: TokenRanges? = owned?[keyspace.name]
-            if let ranges { receiver.cancelPulls(of: tables(of: keyspace.name, schema), outside: ranges) }
-            do {
-                try await engine.setOwnedRanges(ranges, tables: tables(of: keyspace.name, schema))
-            } catch {
-                // The node is stopping. The owned ranges are set again at the next startup.
-            }
+    package func assign(_ assignments: [UUID: RangeMap<RangeAssignment>], epoch: UInt64, previousEpoch: UInt64)
+        async throws
+    {
+        var (hasNewOwnership, gained): (Bool, TokenRanges) = (false, .none)
+        for (table, map) in assignments {
+            let new: TokenRanges = map.tokens { $0.discards(.receiving, appliedEpoch: previousEpoch) }
+            let former: TokenRanges = map.tokens { if case .former = $0.role { true } else { false } }
+            receiver.cancelPulls(of: [table], outside: TokenRanges.all.subtracting(former.union(new)))
+            (hasNewOwnership, gained) = (
+                hasNewOwnership || !new.isEmpty, gained.union(map.tokens(where: \.lacksWrites))
+            )
         }
+        // Rows that were fetched for an earlier ownership must arrive before they are hidden.
+        if hasNewOwnership { try await receiver.waitForCancelledPulls() }
+        if !gained.isEmpty { try await engine.markIncomplete(gained, tables: [SystemTables.paxos.id], .unstreamed) }
+        try await engine.assign(assignments, epoch: epoch)
     }
 
-    package func cleanup(_ keyspaces: [String]?) async throws {
-        try await receiver.waitForCancelledPulls()
-        let schema: Schema = metadata.current?.schema ?? Schema()
-        let names: [String] = keyspaces ?? schema.sortedKeyspaces.filter { !$0.isVirtual }.map(\.name)
-        try await engine.cleanup(tables: names.flatMap { tables(of: $0, schema) })
+    package func release(_ tables: [UUID], waits: Bool) async throws {
+        if waits { try await receiver.waitForCancelledPulls() }
+        try await engine.releaseRanges(of: tables)
+        if waits { try await engine.cleanup(tables: tables) }
     }
 
     private func tables(of keyspace: String, _ schema: Schema) -> [UUID] {

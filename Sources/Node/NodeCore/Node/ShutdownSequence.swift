@@ -9,7 +9,7 @@ final class ShutdownSequence: Sendable {
         case history, backgroundTasks, load, backups, clients, audit, clocks, repair, batchLog, gossip, hintDelivery,
             ring,
             healer, streams, views, changes, metadata
-        case messages, archive, hints, storage, dataDirectory
+        case identity, messages, archive, hints, storage, dataDirectory
     }
 
     private let closeActions = Mutex<[Component: @Sendable () async -> Void]>([:])

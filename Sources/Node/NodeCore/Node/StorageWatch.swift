@@ -131,17 +131,11 @@ final class StorageWatch: Sendable {
     }
 
     private func logQuarantine(_ file: QuarantinedSSTable) {
-        guard file.gainedSeconds == nil else {
+        guard file.generation != nil else {
             return logLimited(
-                .warning,
-                "Ranges were gained without streaming; they are incomplete until self-healing has fetched them",
-                key: "gained \(file.name)", ["table.name": "\(file.name)"])
-        }
-        if case .damaged(_, _, RestoreStaging.missedReason) = file.reason {
-            return logLimited(
-                .warning,
-                "A table was restored while this node was down; it is incomplete until self-healing has fetched it",
-                key: "restored \(file.name)", ["table.name": "\(file.name)"])
+                .warning, "Token ranges are incomplete until self-healing has fetched them",
+                key: "incomplete \(file.name)",
+                ["table.name": "\(file.name)", "reason": "\(StorageFailure.message(file.reason))"])
         }
         log.error(
             "An SSTable is corrupt: it is quarantined, and its readable data is still served",

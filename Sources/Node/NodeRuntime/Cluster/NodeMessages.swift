@@ -10,6 +10,7 @@ import Synchronization
 /// The service must exist before its listeners can be created, so they are attached later.
 package final class NodeMessages: Sendable {
     package let service: MessageService
+    package let register: MemberRegister
     /// The newest format version that this node supports.
     private let known: FormatVersion
     package let clock: HybridClock
@@ -33,8 +34,10 @@ package final class NodeMessages: Sendable {
 
     /// - Parameter address: the listen address; port 0 chooses a free port.
     package init(
-        _ settings: MessageSettings, _ local: LocalNode, at address: SocketAddress, _ host: Host, _ log: Logger
-    ) {
+        _ settings: MessageSettings, _ local: LocalNode, at address: SocketAddress, directory: String, _ host: Host,
+        _ log: Logger
+    ) async throws {
+        self.register = try await MemberRegister(of: NodeID(local.hostID), directory: directory, host: host)
         let clock = HybridClock(time: host.time)
         let listeners = Listeners()
         var callbacks = MessageCallbacks { clock.data.current }
@@ -57,7 +60,7 @@ package final class NodeMessages: Sendable {
             identity: MessageIdentity(
                 node: NodeID(local.hostID), address: address, datacenter: local.dataCenter,
                 clusterName: local.clusterName, known: settings.formats),
-            settings: settings, callbacks: callbacks)
+            settings: settings, callbacks: callbacks, register: register)
     }
 
     /// Starts listening, and returns the bound address.

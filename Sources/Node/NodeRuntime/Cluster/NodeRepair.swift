@@ -30,7 +30,7 @@ package final class NodeRepair: Sendable {
     private struct EpochState {
         var epoch: UInt64
         var placementEpoch: UInt64
-        var retained: RetainedRanges
+        var handovers: Handovers
         var topology: Topology
         var tables: [RepairTable]
         /// The replica ranges of each keyspace.
@@ -82,18 +82,18 @@ package final class NodeRepair: Sendable {
             var ranges: [String: ReplicaRanges] = [:]
             var scopes: [String: WatermarkScope] = [:]
             var unstreamed: [UUID: TokenRanges] = [:]
-            let isStreaming: Bool = !current.changes.contains { $0.isWithoutData || $0.isForced }
+            let isStreaming: Bool = !current.changes.contains { $0.mode != .strict }
             for keyspace in current.schema.sortedKeyspaces {
                 // A keyspace without a valid placement is never repaired.
                 let placement: Placement? = try? topology.placement(
                     forKeyspace: keyspace.name, replication: keyspace.replication)
                 let isReplicated: Bool = placement?.distinctSets.contains { $0.count > 1 } ?? false
                 ranges[keyspace.name] = placement.map { ReplicaRanges(of: local, in: $0) }
-                ranges[keyspace.name]?.expectOlderRows(in: current.retained, of: keyspace.name)
+                ranges[keyspace.name]?.expectOlderRows(in: current.handovers, of: keyspace.name)
                 scopes[keyspace.name] = placement.map { WatermarkScope($0, local: local, isStreaming: isStreaming) }
                 let voided: TokenRanges = scopes[keyspace.name]?.voided(since: known?.scopes[keyspace.name]) ?? .all
                 let foreign: TokenRanges = scopes[keyspace.name]?.voided(since: nil) ?? .all
-                let kept: TokenRanges = current.retained.unstreamed(of: keyspace.name)
+                let kept: TokenRanges = current.handovers.unstreamed(of: keyspace.name)
                 let bypassed: TokenRanges = placement.map { tokensMoving(without: current.lostNodes, in: $0) } ?? .none
                 for table in keyspace.sortedTables {
                     for tokens in bypassed.runs { missed.note(table.id, tokens: tokens) }
@@ -104,10 +104,10 @@ package final class NodeRepair: Sendable {
                 }
             }
             let isUnchanged: Bool =
-                known?.placementEpoch == current.placementEpoch && known?.retained == current.retained
+                known?.placementEpoch == current.placementEpoch && known?.handovers == current.handovers
             watermarks.setProvisional(unstreamed, mayHaveReturned: !isUnchanged)
             let result: EpochState = EpochState(
-                epoch: current.epoch, placementEpoch: current.placementEpoch, retained: current.retained,
+                epoch: current.epoch, placementEpoch: current.placementEpoch, handovers: current.handovers,
                 topology: topology, tables: tables, ranges: ranges, scopes: scopes)
             known = result
             return result

@@ -115,7 +115,7 @@ package final class FaultDriver: @unchecked Sendable {
             machines[node].disk.faults.failureProbability = 0
             restart(node)
         case .fullDisk(let node):
-            machines[node].disk.faults.capacityByteCount = nil
+            machines[node].disk.faults.capacityByteCount = cluster.nodes[node].diskByteCount
             restart(node)
         case .objectStore(let fault): fault.set(isActive: false, in: &cluster.world.objects.faults)
         case .flush, .compact: break

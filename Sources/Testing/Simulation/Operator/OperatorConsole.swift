@@ -206,7 +206,7 @@ final class OperatorConsole: @unchecked Sendable {
         do {
             return try await cluster.nodes[node].request(method, path, parameters, from: cluster.clients)
         } catch let failure as AdminRequestFailure
-            where mayRetainRanges && failure.description.contains("Run 'nodetool rebuild' on the new owners")
+            where mayRetainRanges && failure.description.contains("at once with 'nodetool rebuild'")
         {
             note("/ring/rebuild on all nodes, as \(path) asks")
             for owner in cluster.present {

@@ -12,11 +12,17 @@ package enum OperatorAction: String, Sendable, CaseIterable {
     case loseFiles = "lose-files"
     case loseLog = "lose-log"
     case loseVoters = "lose-voters"
-    case abort, unstreamed
+    case abort, unstreamed, clone
+    case oldImage = "old-image"
+    case loseJoiner = "lose-joiner"
+    case replaceFull = "replace-full"
 
     /// Whether the action may destroy the data of one node in a datacenter.
     var destroysData: Bool {
-        [.removeDatacenter, .remove, .replace, .loseFiles, .loseLog, .abort, .unstreamed].contains(self)
+        [
+            .removeDatacenter, .remove, .replace, .loseFiles, .loseLog, .abort, .unstreamed, .oldImage, .loseJoiner,
+            .replaceFull,
+        ].contains(self)
     }
 }
 

@@ -158,14 +158,14 @@ struct RingActions {
         try await replace(site.pickNodes(site.survivesLoss(of: 2) && site.generator.oneIn(2) ? 2 : 1))
     }
 
-    func replace(_ nodes: [Int]) async throws {
+    func replace(_ nodes: [Int], copiesLog: Bool = true) async throws {
         _ = destroy(nodes)
         try await console.underFaults(seconds: RingActions.removalSeconds) {
             for node in nodes {
                 let bootstraps: Bool = !site.generator.oneIn(3)
                 let successor: Int = try site.startNode(
                     in: site.nodeDatacenters[node], bootstraps: bootstraps, replacing: node)
-                if node.isMultiple(of: 2) { copyCommitLog(from: node, to: successor) }
+                if copiesLog, node.isMultiple(of: 2) { copyCommitLog(from: node, to: successor) }
             }
         }
     }

@@ -16,6 +16,10 @@ import Storage
 /// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class SimulatedNode: @unchecked Sendable {
     package let machine: SimulatedMachine
+    /// The size of its disk, or nil for no limit.
+    var diskByteCount: Int? {
+        didSet { machine.disk.faults.capacityByteCount = diskByteCount }
+    }
     /// The configuration for the next start.
     package var configuration: NodeConfiguration
     /// Whether clients can connect.

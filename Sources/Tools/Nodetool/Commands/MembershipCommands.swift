@@ -86,7 +86,8 @@ enum MembershipCommands {
             NodetoolOutput(try await call.operate("/ring/move", .many("token", call.operands)), "")
         },
         NodetoolCommand(
-            "bootstrap", "Resume a bootstrap whose node is down, or wait for one to finish", operands: "resume [NODE]",
+            "bootstrap", "Take over a ring change whose coordinator is down, or wait for a bootstrap",
+            operands: "resume [NODE]",
             1...2,
             options: NodetoolCall.operationOptions
         ) { (call) throws(AdminClientError) in
@@ -135,7 +136,7 @@ enum MembershipCommands {
 
     private static let data: [NodetoolCommand] = [
         NodetoolCommand(
-            "rebuild", "Stream all data that this node owns from other nodes, such as another datacenter",
+            "rebuild", "Fetch the data that this node lacks from other nodes, such as another datacenter",
             operands: "[DATACENTER]", 0...1,
             options: [.init(["-ks", "--keyspace"], value: "KEYSPACE", "Only this keyspace.")]
                 + NodetoolCall.operationOptions

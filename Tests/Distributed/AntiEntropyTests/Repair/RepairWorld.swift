@@ -88,6 +88,8 @@ final class AwaitedReport: @unchecked Sendable {
 struct RepairChange {
     enum Kind {
         case row(String, value: String, ttl: UInt32 = 0)
+        /// Sets another column or an element of it, or with nil deletes that.
+        case cell(String, column: UInt16, path: [UInt8] = [], value: String?)
         case deleteCell(String)
         case deleteRow(String)
         case deleteRange(String, String)
@@ -135,7 +137,9 @@ struct RepairChange {
     ) {
         let name: String
         switch kind {
-        case .row(let row, _, _), .deleteCell(let row), .deleteRow(let row), .counted(let row, _, _, _): name = row
+        case .row(let row, _, _), .deleteCell(let row), .deleteRow(let row), .counted(let row, _, _, _),
+            .cell(let row, _, _, _):
+            name = row
         case .deleteRange, .deletePartition, .setStatic: return
         }
         let clustering = Array(name.utf8)
@@ -149,6 +153,17 @@ struct RepairChange {
         if case .deleteRow = kind { shadow = deletion }
         var row = RowWriter(marker: marker, baseTimestamp: timestamp, deletion: shadow, to: &writer)
         switch kind {
+        case .cell(_, let column, let path, let text?):
+            let value = Array(text.utf8)
+            if path.isEmpty {
+                row.live(column: column, timestamp: timestamp, value: value.span.bytes, to: &writer)
+            } else {
+                row.live(
+                    column: column, timestamp: timestamp, path: path.span.bytes, value: value.span.bytes, to: &writer)
+            }
+        case .cell(_, let column, [], nil):
+            row.tombstone(column: column, timestamp: timestamp, deletedSeconds: nowSeconds, to: &writer)
+        case .cell(_, let column, _, nil): row.columnDeletion(column: column, deletion, to: &writer)
         case .row(_, let text, let ttl):
             let value = Array(text.utf8)
             row.live(

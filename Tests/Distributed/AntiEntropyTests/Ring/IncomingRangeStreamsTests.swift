@@ -3,6 +3,7 @@ import Cluster
 import DataModel
 import Environment
 import Primitives
+import RingChanges
 import SimulatedHost
 import Testing
 
@@ -110,7 +111,8 @@ import Testing
                 id: UUID(high: 2, low: 2), kind: .leave, node: leaving.id, tokens: [], driver: leaving.id)
             change.uncleared = [staying.id]
             let begun: ClusterMetadata = try ring.beginning(change, leaving)
-            let cleared = try #require(begun.clearing(staying.id, for: change.id))
+            change.uncleared = []
+            let cleared = try ring.beginning(change, leaving)
             for metadata in [begun, begun, cleared] {
                 #expect(await receptions.proceed(with: change.id, in: metadata)?.held.isEmpty == true)
                 try await host.time.sleep(for: .seconds(1))

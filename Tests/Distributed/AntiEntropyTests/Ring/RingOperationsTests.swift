@@ -5,6 +5,7 @@ import DataModel
 import Environment
 import Glibc
 import Primitives
+import RingChanges
 import SimulatedHost
 import Testing
 
@@ -233,9 +234,9 @@ import Testing
             try await expect(.done, of: { try await node.bootstrap() })
             await world.pause(12_000)
             for case let node? in world.nodes {
-                let owned = node.kept.last ?? nil
+                let owned = node.kept
                 #expect(owned != nil)
-                for token in node.values.keys { #expect(owned?["data"]?.contains(token) == true) }
+                for token in node.values.keys { #expect(owned?.contains(token) == true) }
             }
         }
     }

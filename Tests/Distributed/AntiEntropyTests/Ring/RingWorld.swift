@@ -4,7 +4,9 @@ import Coordination
 import DataModel
 import Environment
 import Primitives
+import RingChanges
 import SimulatedHost
+import Testing
 
 @testable import CoordinationTests
 
@@ -204,7 +206,9 @@ final class RingNodeUnderTest: PlacementControl, RangeReceiver, RangeStorage, @u
     var hasAllArrived = true
     let leave = Leave()
     private(set) var pulls: [RangePull] = []
-    private(set) var kept: [[String: TokenRanges]?] = []
+    private var assigned = TokenRanges.all
+    /// The ranges that the last release has kept.
+    private(set) var kept: TokenRanges?
     private let world: RingWorld
     private let entry: Member
 
@@ -241,7 +245,7 @@ final class RingNodeUnderTest: PlacementControl, RangeReceiver, RangeStorage, @u
             RingOperations.Services(
                 host: host, local: id, log: log, messenger: messages, liveness: liveness, placementControl: self,
                 receiver: self, ranges: self, takeLeave: { [leave] in leave.take() },
-                stay: { [leave] in leave.stay() }, forget: { _ in }),
+                stay: { [leave] in leave.stay() }),
             settings: options)
     }
 
@@ -277,10 +281,11 @@ final class RingNodeUnderTest: PlacementControl, RangeReceiver, RangeStorage, @u
     private func follow(_ metadata: ClusterMetadata) async {
         messages.setMembers(metadata.members)
         messages.setEpoch(metadata.epoch)
-        await operations.prepare(for: metadata)
+        await #expect(throws: Never.self) { try await operations.assigner.prepare(for: metadata) }
         // Some nodes are slow to act by what they know.
         await world.pause(world.random(30))
         topology = Topology(metadata, local: id)
+        await #expect(throws: Never.self) { try await operations.assigner.finish(metadata) }
         await operations.follow(metadata)
     }
 
@@ -296,6 +301,10 @@ final class RingNodeUnderTest: PlacementControl, RangeReceiver, RangeStorage, @u
                 var schema: Schema = after.schema
                 schema.keyspaces["data"] = KeyspaceDefinition(
                     name: "data", replication: ["class": "SimpleStrategy", "replication_factor": "3"])
+                let table = TableDefinition(
+                    keyspace: "data", name: "t", id: UUID(high: 7, low: 7), columns: PaxosWorld.definition.columns,
+                    nextColumnID: PaxosWorld.definition.nextColumnID)
+                schema.keyspaces["data"]?.tables[table.name] = table
                 after.set(schema)
             }
             return after
@@ -357,11 +366,12 @@ final class RingNodeUnderTest: PlacementControl, RangeReceiver, RangeStorage, @u
         }
     }
 
-    func keepOnly(_ owned: [String: TokenRanges]?) async {
-        kept.append(owned)
-        guard let ranges = owned?["data"] else { return }
-        values = values.filter { ranges.contains($0.key) }
+    func assign(_ assignments: [UUID: RangeMap<RangeAssignment>], epoch: UInt64, previousEpoch: UInt64) async {
+        for map in assignments.values { assigned = map.tokens { $0.role != .former(.handover) } }
     }
 
-    func cleanup(_ keyspaces: [String]?) async throws {}
+    func release(_ tables: [UUID], waits: Bool) async {
+        kept = assigned
+        values = values.filter { assigned.contains($0.key) }
+    }
 }

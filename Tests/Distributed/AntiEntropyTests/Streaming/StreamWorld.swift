@@ -27,6 +27,9 @@ final class StreamWorld: @unchecked Sendable {
     /// Sees each request before it is carried out.
     var watch: (Verb, StreamNode) async -> Void = { _, _ in }
     private(set) var requestCounts: [Verb: Int] = [:]
+    /// The bodies of all answered requests and of their responses, with 32 bytes for each header.
+    var wireByteCount = 0
+    private(set) var machines: [SimulatedMachine] = []
 
     init(seed: UInt64) {
         self.seed = seed
@@ -59,6 +62,7 @@ final class StreamWorld: @unchecked Sendable {
         try world.run(timeLimit: .seconds(7_200)) { [self] in
             for (index, count) in shards.enumerated() {
                 let machine = world.makeHost(name: "n\(index)", loopCount: count)
+                machines.append(machine)
                 nodes.append(try await StreamNode.start(index, machine.host, self))
             }
             return try await body(self)
@@ -95,6 +99,7 @@ final class StreamWorld: @unchecked Sendable {
             await pause(timeout, sender.host)
             throw .timedOut(target)
         }
+        wireByteCount += body.count + answer.count + 64
         return answer
     }
 

@@ -136,8 +136,7 @@ import Testing
             let (source, target) = (test.nodes[0], test.nodes[1])
             try await source.write(0)
             try await source.engine.markIncomplete(
-                TokenRanges([Token.maximum...Token.maximum]), tables: [StreamWorld.table], isGained: false,
-                reason: "lost")
+                TokenRanges([Token.maximum...Token.maximum]), tables: [StreamWorld.table], .lost)
             await #expect(throws: StreamFailure.cancelled) {
                 try await target.receiver.salvage(StreamWorld.table, .all, from: source.id, title: "Self-healing") {
                     target.receiver.cancelPulls(of: [StreamWorld.table], outside: .none)

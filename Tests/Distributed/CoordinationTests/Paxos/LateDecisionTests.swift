@@ -112,9 +112,11 @@ import Testing
         try PaxosWorld(seed: 4).run { test in
             try await Self.decide(test, acceptedBy: [0, 1], committedBy: [0])
             let node = try #require(test.node(0))
-            try await node.engine.setOwnedRanges(TokenRanges.none, tables: [ReplicaWorld.table])
+            try await node.engine.assign([ReplicaWorld.table: RangeMap(RangeAssignment(.former(.handover)))], epoch: 1)
+            try await node.engine.releaseRanges(of: [ReplicaWorld.table])
             try await node.engine.cleanup()
-            try await node.engine.setOwnedRanges(nil, tables: nil)
+            try await node.engine.assign(
+                [ReplicaWorld.table: RangeMap(RangeAssignment(.owner(mayStartEmpty: true)))], epoch: 2)
             #expect(try await node.own("a") == nil)
             await test.replicas.pause(Self.longTime)
             test.replicas.kill(1)

@@ -225,7 +225,7 @@ import Testing
                 try await source.commit(
                     PaxosCommitMessage(table: ReplicaWorld.table, key: Self.key, decision: Self.value(2, "y")))
             }
-            try await node.engine.markIncomplete(.all, tables: [ReplicaWorld.table], isGained: false, reason: "a test")
+            try await node.engine.markIncomplete(.all, tables: [ReplicaWorld.table], .lost)
             let owners = ReplicaSet(
                 natural: (0..<nodes).map(ReplicaWorld.id), pending: [],
                 datacenters: Array(repeating: "dc1", count: nodes), localDatacenter: "dc1")

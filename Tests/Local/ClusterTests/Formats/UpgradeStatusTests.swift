@@ -45,18 +45,6 @@ extension FormatVersion {
         #expect(ready.proposer == node(1))
     }
 
-    @Test func aRingChangeThatSpansTheUpgradeStillClearsRegainedRanges() throws {
-        var ring = metadata(3)
-        let leaving: Member = ring.members[2]
-        let change = RingChange(
-            id: UUID(high: 1, low: 1), kind: .leave, node: leaving.id, tokens: [], driver: leaving.id)
-        ring.set(change)
-        ring.formats = .first
-        let ready = UpgradeStatusTests.status([1: .next, 2: .next, 3: .next])
-        let upgraded = try #require(ready.upgrading(from: ring))
-        #expect(upgraded.change(change.id)?.uncleared == ring.members.map(\.id))
-    }
-
     @Test func itGoesOnOnceAndOnlyFromWhatWasLookedAt() throws {
         let ready = Self.status([1: .next, 2: .next, 3: .next])
         #expect(try #require(ready.upgrading(from: metadata(3))).formats == .next)

@@ -183,7 +183,7 @@ struct ChangingRing {
         #expect(present.member(node(9))?.state == .joining)
         #expect(present.placementEpoch == present.epoch)
         let id: UUID = join.change.id
-        #expect(throws: RingChangeRefused.unfinished(rangeCount: 1)) {
+        #expect(throws: RingChangeRefused.superseded) {
             _ = try present.ending(id, after: present.changes[0].stepEpoch)
         }
         let remaining: TokenRanges = present.remaining(of: present.changes[0])

@@ -214,7 +214,8 @@ import Testing
             // Leaves out a sixteenth of each 256th of the ring.
             let runs = (0..<256 as Range<UInt64>).map { Token(ordinal: $0 << 56)...Token(ordinal: $0 << 56 | 15 << 52) }
             let before = table.sstables.count
-            await table.shard.setOwned(TokenRanges(runs), of: table)
+            let foreign = TokenRanges.all.subtracting(TokenRanges(runs))
+            try await ShardRanges(table.shard).apply(.discarded, to: foreign, of: [table])
             let cleanedCount = try await table.shard.clean(table)
             #expect(cleanedCount == before)
         }

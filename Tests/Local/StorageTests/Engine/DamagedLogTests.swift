@@ -32,10 +32,10 @@ import Testing
         try world.run(on: host.loops[0]) {
             let test = try await EngineUnderTest.open(DamagedLogTests.options, host: host)
             if isFilling {
-                try await test.engine.setWritesRecords(true)
+                try await test.engine.setManifestFormat(.records)
                 let shard = test.engine.shards[0]
                 try await test.engine.markIncomplete(
-                    TokenRanges([shard.tokens]), tables: Array(shard.tableIDs), isGained: true, reason: "it is new")
+                    TokenRanges([shard.tokens]), tables: Array(shard.tableIDs), .unstreamed)
             }
             for key in 0..<UInt8(100) { try await test.write(DamagedLogTests.insert(key)) }
         }
@@ -79,7 +79,7 @@ import Testing
             let test = try await EngineUnderTest.open(DamagedLogTests.options, host: second)
             try await test.waitUntilCorruptionIsExamined()
             let file: QuarantinedSSTable = try #require(test.engine.health.quarantinedSSTables.first)
-            #expect(file.lost == TokenRanges([test.engine.shards[0].tokens]))
+            #expect(file.lost == .wholeRing)
             try await test.engine.heal(file) { (_, _) throws(StorageError) in
                 for key in 0..<UInt8(50) { try await test.write(DamagedLogTests.insert(key)) }
                 return HealingProof()
@@ -97,7 +97,7 @@ import Testing
         try world.run(on: host.loops[0]) {
             let test = try await EngineUnderTest.open(DamagedLogTests.options, host: host, logLoss: .healable)
             try await host.time.sleep(for: .seconds(1))
-            #expect(Set(test.engine.health.quarantinedSSTables.map { $0.gainedSeconds == nil }) == [true, false])
+            #expect(Set(test.engine.health.quarantinedSSTables.map { $0.kind }) == [.lost])
         }
     }
 

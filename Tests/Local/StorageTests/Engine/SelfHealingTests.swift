@@ -64,6 +64,24 @@ import Testing
         }
     }
 
+    @Test func rangesStayIncompleteIfTheRowsThatWereCutOffCannotBeFetchedAgain() throws {
+        let node = RestartedEngine()
+        let repaired: Int64 = try SelfHealingTests.loseTombstones(node)
+        try node.run(closes: false) { test in
+            let file = try #require(test.engine.health.quarantinedSSTables.first)
+            await #expect(throws: StorageError.cancelled) {
+                try await test.engine.heal(file) { (lost, request) throws(StorageError) in
+                    if request == .refill { throw .cancelled }
+                    return HealingProof(
+                        runs: lost.runs.map { HealingProof.Run(tokens: $0, purgedBeforeSeconds: repaired) })
+                }
+            }
+        }
+        try node.run {
+            #expect($0.engine.health.quarantinedSSTables.contains { $0.generation == nil && $0.kind == .lost })
+        }
+    }
+
     @Test func newRowsStayInAnSSTableThatAlsoHasOldOnes() throws {
         let node = RestartedEngine()
         let repaired: Int64 = try SelfHealingTests.loseTombstones(node, compacts: true)
@@ -145,14 +163,16 @@ import Testing
         node.machine.disk.deleteFile(node.sstables[0])
         try node.run { test in
             let file: QuarantinedSSTable = try #require(test.engine.health.quarantinedSSTables.first)
-            try await test.engine.heal(file) { (lost, sources) throws(StorageError) in
+            try await test.engine.heal(file) { (lost, request) throws(StorageError) in
                 try await test.write(0..<10, at: 5)
                 // The incomplete replica has lost the tombstones of these, and the complete one has purged them.
-                if sources == .allReplicas { try await test.write(10..<20, at: 5) }
+                if request == .differences {
+                    try await test.engine.noteIncompleteSource(for: file)
+                    try await test.write(10..<20, at: 5)
+                }
                 let seconds: Int64 = test.host.time.wallSeconds + 1
                 return HealingProof(
-                    runs: lost.runs.map { HealingProof.Run(tokens: $0, purgedBeforeSeconds: seconds) },
-                    hadIncompleteSource: sources == .allReplicas)
+                    runs: lost.runs.map { HealingProof.Run(tokens: $0, purgedBeforeSeconds: seconds) })
             }
             #expect(try await test.liveKeys() == Array(0..<10))
         }
@@ -194,10 +214,12 @@ import Testing
         disk.flipBit(0, ofByte: bytes.count / 4, in: path)
         try node.run { test in
             try await test.host.time.sleep(for: .seconds(10))
+            _ = try await test.engine.verify(table: EngineChange.table)
+            try await test.host.time.sleep(for: .seconds(10))
             let files: [QuarantinedSSTable] = test.engine.health.quarantinedSSTables
             let returned: QuarantinedSSTable = try #require(files.first { $0.path == path })
             #expect(!returned.incompleteRanges.contains(returned.tokens))
-            #expect(TokenRanges(files.flatMap(\.incompleteRanges.runs)).contains(returned.tokens))
+            #expect(test.engine.health.incompleteRanges(of: EngineChange.table) == .wholeRing)
             try await SelfHealingTests.heal(test, repairedAt: nil)
         }
     }

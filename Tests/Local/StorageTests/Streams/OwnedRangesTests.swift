@@ -116,3 +116,14 @@ import Testing
         }
     }
 }
+
+extension StorageEngine {
+    /// Makes tables own `ranges`, or all tokens with nil, and releases the rest.
+    func setOwnedRanges(_ ranges: TokenRanges?, tables: [UUID]?) async throws {
+        var map = RangeMap(RangeAssignment(.former(.handover)))
+        map.update(ranges ?? .all) { $0.role = .owner(mayStartEmpty: true) }
+        let ids = tables ?? [EngineChange.table]
+        try await assign(Dictionary(uniqueKeysWithValues: ids.map { ($0, map) }), epoch: 1)
+        try await releaseRanges(of: ids)
+    }
+}

@@ -6,6 +6,7 @@ import DataModel
 import Environment
 import NodeCore
 import Primitives
+import RingChanges
 import SimulatedHost
 import Simulation
 import Storage

@@ -5,6 +5,7 @@ import DataModel
 import Driver
 import Environment
 import Primitives
+import RingChanges
 import SimulatedHost
 import Simulation
 import Storage
@@ -155,7 +156,7 @@ import Testing
             _ = try await test.restore(RestoringCluster.table) { $0.target = RestoringCluster.copy }
             try await test.nodes.restart(2)
             try await test.nodes.cluster.waitUntilHealed()
-            #expect(test.nodes[2].logLines.contains { $0.contains("A table was restored while") })
+            #expect(test.nodes[2].logLines.contains { $0.contains("has missed a restore") })
             #expect(test.nodes[2].logLines.filter { $0.contains("An SSTable is corrupt") } == [])
         }
     }

@@ -3,6 +3,7 @@ import Cluster
 import DataModel
 import Environment
 import Primitives
+import RingChanges
 import SimulatedHost
 import Simulation
 import Storage
@@ -22,8 +23,7 @@ import Testing
         let paths: [String] = try await nodes[0].perform { node in
             try await node.services.engine.flush()
             try await node.services.engine.compact(table: table)
-            let capture = try await node.services.engine.capture(table: table, ranges: .all, entireSSTableByteCount: 0)
-            return capture?.files.map(\.table.path) ?? []
+            return node.services.engine.shards[0].table(table)?.liveSSTables.map(\.path) ?? []
         }
         nodes[0].machine.disk.flipBit(0, ofByte: 64, in: try #require(paths.first))
     }

@@ -43,6 +43,17 @@ import Testing
         return errors
     }
 
+    @Test func aNodeThatHasLeftDeletesNothing() throws {
+        try OperatedCluster.run(["a", "a"], replication: "1") { nodes in
+            let owned = nodes[1].running?.services.metadata.current?.ranges(ownedBy: try nodes.id(1))["k"]
+            #expect(try await nodes[1].perform { try await $0.decommission() })
+            try await nodes.letTimePass(.seconds(100))
+            let services = try #require(nodes[1].running).services
+            let table = try #require(services.metadata.current?.schema.table("k", "t"))
+            #expect(services.engine.health.states(of: table.id).tokens { $0 == .retained(.handover) } == owned)
+        }
+    }
+
     @Test(arguments: [(3, Consistency.quorum), (3, .all), (0, .all)])
     func requestsInFlightSucceed(coordinator: Int, level: Consistency) throws {
         try OperatedCluster.run(["a", "a", "a", "a"], replication: "3") { nodes in

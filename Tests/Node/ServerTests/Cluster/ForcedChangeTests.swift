@@ -11,6 +11,7 @@ import Storage
 import Testing
 
 @testable import NodeCore
+@testable import RingChanges
 
 /// Ring changes that go on while a node is down or incomplete.
 @Suite struct ForcedChangeTests {
@@ -23,10 +24,10 @@ import Testing
             try await nodes.alter("3")
             try await nodes.forceBlockedChange()
             try await nodes.settle()
-            #expect(nodes[0].running?.services.metadata.current?.missed.entries.isEmpty == false)
+            #expect(nodes[0].running?.services.metadata.current?.handovers.entries.isEmpty == false)
             try await nodes.restart(2)
             try await nodes.cluster.waitUntilHealed()
-            #expect(nodes[0].running?.services.metadata.current?.missed.entries.isEmpty == true)
+            #expect(nodes[0].running?.services.metadata.current?.handovers.entries.isEmpty == true)
             try await nodes.kill(0, 1)
             #expect(try await nodes.count(at: 2, .one) == all)
         }
@@ -97,27 +98,27 @@ import Testing
             let aborting = try #require(try handed.aborting(removal.id))
             let back = try aborting.revertingHandover(
                 removal.id, after: try #require(aborting.change(removal.id)).stepEpoch)
-            let owned = try await nodes.ring(at: 3) { $0.owned(in: present) }
-            #expect(back.missed.of(dead) == ["k": owned["k"]])
+            let owned = present.ranges(ownedBy: try nodes.id(3))
+            #expect(back.handovers["k", dead].tokens(where: \.lacksWrites) == owned["k"])
         }
     }
 
-    /// Unstreamed ranges are never discarded, and a rebuild fetches them.
+    /// Before format 15, unstreamed ranges are never discarded.
     @Test func anAbortDoesNotRetainTheStaleRowsOfASuccessorThatWasDown() throws {
         try OperatedCluster.run(["a", "a", "b"], replication: "'a': 1, 'b': 1") { nodes in
             let (dead, successor, driver) = (try nodes.id(0), try nodes.id(1), try nodes.id(2))
             let present = try #require(nodes[2].running?.services.metadata.current)
-            let owned = try await nodes.ring(at: 0) { $0.owned(in: present) }
+            let owned = present.ranges(ownedBy: try nodes.id(0))
             let ranges: TokenRanges = try #require(owned["k"])
             let removal = RingChange(id: UUID(high: 1, low: 1), kind: .remove, node: dead, tokens: [], driver: driver)
             var begun = try present.beginning(removal, try #require(present.member(dead)))
-            begun.noteGained(ranges, by: successor, of: ["k"])
+            begun.handovers["k", successor].update(ranges) { $0.gain(at: 0, hasSource: true) }
             let handed = try #require(try begun.handingOver(removal.id, .wholeRing))
             let aborting = try #require(try handed.aborting(removal.id))
-            let back = try aborting.revertingHandover(
-                removal.id, after: try #require(aborting.change(removal.id)).stepEpoch)
-            #expect(back.retained["k", successor].unstreamed.isEmpty)
-            #expect(back.gainedRanges(of: "k", by: successor) == ranges)
+            var back = try aborting.revertingHandover(removal.id, after: aborting.changes[0].stepEpoch)
+            ChangePlan(of: aborting.changes[0], in: aborting) { $0 == driver }.recordAbort(in: &back)
+            #expect(back.handovers.unstreamed(of: "k").isEmpty)
+            #expect(back.handovers["k", successor].tokens { $0.staleBefore == 0 } == ranges)
         }
     }
 

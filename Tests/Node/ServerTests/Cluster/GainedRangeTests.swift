@@ -11,6 +11,7 @@ import Testing
 
 @testable import AntiEntropy
 @testable import NodeCore
+@testable import RingChanges
 
 /// Ranges that a node gains without streaming are incomplete until self-healing has filled them.
 @Suite struct GainedRangeTests {
@@ -58,14 +59,15 @@ import Testing
     @Test(arguments: ["1", "2"]) func onlyNewReplicasWithASourceAreIncomplete(replication: String) throws {
         try OperatedCluster.run(["a", "a", "a"], replication: replication) { nodes in
             let before = try #require(nodes[0].running?.services.metadata.current)
-            let after = try before.assassinating(try nodes.id(2))
+            let after = try Self.assassinating(try nodes.id(2), in: before)
             for index in 0..<2 {
-                let new = try await nodes.ring(at: index) { ring in
-                    (ring.owned(in: after)["k"] ?? TokenRanges.none).subtracting(
-                        ring.owned(in: before)["k"] ?? TokenRanges.none)
-                }
                 let node = try nodes.id(index)
-                #expect(after.gainedRanges(of: "k", by: node) == (replication == "1" ? TokenRanges.none : new))
+                let new = try #require(after.ranges(ownedBy: node)["k"]).subtracting(
+                    before.ranges(ownedBy: node)["k"] ?? .all)
+                #expect(after.handovers["k", node].tokens { $0.staleBefore != nil } == new)
+                #expect(
+                    after.handovers["k", node].tokens(where: \.lacksWrites)
+                        == (replication == "1" ? TokenRanges.none : new))
             }
         }
     }
@@ -136,7 +138,7 @@ import Testing
                 let id = NodeID(node.hostID)
                 var change = RingChange(
                     id: UUID(high: 1, low: 1), kind: .move, node: id, tokens: [Token(4)], driver: id)
-                change.isWithoutData = true
+                change.mode = .withoutData
                 _ = try await node.services.metadata.change(timeout: .seconds(10)) { [change] in
                     try $0.beginning(change, try #require($0.member(change.node)))
                 }
@@ -163,50 +165,27 @@ import Testing
             let removal = RingChange(id: UUID(high: 1, low: 1), kind: .remove, node: dead, tokens: [], driver: driver)
             let begun = try present.beginning(removal, try #require(present.member(dead)))
             let handed = try #require(try begun.handingOver(removal.id, .wholeRing))
-            #expect(try !begun.assassinating(dead).missed.entries.isEmpty)
-            #expect(try handed.assassinating(dead).missed.entries.isEmpty)
+            #expect(try !Self.assassinating(dead, in: begun).handovers.entries.isEmpty)
+            #expect(try Self.assassinating(dead, in: handed).handovers.entries.isEmpty)
         }
     }
 
     /// The node would otherwise discard rows that it has acknowledged.
     @Test func rangesThatANodeHasOwnedAllAlongAreNotGained() throws {
         try OperatedCluster.run(["a", "a"], replication: "2") { nodes in
-            var metadata = try #require(nodes[0].running?.services.metadata.current)
             let node = try nodes.id(1)
-            metadata.retained["k", node].unconfirmed = .wholeRing
-            metadata.noteMissed(.wholeRing, by: node, of: ["k"])
-            #expect(metadata.gainedRanges(of: "k", by: node).isEmpty)
+            let before = try #require(nodes[0].running?.services.metadata.current)
+            var after = before
+            after.formats = .textIndexes
+            after.handovers["k", node].update(.all) { ($0.proof, $0.lacksWrites) = (.quorum, true) }
+            let stored = try before.applying(MetadataEdit(from: before, to: after, id: UUID(high: 1, low: 1)))
+            #expect(stored.handovers["k", node].tokens { $0.lacksWrites && $0.staleBefore == nil } == .wholeRing)
         }
     }
 
-    // MARK: Clearing and watermarks
-
-    // What a node relies on when it gains a range is durable and recent.
-
-    private final class CountingStorage: RangeStorage {
-        let cleanups = Mutex(0)
-        func keepOnly(_ owned: [String: TokenRanges]?) async {}
-        func cleanup(_ keyspaces: [String]?) async throws { cleanups.withLock { $0 += 1 } }
-    }
-
-    @Test func anEarlierCleanupDoesNotCountAsClearing() throws {
-        try OperatedCluster.run(["a", "b"], replication: "'a': 1") { nodes in
-            let metadata = try #require(nodes[1].running?.services.metadata.current)
-            let local = try nodes.id(1)
-            let counts: [Int] = try await nodes[1].perform { node in
-                let storage = CountingStorage()
-                let cleaner = RangeCleaner(
-                    host: node.services.host, local: local, storage: storage, delay: .seconds(30))
-                await cleaner.prepare(for: metadata)
-                _ = try await cleaner.clean(nil, .unconfirmed(.wholeRing))
-                var counts: [Int] = []
-                for seconds in [1, 1, 61] {
-                    try await node.services.host.time.sleep(for: .seconds(seconds))
-                    if try await cleaner.clear(.wholeRing) == nil { counts.append(storage.cleanups.withLock { $0 }) }
-                }
-                return counts
-            }
-            #expect(counts == [2, 2, 3])
+    private static func assassinating(_ node: NodeID, in metadata: ClusterMetadata) throws -> ClusterMetadata {
+        try metadata.assassinating(node) { removal, removing, after in
+            ChangePlan(of: removal, in: removing) { $0 != node }.record(.init(ranges: .wholeRing), at: 0, in: &after)
         }
     }
 

@@ -5,6 +5,7 @@ import DataModel
 import Environment
 import NodeRuntime
 import Primitives
+import RingChanges
 import Simulation
 import Storage
 import Testing

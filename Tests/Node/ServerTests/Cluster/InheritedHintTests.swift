@@ -4,6 +4,7 @@ import Coordination
 import DataModel
 import Environment
 import Primitives
+import RingChanges
 import SimulatedHost
 import Simulation
 import Testing

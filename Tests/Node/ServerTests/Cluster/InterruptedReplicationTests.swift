@@ -1,6 +1,7 @@
 import AntiEntropy
 import Cluster
 import DataModel
+import RingChanges
 import Simulation
 import Storage
 import Testing
@@ -21,7 +22,7 @@ import Testing
         try await nodes.settle()
         try await nodes.letCleanupRun()
         #expect(try await nodes.count(.all) == OperatedCluster.rowCount)
-        #expect(nodes[0].running?.services.metadata.current?.retained.unstreamed(of: "k").isEmpty == true)
+        #expect(nodes[0].running?.services.metadata.current?.handovers.unstreamed(of: "k").isEmpty == true)
     }
 
     @Test func theOnlyNewReplicaHealsBeforeItTakesOver() throws {
@@ -45,7 +46,7 @@ import Testing
             // Without self-healing, the range stays incomplete after the stream.
             try await nodes[1].perform { node in
                 await node.services.healer.stop()
-                try await node.services.engine.markIncomplete(.all, tables: [table], isGained: false, reason: "a test")
+                try await node.services.engine.markIncomplete(.all, tables: [table], .lost)
             }
             try await nodes.throttle(to: 0)
             try await nodes.letTimePass(.seconds(20))
@@ -139,16 +140,6 @@ import Testing
             try await nodes.letCleanupRun()
             try await nodes.ring { _ = try await $0.remove(dead, isForced: true) }
             try await expectAllRows(nodes)
-        }
-    }
-
-    @Test func aRangeStaysPartialWhenItsNodeGainsAnother() throws {
-        try OperatedCluster.run(["a"], replication: "1") { nodes in
-            var metadata = try #require(nodes[0].running?.services.metadata.current)
-            let (node, kept) = (try nodes.id(0), TokenRanges([RingRange(after: Token(0), through: Token(9))]))
-            metadata.retained["k", node].addUnstreamed(kept, isPartial: true)
-            metadata.noteGained(TokenRanges.wholeRing.subtracting(kept), by: node, of: ["k"])
-            #expect(metadata.retained["k", node].partial == kept)
         }
     }
 

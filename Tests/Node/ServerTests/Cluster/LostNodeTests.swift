@@ -2,6 +2,7 @@ import AntiEntropy
 import Cluster
 import DataModel
 import Environment
+import RingChanges
 import SimulatedHost
 import Simulation
 import Storage

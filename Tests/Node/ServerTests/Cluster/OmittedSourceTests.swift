@@ -11,6 +11,7 @@ import Testing
 
 @testable import AntiEntropy
 @testable import NodeCore
+@testable import RingChanges
 
 /// Rebuilds and replacements leave out no replica that has the only copy of a write, or have its ranges repaired.
 @Suite struct OmittedSourceTests {

@@ -5,6 +5,7 @@ import DataModel
 import Driver
 import Environment
 import Primitives
+import RingChanges
 import SimulatedHost
 import Simulation
 import Storage

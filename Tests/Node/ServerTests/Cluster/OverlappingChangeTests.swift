@@ -4,6 +4,7 @@ import DataModel
 import Environment
 import NodeRuntime
 import Primitives
+import RingChanges
 import SimulatedHost
 import Simulation
 import Storage
@@ -39,17 +40,6 @@ import Testing
         }
     }
 
-    /// Leaves node 2 with rows that it does not own and cannot clean up.
-    private func blockClearing(_ nodes: OperatedCluster) async throws {
-        try await nodes.query(
-            "CREATE KEYSPACE j WITH replication = \(OperatedCluster.options("'c': 1"))",
-            "CREATE TABLE j.t (id int PRIMARY KEY)", "INSERT INTO j.t (id) VALUES (1)",
-            "ALTER KEYSPACE j WITH replication = \(OperatedCluster.options("'a': 1"))")
-        try await nodes.settle()
-        nodes[2].machine.disk.faults.failingPathPart = "shards-"
-        nodes[2].machine.disk.faults.failureProbability = 1
-    }
-
     @Test func aRebuildFromPresentReplicasKeepsTheTombstonesOfAllTables() throws {
         try OperatedCluster.run(["a", "b"], replication: "'a': 1, 'b': 1") { nodes in
             try await nodes.fill(.all)
@@ -62,7 +52,7 @@ import Testing
         }
     }
 
-    @Test func rowsThatARebuildRecoversWhileAChangeWaitsToBeginAreCleared() throws {
+    @Test func aFormerOwnerThatRegainsItsRangeDuringARebuildBringsNoDeletedRowBack() throws {
         try OperatedCluster.run(["a", "b", "c"], replication: "'a': 1") { nodes in
             try await nodes.fill(.one)
             try await nodes.fillLarge()
@@ -71,28 +61,30 @@ import Testing
                 try await nodes.settle()
             }
             try await deleteRows(nodes)
-            try await blockClearing(nodes)
             let rebuild = try await beginSlowRebuild(nodes)
             try await nodes.alter("'a': 1, 'b': 1, 'c': 1")
             try await rebuild.value()
             try await compact(nodes)
-            #expect(try await nodes.ring { await $0.reports.map(\.isQueued) } == [true])
-            nodes[2].machine.disk.faults = DiskFaults()
             try await nodes.settle()
             #expect(try await nodes.count(.all) == 0)
             #expect(try await nodes.count("k.large", .localOne) == 40)
         }
     }
 
-    @Test func anotherAlterReplacesAChangeThatCannotBegin() throws {
+    @Test func anotherAlterReplacesAChangeThatANodeCannotApply() throws {
         try OperatedCluster.run(["a", "b", "c"], replication: "'a': 1") { nodes in
             try await nodes.fill(.one)
-            try await blockClearing(nodes)
+            nodes[2].machine.disk.faults.failingPathPart = "shards-"
+            nodes[2].machine.disk.faults.failureProbability = 1
             try await nodes.alter("'c': 1")
-            #expect(try await nodes.ring { await $0.reports.map(\.isQueued) } == [true])
-            for index in 0..<3 {
-                #expect(try await nodes.ring(at: index) { await $0.reports.map(\.explanation.isEmpty) } == [false])
+            try await nodes.cluster.waitUntil("the driver names the way out", within: 30) {
+                for index in 0..<3
+                where try await nodes.ring(at: index, { await $0.reports }).first?.waitReason.contains("stop them")
+                    == true
+                { return true }
+                return false
             }
+            try await nodes.kill(2)
             try await nodes.alter("'b': 1")
             try await nodes.settle()
             #expect(try await nodes.count(.one) == OperatedCluster.rowCount)

@@ -10,6 +10,7 @@ import Testing
 
 @testable import AntiEntropy
 @testable import NodeCore
+@testable import RingChanges
 
 /// Repairs, hints, aborts and replacements that meet another change of the ring.
 @Suite struct OverlappingOperationTests {
@@ -76,10 +77,11 @@ import Testing
             let begun = try present.beginning(change, try #require(present.member(gone)))
             let handed = try #require(try begun.handingOver(change.id, .wholeRing))
             let aborting = try #require(try handed.aborting(change.id))
-            let forced = try #require(try aborting.driving(change.id, by: driver, isForced: true))
-            let back = try forced.revertingHandover(change.id, after: try #require(forced.change(change.id)).stepEpoch)
-            let kept = back.retained.entries.values.reduce(TokenRanges.none) { $0.union($1.unstreamed) }
-            let owned = try await nodes.ring(at: 2) { $0.owned(in: present) }
+            let forced = try #require(try aborting.driving(change.id, by: driver, mode: .forced))
+            var back = try forced.revertingHandover(change.id, after: try #require(forced.change(change.id)).stepEpoch)
+            ChangePlan(of: forced.changes[0], in: forced) { $0 != gone }.recordAbort(in: &back)
+            let kept = back.handovers.unstreamed(of: "k")
+            let owned = present.ranges(ownedBy: try nodes.id(2))
             // The other replica of a leaving node has received every write.
             #expect(kept == (kind == .leave && factor == 2 ? TokenRanges.none : owned["k"]))
         }

@@ -3,6 +3,7 @@ import AntiEntropy
 import Cluster
 import DataModel
 import Environment
+import RingChanges
 import SimulatedHost
 import Simulation
 import Storage
@@ -149,13 +150,13 @@ import Testing
     @Test func aNodeThatCannotDeleteThemAcceptsNoClientsAndSaysWhy() throws {
         try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
             try await Self.leaveStaleRows(nodes, factor: 2)
-            try await nodes.kill(2)
+            await nodes[2].stop()
+            try await nodes.cluster.waitUntilSeenDown([2])
             try await nodes.alter("3")
             try await nodes.forceBlockedChange()
             try await nodes.settle()
-            // Rows are not deleted without their automatic snapshot.
             let disk = nodes[2].machine.disk
-            disk.faults.failingPathPart = "/snapshots/cleanup-"
+            disk.faults.failingPathPart = "manifest.copy.tmp"
             disk.faults.failureProbability = 1
             let host = nodes.cluster.clients.host
             let start = LoopWork<Void, any Error>("start", on: host.loops[0], of: host) { try await nodes[2].restart() }
@@ -193,15 +194,16 @@ import Testing
         try OperatedCluster.run(["a", "a"], running: 1, replication: "1", settings: settings) { nodes in
             try await nodes.fill(.one)
             try await nodes[1].start()
+            try await nodes.kill(1)
             try await nodes.letCleanupRun()
-            #expect(try await nodes.count(.one) < all)
             await #expect(throws: RingFailure.retainsRanges(keyspaces: ["k"])) {
                 try await nodes.ring { try await $0.cleanup(nil) }
             }
             await #expect(throws: RingChangeRefused.retainsUnstreamed(keyspaces: ["k"])) {
                 try await nodes.ring { try await $0.decommission(isForced: false) }
             }
-            try await nodes.ring(at: 1) { try await $0.rebuild(from: nil, keyspaces: nil) }
+            try await nodes.restart(1)
+            for _ in 0..<2 { try await nodes.ring(at: 1) { try await $0.rebuild(from: nil, keyspaces: nil) } }
             try await nodes.ring { try await $0.cleanup(nil) }
             #expect(try await nodes.count(.one) == all)
         }

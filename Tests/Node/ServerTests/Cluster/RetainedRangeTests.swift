@@ -5,6 +5,7 @@ import DataModel
 import Environment
 import NodeRuntime
 import Primitives
+import RingChanges
 import Simulation
 import Storage
 import Testing
@@ -87,13 +88,13 @@ import Testing
             try await nodes.alter("'a': 3, 'old': 1")
             try await nodes.settle()
             if isOneDown {
-                await #expect(throws: RingFailure.repairsRegained(keyspaces: ["k"])) {
+                await #expect(throws: RingFailure.retainsRanges(keyspaces: ["k"])) {
                     try await nodes.ring { try await $0.cleanup(nil) }
                 }
                 try await nodes.restart(3)
-                try await nodes.cluster.waitUntil("the ranges are released", within: 60) {
-                    nodes[0].running?.services.metadata.current?.retained.unstreamed(of: "k").isEmpty == true
-                }
+            }
+            try await nodes.cluster.waitUntil("the ranges are released", within: 60) {
+                nodes[0].running?.services.metadata.current?.handovers.unstreamed(of: "k").isEmpty == true
             }
             try await nodes.ring { try await $0.cleanup(nil) }
             #expect(try await nodes.count(.localOne) == OperatedCluster.rowCount)
@@ -135,7 +136,7 @@ import Testing
         }
     }
 
-    @Test func aDriverThatRestartsVouchesForNoFormerOwner() throws {
+    @Test func aDriverThatRestartsLeavesNothingForAnOperatorToCleanUp() throws {
         try OperatedCluster.run(["a", "b", "c"], replication: "'a': 1") { nodes in
             let order = try (0..<3).sorted { try nodes.id($0) < nodes.id($1) }
             let (driver, former, new) = (order[0], order[1], order[2])
@@ -150,8 +151,7 @@ import Testing
             try await nodes.restart(driver)
             try await nodes.settle()
             let metadata = try #require(nodes[0].running?.services.metadata.current)
-            let id = try nodes.id(former)
-            #expect(!metadata.retained["k", id].unconfirmed.isEmpty)
+            #expect(metadata.handovers.entries.isEmpty)
         }
     }
 
@@ -166,7 +166,7 @@ import Testing
             try await nodes.ring { try await $0.assassinate(third) }
             try await nodes.cluster.waitUntilHealed()
             try await nodes.cluster.waitUntil("the ranges are released", within: 60) {
-                nodes[0].running?.services.metadata.current?.retained.unstreamed(of: "k").isEmpty == true
+                nodes[0].running?.services.metadata.current?.handovers.unstreamed(of: "k").isEmpty == true
             }
             let voter = try nodes[0].running?.services.metadata.current?.voters == [nodes.id(0)] ? 0 : 1
             let other = try nodes.id(1 - voter)
@@ -184,12 +184,12 @@ import Testing
             _ = try await nodes[0].perform { node in
                 try await node.services.metadata.change(timeout: .seconds(10)) { before in
                     var after = before
-                    after.retained["k", id].unstreamed = .wholeRing
+                    after.handovers["k", id].update(.all) { $0.proof = .missing }
                     return after
                 }
             }
             try await nodes.cluster.waitUntil("the ranges are released", within: 60) {
-                nodes[0].running?.services.metadata.current?.retained.unstreamed(of: "k").isEmpty == true
+                nodes[0].running?.services.metadata.current?.handovers.unstreamed(of: "k").isEmpty == true
             }
             try await nodes.ring { try await $0.cleanup(nil) }
         }

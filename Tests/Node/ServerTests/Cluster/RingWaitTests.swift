@@ -8,6 +8,7 @@ import Testing
 
 @testable import AntiEntropy
 @testable import NodeCore
+@testable import RingChanges
 
 /// Ring changes that have to wait, because going on would lose the only copy of a row.
 @Suite struct RingWaitTests {

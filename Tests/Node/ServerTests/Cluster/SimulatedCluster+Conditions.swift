@@ -9,6 +9,7 @@ import Testing
 
 @testable import AntiEntropy
 @testable import NodeCore
+@testable import RingChanges
 @testable import Storage
 
 /// Waits for the states of a cluster that tests build on.
@@ -110,7 +111,7 @@ extension SimulatedCluster {
             let epoch = activeParts.map(\.metadata.epoch).max() ?? 0
             return activeParts.allSatisfy {
                 $0.coordination.services.applied.epoch >= epoch && $0.engine.health.incompleteTables.isEmpty
-                    && $0.metadata.current?.missed.of(NodeID($0.local.hostID)).isEmpty == true
+                    && $0.metadata.current?.handovers.hasUnconfirmed(by: NodeID($0.local.hostID)) == false
             }
         }
     }

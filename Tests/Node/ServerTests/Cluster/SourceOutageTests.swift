@@ -3,6 +3,7 @@ import Cluster
 import DataModel
 import Environment
 import Primitives
+import RingChanges
 import SimulatedHost
 import Simulation
 import Testing

@@ -3,6 +3,7 @@ import Cluster
 import DataModel
 import Environment
 import Primitives
+import RingChanges
 import SimulatedHost
 import Simulation
 import Storage
@@ -94,13 +95,12 @@ import Testing
         try await nodes.restart(2)
         try await nodes.kill(0)
         try await nodes.alter("'a': 1, 'c': 1", at: 1)
-        let (driver, gainer) = (try nodes.id(1), try nodes.id(2))
+        let driver = try nodes.id(1)
         try await nodes[1].perform { node in
             _ = try await node.services.metadata.change(timeout: .seconds(10)) { before in
                 guard let target = before.queuedReplications.first else { return nil }
                 var change = RingChange(id: UUID(high: 1, low: 1), to: target, driver: driver)
-                change.uncleared = [gainer]
-                change.isForced = true
+                change.mode = .forced
                 return try before.beginning(replication: change)
             }
         }

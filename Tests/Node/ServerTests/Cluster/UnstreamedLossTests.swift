@@ -8,6 +8,7 @@ import Storage
 import Testing
 
 @testable import NodeCore
+@testable import RingChanges
 
 /// A node that loses data of ranges which it never streamed away does not pass for a complete source of them.
 @Suite struct UnstreamedLossTests {
@@ -84,14 +85,19 @@ import Testing
         try OperatedCluster.run(["a", "a"], replication: "1") { nodes in
             let (former, new) = (try nodes.id(0), try nodes.id(1))
             let present = try #require(nodes[0].running?.services.metadata.current)
-            var change = RingChange(id: UUID(high: 1, low: 1), kind: .leave, node: former, tokens: [], driver: former)
-            change.isWithoutData = !isStreamed
+            var change = RingChange(
+                id: UUID(high: 1, low: 1), kind: .move, node: former, tokens: [Token(1)], driver: former)
+            change.mode = isStreamed ? .strict : .withoutData
             let begun = try present.beginning(change, try #require(present.member(former)))
-            let handed = try #require(try begun.handingOver(change.id, .wholeRing))
+            var handed = try #require(try begun.handingOver(change.id, .wholeRing))
+            ChangePlan(of: begun.changes[0], in: begun) { _ in true }.record(
+                .init(ranges: .wholeRing), at: 0, in: &handed)
             let topology = Topology(handed, local: former)
             let plan = HealingPlan(
-                .all, [topology.placement(for: .simple(factor: 1))], local: former, declaredDead: [],
-                formerOwners: [(former, TokenRanges.none, TokenRanges.none)], gained: TokenTimeMap(), in: topology,
+                TokenRanges(topology.placement(for: .simple(factor: 1)).ranges(of: former, pending: true)),
+                [topology.placement(for: .simple(factor: 1))], local: former, declaredDead: [],
+                formerOwners: handed.handovers.holders(of: "k"), states: RangeMap(.incomplete(.lost, sinceSeconds: 1)),
+                in: topology,
                 isAlive: { _ in true })
             #expect(plan.obstacle(lacking: [new: TokenRanges.none]) == (isStreamed ? nil : .onlyReplica))
         }

@@ -8,6 +8,7 @@ import Testing
 
 @testable import AntiEntropy
 @testable import NodeCore
+@testable import RingChanges
 
 /// Changes of nodes that wait for a change of replication.
 @Suite struct WaitingChangeTests {

@@ -1,4 +1,5 @@
 import Primitives
+import RingChanges
 import Testing
 
 @testable import AdminService

@@ -1,6 +1,7 @@
 import AntiEntropy
 import Backup
 import DataModel
+import RingChanges
 import Simulation
 import Testing
 

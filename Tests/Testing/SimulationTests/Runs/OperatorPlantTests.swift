@@ -28,6 +28,10 @@ extension RunTests {
         long: [
             OperatorPlant(.healDropsHealthyRows, .plain, .loseFiles, seed: 4, .acknowledgedWriteIsReadable),
             OperatorPlant(.countIncompleteReplica, .plain, .loseFiles, seed: 1, .acknowledgedWriteIsReadable),
+            OperatorPlant(.admitSecondProcess, .plain, .clone, seed: 1, .clusterRecovers),
+            OperatorPlant(.trustOldDiskImage, .plain, .oldImage, seed: 2, .nothingDeletedReturns),
+            OperatorPlant(.skipDifferences, .plain, .oldImage, seed: 2, .nothingDeletedReturns),
+            OperatorPlant(.waitForLostJoiner, .plain, .loseJoiner, seed: 1, .operationsEnd),
             OperatorPlant(.ignoreRemoteSources, .spread, .replace, seed: 2, .acknowledgedWriteIsReadable),
             OperatorPlant(.alterWithoutStreaming, .plain, .addDatacenter, seed: 1, .acknowledgedWriteIsReadable),
             OperatorPlant(.hintOutlivesTruncation, .plain, .truncate, seed: 3, .nothingDeletedReturns),

@@ -28,6 +28,8 @@ package struct Hello: Equatable, Sendable {
     /// The sender's internode address.
     package var address: SocketAddress
     package var epoch: UInt64
+    /// Nil from release 1.20 and earlier.
+    var history: DiskHistory?
 
     package init(
         written: FormatVersion = .first, known: FormatVersion = .newest, lane: Lane, clusterName: String,
@@ -58,6 +60,7 @@ package struct Hello: Equatable, Sendable {
         writer.write(address.host)
         writer.write(address.port)
         writer.write(epoch)
+        history?.write(to: &writer)
         Envelope.end(in: &writer, from: start)
     }
 
@@ -92,6 +95,7 @@ package struct Hello: Equatable, Sendable {
         let host = try reader.readArray(hostByteCount)
         self.address = SocketAddress(host: host, port: try reader.readUInt16())
         self.epoch = try reader.readUInt64()
+        self.history = try Envelope.history(&reader)
     }
 }
 
@@ -102,6 +106,8 @@ package struct Welcome: Equatable, Sendable {
     package var node: NodeID
     package var clusterID: UUID
     package var epoch: UInt64
+    /// Nil from release 1.20 and earlier.
+    var history: DiskHistory?
 
     package init(formats: FormatVersion, node: NodeID, clusterID: UUID, epoch: UInt64) {
         self.formats = formats
@@ -146,6 +152,7 @@ package enum HandshakeResponse: Equatable, Sendable {
             writer.write(welcome.node.uuid.bytes)
             writer.write(welcome.clusterID.bytes)
             writer.write(welcome.epoch)
+            welcome.history?.write(to: &writer)
         case .refusal(let refusal):
             writer.write(UInt8(2))
             writer.write(refusal.code)
@@ -173,8 +180,10 @@ package enum HandshakeResponse: Equatable, Sendable {
             let formats = FormatVersion(rawValue: try reader.readUInt16())
             let node = NodeID(try reader.readUUID())
             let clusterID = try reader.readUUID()
-            self = .welcome(
-                Welcome(formats: formats, node: node, clusterID: clusterID, epoch: try reader.readUInt64()))
+            var welcome: Welcome = Welcome(
+                formats: formats, node: node, clusterID: clusterID, epoch: try reader.readUInt64())
+            welcome.history = try Envelope.history(&reader)
+            self = .welcome(welcome)
         case 2:
             let code = try reader.readUInt8()
             let count = Int(try reader.readUInt16())
@@ -208,6 +217,10 @@ private enum Envelope {
             Checksum.crc32c(UnsafeRawBufferPointer(rebasing: $0[start...]))
         }
         writer.write(checksum)
+    }
+
+    static func history(_ reader: inout ByteReader) throws(DecodingError) -> DiskHistory? {
+        reader.isAtEnd ? nil : try DiskHistory(&reader)
     }
 
     /// Returns the fields of the handshake message at the start of `bytes`.

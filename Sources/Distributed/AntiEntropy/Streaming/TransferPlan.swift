@@ -1,0 +1,61 @@
+import Storage
+
+/// Decides how one table is fetched from one source, from the sizes on both nodes and the free disk space.
+struct TransferPlan: Sendable, Equatable {
+    enum Method: Sendable {
+        /// Entire SSTables where the source offers them, and the rest as rows.
+        case files
+        /// All rows, merged at the source.
+        case rows
+        case differences
+    }
+
+    private(set) var method: Method
+    /// A high estimate of what will be stored.
+    let expectedByteCount: Int
+    /// A low estimate. The stream is refused only if this does not fit.
+    private(set) var neededByteCount: Int
+    /// A high estimate of the partitions that arrive as rows.
+    let partitionCount: Int
+    private let source: CaptureSize?
+    private let fileByteCount: Int
+
+    /// - Parameters:
+    ///   - source: nil if it can neither compare nor merge entire SSTables.
+    ///   - ownByteCount: what this node has of the ranges.
+    init(_ opened: StreamMessages.Opened, source: CaptureSize?, ownByteCount: Int, compares: Bool) {
+        let limit: Int = StreamMessages.sizeLimit
+        self.source = source
+        self.fileByteCount = opened.files.reduce(0) { min(limit, $0 + min(limit, $1.byteCount)) }
+        self.method = source != nil && compares ? .differences : .files
+        self.partitionCount = max(min(limit, opened.restPartitionCount), source?.partitionCount ?? 0)
+        guard let source else {
+            self.expectedByteCount = fileByteCount + min(limit, opened.restByteCount)
+            self.neededByteCount = fileByteCount
+            return
+        }
+        self.expectedByteCount = compares ? max(0, source.mergedByteCount - ownByteCount) : source.storedByteCount
+        // The margin covers the errors of sampling and of compression. Sizes cannot tell how much two replicas differ.
+        self.neededByteCount = compares ? 0 : source.mergedByteCount - source.mergedByteCount / 8
+    }
+
+    /// Whether this node has so little that copying all costs hardly more than comparing.
+    static func isLittle(_ ownByteCount: Int, of sourceByteCount: Int) -> Bool { ownByteCount <= sourceByteCount / 16 }
+
+    /// Returns the plan for the available space. Entire SSTables are faster, but bring the source's duplicates.
+    func fitted(into availableByteCount: Int) -> TransferPlan {
+        guard method == .files, let source, fileByteCount > 0 else { return self }
+        var plan: TransferPlan = self
+        let byteCount: Int = max(source.storedByteCount, fileByteCount)
+        // Compacting the duplicates needs space too.
+        let headroom: Int = min(byteCount, 2 * max(0, byteCount - source.mergedByteCount))
+        // Each shard that shares an SSTable offers all its bytes.
+        let isShared: Bool = fileByteCount > source.storedByteCount + source.storedByteCount / 8
+        if isShared || byteCount + headroom > availableByteCount {
+            plan.method = .rows
+        } else {
+            plan.neededByteCount = max(neededByteCount, fileByteCount)
+        }
+        return plan
+    }
+}

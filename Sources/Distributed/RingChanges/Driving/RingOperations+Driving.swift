@@ -1,0 +1,176 @@
+import Cluster
+import DataModel
+import Environment
+import Primitives
+
+extension RingOperations {
+    private enum Waiting: Error {
+        /// The change has advanced, or another node now drives it.
+        case isOver
+    }
+
+    /// Drives a change to completion, retrying after failures, for as long as this node is its driver.
+    func driveToTheEnd(_ id: UUID) async {
+        var driver: ChangeDriver = ChangeDriver(settings)
+        while !isStopped {
+            guard let metadata = services.log.current, let change = metadata.change(id), change.driver == local else {
+                return
+            }
+            do {
+                try await step(change, in: metadata, &driver)
+            } catch is CancellationError {
+                return
+            } catch Waiting.isOver {
+                continue
+            } catch {
+                note(change, "\(error)")
+                do { try await host.time.sleep(for: settings.retryDelay) } catch { return }
+            }
+        }
+    }
+
+    private func step(_ change: RingChange, in metadata: ClusterMetadata, _ driver: inout ChangeDriver) async throws {
+        if let reason = confidence.wait(in: metadata) {
+            // A joining node that was rolled back while it was cut off gets no metadata any more.
+            if change.memberState == .joining { await services.log.refresh() }
+            return try await pause(change, reason)
+        }
+        let remaining: TokenRanges = metadata.remaining(of: change)
+        switch driver.next(change, remaining: remaining) {
+        case .fence:
+            try await barrier.pass(change.stepEpoch, for: change, in: metadata) {
+                try await self.wait(for: $0, change, in: metadata)
+            }
+            driver.fenced(change)
+        case .poll:
+            let arrival: ChangeDriver.Arrival = await pollReceivers(change, remaining, in: metadata)
+            guard driver.polled(arrival, remaining: remaining, now: now) else {
+                return try await host.time.sleep(for: settings.interval)
+            }
+            try await handOver(arrival, in: change)
+        case .handOver(let arrival): try await handOver(arrival, in: change)
+        case .drain:
+            let alive: [NodeID] = metadata.members.filter { $0.state != .left && $0.id != change.dead }.map(\.id)
+                .filter(isAlive)
+            let missing: [NodeID] = await arrivals.missing(of: change, in: metadata, among: alive)
+            driver.drained(change, isComplete: missing.isEmpty, now: now)
+            if missing.isEmpty { return }
+            try await pause(
+                change, "Waiting for pending writes from: " + missing.map(\.description).joined(separator: ", "))
+        case .end:
+            if change.kind == .leave, change.node == local, let reason = await services.drainBeforeLeaving() {
+                return try await pause(change, reason)
+            }
+            try await advance(change) { try $0.metadata.ending(change.id, after: change.stepEpoch) }
+        case .revert:
+            try await advance(change) { plan in
+                var after: ClusterMetadata = try plan.metadata.revertingHandover(change.id, after: change.stepEpoch)
+                plan.recordAbort(in: &after)
+                return after
+            }
+        case .drop:
+            try await advance(change) { plan in
+                var after: ClusterMetadata = try plan.metadata.dropping(change.id, after: change.stepEpoch)
+                plan.recordAbort(in: &after)
+                return change.dead.flatMap { after.revokingLoss(of: $0, isAlive: plan.isAlive) } ?? after
+            }
+        }
+    }
+
+    private func pause(_ change: RingChange, _ reason: String) async throws {
+        note(change, reason)
+        try await host.time.sleep(for: settings.interval)
+    }
+
+    private func wait(for missing: [NodeID], _ change: RingChange, in metadata: ClusterMetadata) throws {
+        let lagging: String =
+            "Waiting for \(missing.map(\.description).joined(separator: ", ")) to apply the change. "
+            + "If that lasts, see their logs, or stop them"
+        note(change, missing.allSatisfy(isAlive) ? lagging : change.advice(waitingFor: missing))
+        guard !isStopped, let present = services.log.current, present.change(change.id) == change,
+            present.lostNodes == metadata.lostNodes, present.members == metadata.members
+        else { throw Waiting.isOver }
+    }
+
+    /// Polls the receivers for their progress, and returns the ranges that all of them have fetched.
+    private func pollReceivers(_ change: RingChange, _ remaining: TokenRanges, in metadata: ClusterMetadata) async
+        -> ChangeDriver.Arrival
+    {
+        // Liveness is read once: a node that is asked for only some of its ranges would count as having streamed all.
+        let down: Set<NodeID> = Set(metadata.members.map(\.id).filter { !isAlive($0) })
+        let gains: [(node: NodeID, ranges: TokenRanges)] = ChangePlan(of: change, in: metadata) { !down.contains($0) }
+            .gains
+        var arrival: ChangeDriver.Arrival = .init(ranges: remaining, streamed: Set(gains.map(\.node)), bypassed: down)
+        var reasons: [String] = []
+        var fetching: [NodeID] = []
+        for (node, needed) in gains {
+            let reception: RangeFetchStatus? = await reception(of: change.id, at: node)
+            arrival.ranges = arrival.ranges.subtracting(needed.subtracting(reception?.held ?? TokenRanges.none))
+            arrival.bypassed.formUnion(reception?.bypassed ?? [])
+            if reception?.state != .done { fetching.append(node) }
+            if reception == nil {
+                reasons.append(isAlive(node) ? "\(node) does not answer" : change.advice(waitingFor: [node]))
+            }
+            if let reception, !reception.waitReason.isEmpty { reasons.append("\(node): \(reception.waitReason)") }
+        }
+        let affected: TokenRanges = remaining.union(change.handedOver)
+        let share: Double = affected.share > 0 ? 1 - remaining.subtracting(arrival.ranges).share / affected.share : 1
+        report(change, Progress(share: share, waitReason: reasons.joined(separator: "; "), fetching: fetching))
+        return arrival
+    }
+
+    private func reception(of id: UUID, at node: NodeID) async -> RangeFetchStatus? {
+        if node == local { return await proceed(with: id) }
+        guard services.liveness.isAlive(node) else { return nil }
+        do {
+            let answer: [UInt8] = try await services.messenger.request(
+                .ringPull, Array(id.bytes), to: node, timeout: .seconds(5))
+            return try RingMessages.decodeReception(answer)
+        } catch {
+            // The node is polled again, and keeps what it has fetched.
+            return nil
+        }
+    }
+
+    /// Starts or continues this node's fetch for a change that it has applied.
+    func proceed(with id: UUID) async -> RangeFetchStatus? {
+        guard let metadata = services.log.current, followedChanges.contains(id) else { return nil }
+        if let reason = confidence.wait(in: metadata) {
+            return RangeFetchStatus(state: .waiting, held: .none, waitReason: reason)
+        }
+        return await receptions.proceed(with: id, in: metadata)
+    }
+
+    private func handOver(_ arrival: ChangeDriver.Arrival, in change: RingChange) async throws {
+        try await advance(change) { [time = host.time.wallMicroseconds] plan in
+            guard var after = try plan.metadata.handingOver(change.id, arrival.ranges) else { return nil }
+            plan.record(arrival, at: time, in: &after)
+            return after
+        }
+    }
+
+    /// Commits a step to the metadata, unless another node has become the driver.
+    private func advance(_ change: RingChange, _ step: @escaping @Sendable (ChangePlan) throws -> ClusterMetadata?)
+        async throws
+    {
+        _ = try await services.log.change(timeout: settings.changeTimeout) { [isAlive] before in
+            guard let present = before.change(change.id), present.driver == change.driver else {
+                throw RingChangeRefused.superseded
+            }
+            var after: ClusterMetadata? = try step(ChangePlan(of: present, in: before, isAlive: isAlive))
+            after?.keepLiveVoters(of: before, isAlive: isAlive)
+            return after
+        }
+    }
+
+    func note(_ change: RingChange, _ reason: String) {
+        let known: Progress? = progress[change.id]
+        report(change, Progress(share: known?.share ?? 0, waitReason: reason, fetching: known?.fetching ?? []))
+    }
+
+    private func report(_ change: RingChange, _ present: Progress) {
+        let former: String = progress[change.id]?.waitReason ?? ""
+        progress[change.id] = present
+        if !present.waitReason.isEmpty, present.waitReason != former { services.waits(change, present.waitReason) }
+    }
+}

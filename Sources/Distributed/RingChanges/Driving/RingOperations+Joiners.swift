@@ -1,0 +1,92 @@
+import Cluster
+import Environment
+import Primitives
+
+/// Rolls back the changes of joining nodes that are down. The old replicas have received every write.
+extension RingOperations {
+    /// How long a joining node must be down before its change gives way to another. A quick restart takes less.
+    private static let joinerSilenceSeconds: Int = 10
+
+    func lostJoiners(in metadata: ClusterMetadata) -> [RingChange] {
+        #if PLANTS
+        if InjectedBug.isEnabled(.waitForLostJoiner) { return [] }
+        #endif
+        return metadata.changes.filter { $0.memberState == .joining && !isAlive($0.node) }
+    }
+
+    /// Runs on all members while a node joins. The live one with the lowest ID acts.
+    func watchJoiners() async {
+        defer { joinerWatch = nil }
+        var downSince: [UUID: Duration] = [:]
+        while !isStopped, let metadata = services.log.current,
+            metadata.changes.contains(where: { $0.memberState == .joining })
+        {
+            let lost: [RingChange] = confidence.update(metadata) ? lostJoiners(in: metadata) : []
+            downSince = Dictionary(uniqueKeysWithValues: lost.map { ($0.id, downSince[$0.id] ?? now) })
+            for change in lost where stewardMember(in: metadata)?.id == local {
+                // Before format 15, a node that was rolled back could not join again with its disk.
+                let downTime: Duration =
+                    now - downSince[change.id, default: now] + .seconds(RingOperations.joinerSilenceSeconds)
+                let isDue: Bool =
+                    metadata.formats >= .rangeStates
+                    && (downTime >= settings.rollbackDelay || !metadata.queuedReplications.isEmpty)
+                do {
+                    if change.isAborting {
+                        try await resume(change.id)
+                    } else if isDue {
+                        _ = try await rollBack(change, replacing: nil)
+                    }
+                } catch { services.waits(change, "Its rollback has failed and is retried: \(error)") }
+            }
+            do { try await host.time.sleep(for: settings.retryDelay) } catch { return }
+        }
+    }
+
+    /// Makes way for a change that wants to begin. Returns whether the metadata has changed.
+    ///
+    /// - Parameter dead: the node that the new change removes or replaces.
+    func rollBackLostJoiners(for propose: Proposal, replacing dead: NodeID?, in metadata: ClusterMetadata) async throws
+        -> Bool
+    {
+        let lost: [RingChange] = lostJoiners(in: metadata).filter { !$0.isAborting }
+        guard !lost.isEmpty, case .failure(let obstacle) = Result(catching: { try propose(metadata) }) else {
+            return false
+        }
+        if let refusal = obstacle as? RingChangeRefused {
+            guard refusal.isConflict, metadata.formats >= .rangeStates || dead != nil else { return false }
+        } else if metadata.member(local) != nil {
+            // Only a new node can need the joiner's name or address.
+            return false
+        }
+        for change in lost {
+            if try await rollBack(change, replacing: dead) { return true }
+        }
+        return false
+    }
+
+    private func rollBack(_ change: RingChange, replacing dead: NodeID?) async throws -> Bool {
+        // A replacement that has become a sole replica is given up only by an operator, or by the next replacement.
+        @Sendable func isExpendable(in metadata: ClusterMetadata) -> Bool {
+            guard let present = metadata.change(change.id) else { return false }
+            let held: [String] = ChangePlan(of: present, in: metadata) { _ in true }.keyspacesHeldBySuccessors
+            return present.dead == dead || metadata.keyspacesWithData(among: held).isEmpty
+        }
+        guard let metadata = services.log.current, isExpendable(in: metadata),
+            let driver = stewardMember(in: metadata)?.id
+        else { return false }
+        do {
+            try await witness.waitUntilSeenDown(change.node, forSeconds: RingOperations.joinerSilenceSeconds)
+        } catch RingFailure.isAlive { return false }
+        // A node that is cut off hears nothing either.
+        let reached: [NodeID] =
+            await witness.responding(among: (metadata.voters + [change.node]).filter { $0 != local }) + [local]
+        guard !reached.contains(change.node), metadata.voters.count(where: reached.contains) >= metadata.majority else {
+            return false
+        }
+        _ = try await services.log.change(timeout: settings.changeTimeout) { [isAlive] before in
+            isExpendable(in: before) && !isAlive(change.node)
+                ? try before.aborting(change.id, by: driver, isRollback: true) : nil
+        }
+        return true
+    }
+}

@@ -1,0 +1,176 @@
+package import Cluster
+import DataModel
+package import Environment
+package import Primitives
+
+/// Fetches the ranges that this node gains in ring changes.
+///
+/// The driver of a change polls it. The first request starts the work, every response reports the progress, and a
+/// request after a failure restarts the work for the missing ranges.
+package actor IncomingRangeStreams {
+    private struct FetchState {
+        /// The fetched ranges, by replication strategy. Keyspace names would not work as keys, because a keyspace may
+        /// be dropped and recreated with another replication in the meantime.
+        var held: [ReplicationStrategy: TokenRanges] = [:]
+        var work: (any BackgroundWork)?
+        /// Why the last pull failed. It stays visible while the next one runs.
+        var waitReason = ""
+        var retryAtNanoseconds: UInt64 = 0
+        /// When the wait for missing sources started.
+        var waitingSinceNanoseconds: UInt64?
+        /// The members that were down, in this node's view, at some time while it chose sources.
+        var bypassed: Set<NodeID> = []
+    }
+
+    private let host: Host
+    private let local: NodeID
+    private let receiver: any RangeReceiver
+    private let isAlive: @Sendable (NodeID) -> Bool
+    private var fetches: [UUID: FetchState] = [:]
+
+    private static let retryNanoseconds: UInt64 = 2_000_000_000
+    /// How long a dead node's successor waits for a replica of its datacenter, which may only be restarting, before it
+    /// streams from all the others instead.
+    private static let localSourceTimeoutNanoseconds: UInt64 = 30_000_000_000
+
+    package init(host: Host, local: NodeID, receiver: any RangeReceiver, isAlive: @escaping @Sendable (NodeID) -> Bool)
+    {
+        self.host = host
+        self.local = local
+        self.receiver = receiver
+        self.isAlive = isAlive
+    }
+
+    /// Starts or continues this node's part of a change, and returns its progress.
+    package func proceed(with id: UUID, in metadata: ClusterMetadata) -> RangeFetchStatus? {
+        guard let change = metadata.change(id), !change.isAborting else { return nil }
+        // The driver is asking, so it is up even if gossip has not noticed its restart. It may be the node that leaves.
+        let others: [Member] = metadata.members.filter { $0.state != .left && $0.id != local && $0.id != change.driver }
+        let down: Set<NodeID> = Set(others.map(\.id).filter { !isAlive($0) })
+        let changePlan: ChangePlan = ChangePlan(of: change, in: metadata) { !down.contains($0) }
+        // A restart would otherwise discard what has been fetched.
+        if change.uncleared.contains(local) { return RangeFetchStatus(state: .running, held: .none, waitReason: "") }
+        let groups: [ChangePlan.Group] = changePlan.groups
+        let now: UInt64 = host.time.monotonicNanoseconds
+        var fetch: FetchState = fetches[id] ?? FetchState()
+        fetch.bypassed.formUnion(down)
+        let waited: UInt64 = now &- (fetch.waitingSinceNanoseconds ?? now)
+        func sources() -> RangeSources {
+            RangeSources(
+                changePlan, for: local, held: fetch.held,
+                allowsRemoteSources: waited >= IncomingRangeStreams.localSourceTimeoutNanoseconds)
+        }
+        var plan: RangeSources = sources()
+        if plan.free.contains(where: { !$0.isEmpty }) {
+            for (group, free) in zip(groups, plan.free) {
+                fetch.held[group.strategy] = (fetch.held[group.strategy] ?? TokenRanges.none).union(free)
+            }
+            plan = sources()
+        }
+        var missing = TokenRanges.none
+        var needed = TokenRanges.none
+        for (group, ranges) in zip(groups, plan.needed) {
+            needed = needed.union(ranges)
+            missing = missing.union(ranges.subtracting(fetch.held[group.strategy] ?? TokenRanges.none))
+        }
+        #if PLANTS
+        // Injected bug: report the ranges as fetched without fetching them.
+        if InjectedBug.isEnabled(.handOverEarly) { return RangeFetchStatus(state: .done, held: needed, waitReason: "") }
+        if InjectedBug.isEnabled(.alterWithoutStreaming), change.kind == .replication {
+            return RangeFetchStatus(state: .done, held: needed, waitReason: "")
+        }
+        #endif
+        if !plan.missing.isEmpty { fetch.waitingSinceNanoseconds = fetch.waitingSinceNanoseconds ?? now }
+        if fetch.work == nil, !plan.parts.isEmpty, now >= fetch.retryAtNanoseconds {
+            fetch.work = begin(RangePull(id: id, title: change.title(at: local), parts: plan.parts))
+        }
+        fetches[id] = fetch
+        let unhealed: [String: TokenRanges] = unhealedRanges(changePlan, needed: plan.needed)
+        let held: TokenRanges = unhealed.values.reduce(needed.subtracting(missing)) { $0.subtracting($1) }
+        var status: RangeFetchStatus = RangeFetchStatus(
+            state: fetch.work == nil ? .waiting : .running, held: held, waitReason: fetch.waitReason)
+        if metadata.formats >= .rangeStates { status.bypassed = fetch.bypassed }
+        if missing.isEmpty {
+            (status.state, status.waitReason) =
+                unhealed.isEmpty ? (.done, "") : (.waiting, advice(healing: unhealed.keys.sorted()))
+        } else if plan.parts.isEmpty, fetch.work == nil {
+            status.waitReason = change.advice(waitingFor: plan.missing)
+        }
+        return status
+    }
+
+    /// Returns the incomplete ranges that must be healed before the handover, by keyspace. The replicas that leave may be
+    /// the only ones that this node can heal from.
+    private func unhealedRanges(_ plan: ChangePlan, needed: [TokenRanges]) -> [String: TokenRanges] {
+        if plan.change.mode != .strict { return [:] }
+        var unhealed: [String: TokenRanges] = [:]
+        for (group, ranges) in zip(plan.groups, needed) {
+            let sourced: TokenRanges = TokenRanges(
+                group.moves.filter { !plan.lost.isSuperset(of: $0.before) }.map(\.range))
+            for name in group.keyspaces where !ClusterMetadata.expendableKeyspaces.contains(name) {
+                unhealed[name] = receiver.incompleteRanges(of: name).intersection(ranges).intersection(sourced)
+            }
+        }
+        return unhealed.filter { !$0.value.isEmpty }
+    }
+
+    private func advice(healing keyspaces: [String]) -> String {
+        "Waiting for self-healing of \(keyspaces.joined(separator: ", ")). On that node, run 'nodetool verify --status' "
+            + "to see what it needs, or 'nodetool scrub --accept-loss' to continue without the lost data"
+    }
+
+    private func begin(_ pull: RangePull) -> any BackgroundWork {
+        let receiver: any RangeReceiver = self.receiver
+        return host.background.run("fetch ranges", on: host.loops[0]) { [self] in
+            do {
+                try await receiver.pull(pull) { part, ranges in
+                    guard pull.parts.indices.contains(part) else { return }
+                    await self.recordFetched(pull.id, pull.parts[part], ranges)
+                }
+                for part in pull.parts { await recordFetched(pull.id, part, part.ranges) }
+                await ended(pull.id, "")
+            } catch {
+                await ended(pull.id, "Retrying after a failure: \(error)")
+            }
+        }
+    }
+
+    private func recordFetched(_ id: UUID, _ part: RangePull.Part, _ ranges: TokenRanges) {
+        let known: TokenRanges = fetches[id]?.held[part.strategy] ?? TokenRanges.none
+        fetches[id]?.held[part.strategy] = known.union(ranges.intersection(part.ranges))
+    }
+
+    private func ended(_ id: UUID, _ waitReason: String) {
+        fetches[id]?.work = nil
+        fetches[id]?.waitReason = waitReason
+        fetches[id]?.retryAtNanoseconds = host.time.monotonicNanoseconds &+ IncomingRangeStreams.retryNanoseconds
+    }
+
+    /// Cancels and discards the state of changes that have ended or are aborting.
+    package func keepOnly(_ changes: [RingChange]) {
+        for (id, fetch) in fetches where !changes.contains(where: { $0.id == id && !$0.isAborting }) {
+            fetch.work?.cancel()
+            fetches[id] = nil
+        }
+    }
+
+    package func stop() async {
+        let tasks: [any BackgroundWork] = fetches.values.compactMap(\.work)
+        fetches = [:]
+        for work in tasks { work.cancel() }
+        for work in tasks { await work.wait() }
+    }
+}
+
+extension RingChange {
+    /// Returns the name that operators see for the streams to a node.
+    func title(at receiver: NodeID) -> String {
+        switch kind {
+        case .join, .replace: "Bootstrap"
+        case .leave: "Unbootstrap"
+        case .remove: "Restore replica count"
+        case .move: receiver == node ? "Moving" : "Unbootstrap"
+        case .replication: "Replication change"
+        }
+    }
+}

@@ -1,0 +1,137 @@
+import DataModel
+import Environment
+import Primitives
+import Synchronization
+
+/// The disk space that a node's incoming streams still need. Other streams and new compactions do not count it as free.
+package final class StreamSpace: Sendable {
+    /// What one ingest has yet to write.
+    final class Claim: Sendable {
+        fileprivate let byteCount: Mutex<Int> = Mutex(0)
+
+        fileprivate let usedByteCount: Mutex<Int> = Mutex(0)
+        /// The free space that the ingest leaves to the writes of clients.
+        fileprivate let floorByteCount: Mutex<Int> = Mutex(0)
+
+        fileprivate var remaining: Int { byteCount.withLock { $0 } }
+
+        func use(_ count: Int) {
+            byteCount.withLock { $0 = max(0, $0 - max(0, count)) }
+            usedByteCount.withLock { $0 += max(0, count) }
+        }
+
+        func release() { byteCount.withLock { $0 = 0 } }
+
+        /// Fails before the disk is full, because the size of rows can only be estimated.
+        func checkFreeSpace(of shard: ShardStore) async throws(StorageError) {
+            let floor: Int = floorByteCount.withLock { $0 }
+            if floor == 0 { return }
+            if try await shard.freeByteCount() < floor {
+                await shard.backups.reclaimDiskSpace(for: floor)
+            } else {
+                return
+            }
+            if try await shard.freeByteCount() < floor { throw .outOfSpace(shard.options.dataDirectory) }
+        }
+    }
+
+    /// An ingest that has run out of space.
+    private struct Shortage {
+        let table: UUID
+        let tokens: TokenRanges
+        let byteCount: Int
+        let endNanoseconds: UInt64
+    }
+
+    /// After this time the source's data may have shrunk.
+    private static let shortageNanoseconds: UInt64 = 600_000_000_000
+    private static let largestFloorByteCount: Int = 1 << 30
+
+    private let claims: Mutex<[Claim]> = Mutex([])
+    private let shortages: Mutex<[Shortage]> = Mutex([])
+
+    package init() {}
+
+    var claimedByteCount: Int { claims.withLock { $0.reduce(0) { $0 + $1.remaining } } }
+
+    /// Remembers that an ingest needs more than it has written, so that its retries do not fill the disk again.
+    package func noteShortage(of ingest: TableIngest) {
+        let used: Int = ingest.claim.usedByteCount.withLock { $0 }
+        let end: UInt64 = ingest.host.time.monotonicNanoseconds + StreamSpace.shortageNanoseconds
+        shortages.withLock {
+            $0.append(
+                Shortage(table: ingest.tableID, tokens: ingest.tokens, byteCount: used + used / 8, endNanoseconds: end))
+        }
+    }
+
+    /// Returns the bytes that earlier attempts have shown an ingest to need.
+    package func provenNeed(of ingest: TableIngest) -> Int {
+        shortages.withLock { shortages in
+            shortages.removeAll { $0.endNanoseconds < ingest.host.time.monotonicNanoseconds }
+            return shortages.last { $0.table == ingest.tableID && $0.tokens == ingest.tokens }?.byteCount ?? 0
+        }
+    }
+
+    /// Called when an ingest has succeeded. Further sources of its tokens need far less.
+    package func forgetShortages(of ingest: TableIngest) {
+        shortages.withLock { $0.removeAll { $0.table == ingest.tableID && $0.tokens == ingest.tokens } }
+    }
+
+    /// Claims space for a rewrite. If that does not fit, it waits for as long as others have claims.
+    func claim(_ byteCount: Int, in shard: ShardStore) async throws(StorageError) -> Claim {
+        shard.maintenance.compactor.streamSpace = self
+        let claim: Claim = Claim()
+        claim.byteCount.withLock { $0 = byteCount }
+        while !shard.isClosed {
+            await shard.backups.reclaimDiskSpace(for: byteCount + claimedByteCount)
+            let free: Int = try await shard.freeByteCount()
+            let (isGranted, isAlone): (Bool, Bool) = claims.withLock { claims in
+                claims.removeAll { $0.remaining == 0 }
+                // Concurrent rewrites leave half of the space to flushes.
+                let fits: Bool = byteCount <= claims.reduce(claims.isEmpty ? free : free / 2) { $0 - $1.remaining }
+                defer { if fits { claims.append(claim) } }
+                return (fits, claims.isEmpty)
+            }
+            if isGranted { return claim }
+            if isAlone, !shard.directory.hasRetiredFiles { throw .outOfSpace(shard.options.dataDirectory) }
+            do { try await shard.host.time.sleep(for: .seconds(1)) } catch { throw .cancelled }
+        }
+        throw .closed
+    }
+
+    /// Claims space for an ingest until it has written that much or ends.
+    ///
+    /// - Parameters:
+    ///   - expectedByteCount: automatic snapshots are removed if less than this is available.
+    ///   - decide: gets the available bytes, and returns how many to claim. No other claim is made in between.
+    package func claim<Value: Sendable>(
+        for ingest: TableIngest, expectedByteCount: Int,
+        _ decide: (_ availableByteCount: Int) throws -> (byteCount: Int, value: Value)
+    ) async throws -> Value {
+        for index in ingest.shardIndices where expectedByteCount > 0 {
+            try await ingest.on(index) { $0.shard.maintenance.compactor.streamSpace = self }
+        }
+        let free: Int = try await ingest.on(ingest.shardIndices[0]) { [self] (part) throws(StorageError) in
+            if expectedByteCount > 0 {
+                await part.shard.backups.reclaimDiskSpace(for: expectedByteCount + claimedByteCount)
+            }
+            return try await part.shard.freeByteCount()
+        }
+        return try claims.withLock { claims in
+            claims.removeAll { $0.remaining == 0 }
+            let (byteCount, value): (Int, Value) = try decide(max(0, claims.reduce(free) { $0 - $1.remaining }))
+            ingest.claim.byteCount.withLock { $0 = byteCount }
+            ingest.claim.floorByteCount.withLock { $0 = min(free / 16, StreamSpace.largestFloorByteCount) }
+            claims.append(ingest.claim)
+            return value
+        }
+    }
+}
+
+extension ShardStore {
+    fileprivate func freeByteCount() async throws(StorageError) -> Int {
+        do throws(DiskError) { return try await host.disk.freeByteCount(options.dataDirectory) } catch {
+            throw StorageError(error)
+        }
+    }
+}
