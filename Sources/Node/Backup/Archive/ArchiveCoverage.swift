@@ -85,7 +85,8 @@ struct ArchiveCoverage {
         let name: String = "node \(last.first.address)"
         let next: Chain? = nodeChains.first { $0.first.keys.start + ArchiveLog.writeSpreadMicroseconds >= time }
         switch next?.first.origin {
-        case .restarted: return "\(name) crashed, or stopped before it had uploaded its writes"
+        case .restarted:
+            return "\(name) crashed, or stopped before it had uploaded its writes, or started from a disk image"
         case .overflow: return "\(name) dropped writes because the destination was unreachable or too slow"
         case .clock: return "\(name) had a wrong clock"
         case .scheduled, .joined: return "\(name) had not begun to archive"

@@ -29,6 +29,8 @@ final class ArchiveWriter: @unchecked Sendable {
     private var log: ArchiveLog?
     /// The origin of the next log.
     private var origin: ArchiveLog.Origin
+    /// When the writer took over from a clean stop; nil from its first upload on.
+    private var resumedMicroseconds: Int64?
     /// The time up to which the buffer has been drained.
     private var drainedThroughMicroseconds: Int64
     /// The wall and monotonic clock readings at the last drain.
@@ -60,6 +62,7 @@ final class ArchiveWriter: @unchecked Sendable {
         self.context = context
         self.cluster = cluster
         self.origin = origin
+        self.resumedMicroseconds = origin == .continued ? context.now : nil
         self.drainedThroughMicroseconds = start
         self.lastDrainTime = (context.now, context.host.time.monotonicNanoseconds)
         self.archivedNanoseconds = lastDrainTime.nanoseconds
@@ -190,7 +193,12 @@ final class ArchiveWriter: @unchecked Sendable {
     private func upload(
         _ batch: inout ArchiveBuffer.Batch, _ versions: [Definitions], after: Int64, through: Int64
     ) async throws(CancellationError) {
-        var next: ArchiveLog = log ?? beginLog(after: after)
+        var start: Int64 = after
+        // A disk image has the record of a clean stop from which the original has already continued.
+        if let resumed = resumedMicroseconds.take(), origin == .continued, try await hasLog(from: after) {
+            (origin, start) = (.restarted, max(after, min(resumed, through - 1)))
+        }
+        var next: ArchiveLog = log ?? beginLog(after: start)
         next.versions += versions.map(\.version).filter { $0.epoch > next.versions.last?.epoch ?? 0 }
         next.events += batch.events
         next.end = through
@@ -215,6 +223,14 @@ final class ArchiveWriter: @unchecked Sendable {
             try await repository.put(next.keys.log, document: next)
         }
         (log, origin) = (next.isFull ? nil : next, .continued)
+    }
+
+    /// Whether the destination has a log of this node that starts at or after a time.
+    private func hasLog(from start: Int64) async throws(CancellationError) -> Bool {
+        let folder: String = "\(ArchiveKeys.logs)\(cluster)/\(id)/\(context.local)/"
+        var objects: [StoredObject] = []
+        try await retryUntilUploaded { objects = try await $0.list(folder) }
+        return objects.contains { ArchiveKeys($0.key)?.start ?? .min >= start }
     }
 
     private func beginLog(after start: Int64) -> ArchiveLog {

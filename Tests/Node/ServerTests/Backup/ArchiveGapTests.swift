@@ -63,6 +63,24 @@ import Testing
         }
     }
 
+    @Test func anImageOfAStoppedNodeLeavesTheLaterTimesRestorable() throws {
+        try ArchivedCluster.run { cluster in
+            await cluster.nodes[0].stop()
+            let image = cluster.nodes[0].machine.disk.image()
+            try await cluster.nodes.restart(0)
+            try await cluster.insert(10..<15)
+            let later = try await cluster.mark()
+            await cluster.nodes[0].stop()
+            cluster.nodes[0].machine.disk.restore(image)
+            try await cluster.nodes.restart(0)
+            let restored = try await cluster.mark()
+            try await cluster.waitUntilArchived()
+
+            #expect(try await cluster.values(asOf: later) == Array(0..<15))
+            #expect(await cluster.refusal(asOf: restored).contains("disk image"))
+        }
+    }
+
     @Test func ringChangesLeaveNoGap() throws {
         try ArchivedCluster.run(nodeCount: 2, running: 1, factor: 1) { cluster in
             try await cluster.insert(10..<20)
