@@ -38,14 +38,15 @@ final class LanePull: @unchecked Sendable {
         let start: StreamMessages.LaneStart = StreamMessages.LaneStart(
             ranges: remaining, position: position, selection: includesEntireFiles ? RowSelection() : nil)
         defer { remaining = position?.remaining(of: remaining) ?? remaining }
-        try await run(session, UInt32(shard), start, into: ingest)
+        try await run(session, UInt32(shard), start, into: ingest, omitsSuperseded: false)
         remaining = .none
     }
 
-    /// Fetches the remaining rows that differ, or with a timestamp only finds the surplus.
+    /// Fetches the remaining rows that differ, or only finds the surplus.
     ///
     /// A new session repeats the last partition, whose head may have changed.
-    func compare(_ session: UUID, into ingest: TableIngest, surplusUpTo timestamp: Int64?) async throws {
+    func compare(_ session: UUID, into ingest: TableIngest, _ goal: TablePull.Goal) async throws {
+        let timestamp: Int64? = goal.surplusTimestamp
         var comparison: LaneComparison = LaneComparison(
             remaining, on: shard, peer: peer, session: session, ingest: ingest, oldTimestamp: timestamp)
         try await comparison.skipEqualLeaves()
@@ -54,7 +55,8 @@ final class LanePull: @unchecked Sendable {
             surplus.formUnion(finding.surplus)
             if timestamp == nil, let start = finding.wanted {
                 peer.control.note(peer.node) { $0.byteCount += 8 * (start.selection?.hashes.count ?? 0) }
-                try await run(session, lane, start, into: ingest)
+                // A source that has missed writes differs by their older versions, which would only take space.
+                try await run(session, lane, start, into: ingest, omitsSuperseded: goal != .duplicates)
                 // If the number wraps, the source reports the lane as gone and a new session continues.
                 lane &+= StreamMessages.laneCountLimit
             }
@@ -63,12 +65,15 @@ final class LanePull: @unchecked Sendable {
         remaining = .none
     }
 
-    private func run(_ session: UUID, _ lane: UInt32, _ start: StreamMessages.LaneStart, into ingest: TableIngest)
-        async throws
-    {
+    private func run(
+        _ session: UUID, _ lane: UInt32, _ start: StreamMessages.LaneStart, into ingest: TableIngest,
+        omitsSuperseded: Bool
+    ) async throws {
         var inFlight: [LoopWork<[UInt8], any Error>] = []
         do {
-            try await run(session, lane, start, into: ingest, &inFlight)
+            try await run(session, lane, start, &inFlight) {
+                try await ingest.addRows($0, on: shard, omitsSuperseded: omitsSuperseded)
+            }
         } catch {
             await LanePull.drain(inFlight)
             throw error
@@ -77,8 +82,9 @@ final class LanePull: @unchecked Sendable {
     }
 
     private func run(
-        _ session: UUID, _ lane: UInt32, _ start: StreamMessages.LaneStart, into ingest: TableIngest,
-        _ inFlight: inout [LoopWork<[UInt8], any Error>]
+        _ session: UUID, _ lane: UInt32, _ start: StreamMessages.LaneStart,
+        _ inFlight: inout [LoopWork<[UInt8], any Error>],
+        store: ([UInt8]) async throws -> (position: StreamPosition?, isLast: Bool, rowCount: Int)
     ) async throws {
         var next: UInt32 = 0
         var confirmed: UInt32 = 0
@@ -95,7 +101,7 @@ final class LanePull: @unchecked Sendable {
             let chunk: [UInt8] = try await inFlight.removeFirst().value()
             try peer.checkCancellation()
             guard !chunk.isEmpty else { throw peer.corrupt("rows end without a last chunk") }
-            let (reached, isLast, rowCount): (StreamPosition?, Bool, Int) = try await ingest.addRows(chunk, on: shard)
+            let (reached, isLast, rowCount): (StreamPosition?, Bool, Int) = try await store(chunk)
             confirmed += 1
             position = reached ?? position
             peer.control.note(peer.node) {

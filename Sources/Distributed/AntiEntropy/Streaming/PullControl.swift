@@ -20,6 +20,7 @@ final class PullControl: Sendable {
     let requested: [UUID: TokenRanges]
     private let startedMicroseconds: Int64
     private let cancelled = Atomic<Bool>(false)
+    private let shortOfSpace: Atomic<Bool> = Atomic(false)
     private let peers = Mutex<[NodeID: StreamProgress]>([:])
     private let fetched = Mutex<[FetchedUnit]>([])
 
@@ -34,6 +35,13 @@ final class PullControl: Sendable {
 
     func cancel() {
         cancelled.store(true, ordering: .relaxed)
+    }
+
+    /// Whether the disk has no room for the sources' duplicates in all tables, so that no table may bring its own.
+    var isShortOfSpace: Bool { shortOfSpace.load(ordering: .relaxed) }
+
+    func noteShortOfSpace() {
+        shortOfSpace.store(true, ordering: .relaxed)
     }
 
     func note(_ node: NodeID, _ change: (inout StreamProgress) -> Void) {

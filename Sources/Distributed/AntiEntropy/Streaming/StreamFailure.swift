@@ -17,6 +17,13 @@ package enum StreamFailure: Error, Sendable, Equatable, CustomStringConvertible 
     case isRunning(UUID)
     case cancelled
 
+    package var isOutOfSpace: Bool {
+        switch self {
+        case .noSpace, .storage(.outOfSpace): true
+        default: false
+        }
+    }
+
     package var description: String {
         switch self {
         case .unreachable(let peer, let table, let reason): "\(peer) did not answer while streaming \(table): \(reason)"
@@ -25,8 +32,8 @@ package enum StreamFailure: Error, Sendable, Equatable, CustomStringConvertible 
         case .storage(let failure): "Cannot store streamed data: \(failure)"
         case .noSpace(let peer, let table, let needed, let free):
             "Not enough disk space to stream \(table) from \(peer): it needs at least \(needed) bytes, and \(free) are free "
-                + "beside other streams. Add disk space or run 'nodetool clearsnapshot' on this node, "
-                + "or run 'nodetool compact' on \(peer) if much of the table is deleted"
+                + "beside other streams and a reserve. Add disk space or run 'nodetool clearsnapshot' on this node, "
+                + "or run 'nodetool compact' on \(peer) if much of the data is deleted"
         case .isRunning(let id): "A stream with id \(id) is already running"
         case .cancelled: "The stream was cancelled"
         }

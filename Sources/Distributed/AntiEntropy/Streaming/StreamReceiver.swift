@@ -48,6 +48,14 @@ package final class StreamReceiver: Sendable {
         }
     }
 
+    /// Which of the rows that this node already has a salvage stores again.
+    package enum Duplicates: Sendable {
+        case none
+        /// Those in the units that differ from the source's.
+        case differing
+        case all
+    }
+
     private let engine: StorageEngine
     private let host: Host
     private let messenger: any Messenger
@@ -59,6 +67,7 @@ package final class StreamReceiver: Sendable {
     private let watermarks: RepairWatermarks?
     private let afterFetch: @Sendable (_ table: UUID, _ source: NodeID) async throws -> Void
     package let space: StreamSpace = StreamSpace()
+    private let spaceCheck: PullSpaceCheck
     private let state = Mutex(State())
 
     private struct State {
@@ -82,14 +91,16 @@ package final class StreamReceiver: Sendable {
     ///   - knownEpoch: the epoch that a source must have applied before it streams anything.
     ///   - name: returns a node's address for error messages.
     ///   - truncations, watermarks: receive the sources' truncations and watermarks once their data is live.
+    ///   - load: returns the size of all data of a node, or nil if it is unknown.
     ///   - afterFetch: must succeed before a table counts as fetched from a source.
     package init(
         engine: StorageEngine, host: Host, messenger: any Messenger, settings: StreamSettings = StreamSettings(),
         paxosTable: UUID?, knownEpoch: @escaping @Sendable () -> UInt64,
         name: @escaping @Sendable (NodeID) -> String = { "\($0)" }, truncations: TruncationTimes? = nil,
-        watermarks: RepairWatermarks? = nil,
+        watermarks: RepairWatermarks? = nil, load: @escaping @Sendable (NodeID) async -> Int? = { _ in 0 },
         afterFetch: @escaping @Sendable (UUID, NodeID) async throws -> Void = { _, _ in }
     ) {
+        self.spaceCheck = PullSpaceCheck(engine, space, time: host.time, load: load)
         self.afterFetch = afterFetch
         self.truncations = truncations
         self.watermarks = watermarks
@@ -121,22 +132,41 @@ package final class StreamReceiver: Sendable {
                 let count: Int = part.tables.count + (pull.includesPaxos && paxosTable != nil ? 1 : 0)
                 for source in part.sources { control.note(source) { $0.tableTotal += count } }
             }
+            try await LoopWork("check the space of a pull", on: host.loops[0], of: host) { [self] in
+                try await checkSpace(for: pull, control)
+            }.value()
             try await fetch(pull, control, held)
+        }
+    }
+
+    private func checkSpace(for pull: Pull, _ control: PullControl) async throws {
+        let units: [FetchedUnit] = pull.parts.filter { !$0.ranges.isEmpty }.flatMap { (part: Part) -> [FetchedUnit] in
+            guard let source = part.sources.first else { return [] }
+            return part.tables.map { FetchedUnit(table: $0, source: source, ranges: part.ranges) }
+        }
+        let open: [FetchedUnit] = state.withLock { state in units.filter { state.fetched($0, for: pull.id) == nil } }
+        try await spaceCheck.run(control, open, name: name) { unit in
+            try await makePull(unit, control, host.loops[0], .missing, ifIncomplete: .fail).copySize()
         }
     }
 
     /// Fetches whatever one node has of a table, even if that node has lost data in the ranges itself. The watermarks
     /// of the source are returned, not inherited.
     ///
-    /// - Parameter copiesAll: whether to store the rows that this node already has too.
     /// - Parameter willAcceptIncomplete: nil to accept no rows from an incomplete source, and only learn what it lacks.
     /// - Throws: as `pull` does. An incomplete source of an older release rejects the request.
     package func salvage(
-        _ table: UUID, _ ranges: TokenRanges, from source: NodeID, title: String, copiesAll: Bool = false,
+        _ table: UUID, _ ranges: TokenRanges, from source: NodeID, title: String, duplicates: Duplicates = .none,
         willAcceptIncomplete: IncompleteSourceHook? = {}
     ) async throws -> SalvagedRanges {
+        let goal: TablePull.Goal =
+            switch duplicates {
+            case .none: .missing
+            case .differing: .duplicates
+            case .all: .all
+            }
         let found: StreamSourceState = try await run(
-            FetchedUnit(table: table, source: source, ranges: ranges), title, copiesAll ? .all : .missing,
+            FetchedUnit(table: table, source: source, ranges: ranges), title, goal,
             ifIncomplete: willAcceptIncomplete.map { .accept($0) } ?? .skip)
         return SalvagedRanges(lacking: found.lacking, watermarks: found.watermarks)
     }
@@ -296,13 +326,7 @@ package final class StreamReceiver: Sendable {
         if let known = state.withLock({ $0.fetched(requested, for: control.id) }) {
             unit.sourceState = known.sourceState
         } else {
-            let peer = StreamPeer(
-                node: unit.source, name: name(unit.source), table: await title(of: unit.table), messenger: messenger,
-                host: host, settings: settings, control: control)
-            let pull = TablePull(
-                engine: engine, peer: peer, pull: control.id, title: control.title, table: unit.table,
-                ranges: unit.ranges, epoch: knownEpoch, loop: loop, truncations: truncations,
-                ifIncomplete: ifIncomplete, goal: goal, space: space)
+            let pull: TablePull = await makePull(unit, control, loop, goal, ifIncomplete: ifIncomplete)
             unit.sourceState = try await pull.run() ?? StreamSourceState()
             if goal.surplusTimestamp == nil { try await afterFetch(unit.table, unit.source) }
         }
@@ -312,6 +336,19 @@ package final class StreamReceiver: Sendable {
             $0.table = nil
         }
         return unit.sourceState
+    }
+
+    private func makePull(
+        _ unit: FetchedUnit, _ control: PullControl, _ loop: any Loop, _ goal: TablePull.Goal,
+        ifIncomplete: TablePull.IncompleteSource
+    ) async -> TablePull {
+        let peer: StreamPeer = StreamPeer(
+            node: unit.source, name: name(unit.source), table: await title(of: unit.table), messenger: messenger,
+            host: host, settings: settings, control: control)
+        return TablePull(
+            engine: engine, peer: peer, pull: control.id, title: control.title, table: unit.table,
+            ranges: unit.ranges, epoch: knownEpoch, loop: loop, truncations: truncations,
+            ifIncomplete: ifIncomplete, goal: goal, space: space)
     }
 
     /// Records a truncation that a source had finished and that this node may have missed, because it joined later.

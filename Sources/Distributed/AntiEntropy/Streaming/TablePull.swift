@@ -39,6 +39,8 @@ struct TablePull: Sendable {
         case all
         /// Copies if this node has little of the ranges, and compares otherwise.
         case missing
+        /// Like `missing`, but also stores the differences that this node's rows make redundant.
+        case duplicates
         /// Compares unless this node has nothing.
         case differences
         /// Stores nothing, and finds this node's live data up to a timestamp that the source lacks.
@@ -97,6 +99,19 @@ struct TablePull: Sendable {
         }
     }
 
+    /// Returns the size of what the pull would copy. It is empty for a comparison, and for a source of release 1.20.
+    func copySize() async throws -> CaptureSize {
+        guard let ingest = try await begin() else { return CaptureSize() }
+        let session: UUID = newID()
+        defer { close(session) }
+        guard try await requestOpen(session) != nil else { return CaptureSize() }
+        let response: [UInt8] = try await peer.send(.streamSize, session.bytes, isOptional: true)
+        if response.isEmpty { return CaptureSize() }
+        let source: CaptureSize = try StreamMessages.size(in: response)
+        let own: CaptureSize = try await ingest.ownSize(in: ranges)
+        return TransferPlan.isLittle(own.storedByteCount, of: source.mergedByteCount) ? source : CaptureSize()
+    }
+
     private func begin() async throws -> TableIngest? {
         do {
             return try await TableIngest.begin(table, in: engine, tokens: ranges)
@@ -141,7 +156,7 @@ struct TablePull: Sendable {
                 idleCount += 1
                 guard let opened = try await open(&session) else { return nil }
                 if case .skip = ifIncomplete, !opened.lacking.isEmpty {
-                    await close(session)
+                    close(session)
                     return StreamSourceState(opened)
                 }
                 let offered: Set<UUID> = Set(opened.files.map(\.fingerprint))
@@ -165,10 +180,10 @@ struct TablePull: Sendable {
                     try await fetchRows(lanes.filter { !$0.remaining.isEmpty }, session, plan, into: ingest)
                     sourceState?.surplus = lanes.reduce(into: Surplus()) { $0.formUnion($1.surplus) }
                 }
-                await close(session)
+                close(session)
                 return sourceState
             } catch StreamRequestError.gone {
-                await close(session)
+                close(session)
                 for lane in lanes { try await ingest.endRows(on: lane.shard) }
                 let left: TokenRanges = lanes.reduce(TokenRanges.none) { $0.union($1.remaining) }
                 if left != missing { idleCount = 0 }
@@ -177,7 +192,7 @@ struct TablePull: Sendable {
                 }
                 try await peer.sleep(peer.settings.retryDelay)
             } catch {
-                await close(session)
+                close(session)
                 throw error
             }
         }
@@ -206,7 +221,7 @@ struct TablePull: Sendable {
                 peer.control.note(peer.node) { $0.table = peer.table }
                 return opened
             }
-            await close(session)
+            close(session)
             session = newID()
             try await peer.sleep(peer.settings.retryDelay * 8)
         }
@@ -236,7 +251,7 @@ struct TablePull: Sendable {
     }
 
     /// Closes the session at the source. If the message is lost, the session's lease expires.
-    private func close(_ session: UUID) async {
+    private func close(_ session: UUID) {
         let body: [UInt8] = session.bytes
         peer.messenger.send(.streamClose, body, to: peer.node)
     }
@@ -252,13 +267,14 @@ struct TablePull: Sendable {
         let own: Int = isEmpty || goal == .all ? 0 : try await ingest.ownSize(in: ranges, pins: !stores).storedByteCount
         let response: [UInt8] = isEmpty ? [] : try await peer.send(.streamSize, session.bytes, isOptional: true)
         let source: CaptureSize? = response.isEmpty ? nil : try StreamMessages.size(in: response)
-        let copies: Bool = TransferPlan.isLittle(own, of: goal == .missing ? source?.mergedByteCount ?? 0 : 0)
+        let copies: Bool = TransferPlan.isLittle(own, of: goal == .differences ? 0 : source?.mergedByteCount ?? 0)
         let draft: TransferPlan = TransferPlan(opened, source: source, ownByteCount: own, compares: !(stores && copies))
         guard stores, !isEmpty else { return draft }
         let shortage: Int = space.provenNeed(of: ingest)
-        let plan: TransferPlan = try await space.claim(for: ingest, expectedByteCount: draft.expectedByteCount) {
-            free in
-            let plan: TransferPlan = draft.fitted(into: free)
+        let plan: TransferPlan = try await space.claim(
+            for: ingest, of: pull, expectedByteCount: draft.expectedByteCount
+        ) { free in
+            let plan: TransferPlan = draft.fitted(into: peer.control.isShortOfSpace ? 0 : free)
             let needed: Int = max(plan.neededByteCount, shortage)
             guard needed <= free else {
                 throw peer.fail { .noSpace(peer: $0, table: $1, neededByteCount: needed, freeByteCount: free) }
@@ -309,7 +325,7 @@ struct TablePull: Sendable {
             LoopWork("fetch the rows of a shard", on: engine.shards[lane.shard].loop, of: peer.host) {
                 try await ingest.beginRows(on: lane.shard, in: lane.remaining, expectedPartitionCount: expected)
                 if plan.method == .differences {
-                    try await lane.compare(session, into: ingest, surplusUpTo: goal.surplusTimestamp)
+                    try await lane.compare(session, into: ingest, goal)
                 } else {
                     try await lane.copy(session, into: ingest, includesEntireFiles: plan.method == .rows)
                 }

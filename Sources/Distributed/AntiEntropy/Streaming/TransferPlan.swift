@@ -35,8 +35,16 @@ struct TransferPlan: Sendable, Equatable {
             return
         }
         self.expectedByteCount = compares ? max(0, source.mergedByteCount - ownByteCount) : source.storedByteCount
-        // The margin covers the errors of sampling and of compression. Sizes cannot tell how much two replicas differ.
-        self.neededByteCount = compares ? 0 : source.mergedByteCount - source.mergedByteCount / 8
+        // Sizes cannot tell how much two replicas differ.
+        self.neededByteCount = compares ? 0 : TransferPlan.lowEstimate(of: source)
+    }
+
+    /// The margin covers the errors of sampling and of compression.
+    static func lowEstimate(of source: CaptureSize) -> Int { source.mergedByteCount - source.mergedByteCount / 8 }
+
+    /// Returns the space for storing entire SSTables and compacting their duplicates.
+    static func spaceForFiles(_ byteCount: Int, of source: CaptureSize) -> Int {
+        byteCount + min(byteCount, 2 * max(0, byteCount - source.mergedByteCount))
     }
 
     /// Whether this node has so little that copying all costs hardly more than comparing.
@@ -46,12 +54,10 @@ struct TransferPlan: Sendable, Equatable {
     func fitted(into availableByteCount: Int) -> TransferPlan {
         guard method == .files, let source, fileByteCount > 0 else { return self }
         var plan: TransferPlan = self
-        let byteCount: Int = max(source.storedByteCount, fileByteCount)
-        // Compacting the duplicates needs space too.
-        let headroom: Int = min(byteCount, 2 * max(0, byteCount - source.mergedByteCount))
+        let needed: Int = TransferPlan.spaceForFiles(max(source.storedByteCount, fileByteCount), of: source)
         // Each shard that shares an SSTable offers all its bytes.
         let isShared: Bool = fileByteCount > source.storedByteCount + source.storedByteCount / 8
-        if isShared || byteCount + headroom > availableByteCount {
+        if isShared || needed > availableByteCount {
             plan.method = .rows
         } else {
             plan.neededByteCount = max(neededByteCount, fileByteCount)

@@ -9,7 +9,7 @@ final class RowIngest: @unchecked Sendable {
     private let shard: ShardStore
     private let table: TableStore
     /// The requested token ranges. Rows outside them are rejected.
-    private let ranges: TokenRanges
+    let ranges: TokenRanges
     private let expectedPartitionCount: Int
     private let fileByteCountLimit: Int
     private var writer: SSTableWriter?
@@ -20,6 +20,10 @@ final class RowIngest: @unchecked Sendable {
     /// The partition being written, and its last row.
     private var partition: (token: Token, key: [UInt8])?
     private var clustering: [UInt8]?
+    /// Whether the writer has begun `partition`.
+    private var isWritingPartition: Bool = false
+    /// The head of `partition` while nothing of it has been written.
+    private var emptyHead: RowChunk.Partition?
     /// Whether the previous chunk ended inside `partition`.
     private var isContinued: Bool = false
     /// Whether a new sequence of chunks starts. It may resume `partition`, which the writer therefore keeps open.
@@ -50,7 +54,7 @@ final class RowIngest: @unchecked Sendable {
     ///
     /// - Returns: whether it was the last chunk.
     /// - Throws: `.decoding` if it does not follow the previous chunk. The rows already written must then be discarded.
-    func add(_ bytes: [UInt8]) async throws(StorageError) -> Bool {
+    func add(_ bytes: [UInt8], omittingRowsSupersededBy own: ShardCapture? = nil) async throws(StorageError) -> Bool {
         var chunk: RowChunk = try decoded { () throws(DecodingError) in try RowChunk(bytes) }
         guard chunk.flags.contains(.continues) == isContinued else {
             throw .decoding(.invalid(offset: 0, what: "a chunk that does not continue the one before"))
@@ -63,15 +67,31 @@ final class RowIngest: @unchecked Sendable {
                 isContinued = chunk.flags.contains(.endsInPartition)
                 if chunk.flags.contains(.isLast) { mayResume = true }
                 return chunk.flags.contains(.isLast)
-            case .partition(let head): try await begin(head, chunk.bytes)
-            case .row(let clustering, let body): try add(clustering, body, chunk.bytes)
+            case .partition(var head):
+                if let own, !head.staticRow.isEmpty,
+                    try await own.supersedes(
+                        [UInt8](chunk.bytes[head.staticRow]), token: head.token, key: head.key, clustering: nil)
+                {
+                    head.staticRow = 0..<0
+                }
+                try await begin(head, chunk.bytes)
+            case .row(let clustering, let body):
+                if let own, let partition,
+                    try await own.supersedes(
+                        [UInt8](chunk.bytes[body]), token: partition.token, key: partition.key,
+                        clustering: [UInt8](chunk.bytes[clustering]))
+                {
+                    break
+                }
+                if let head = emptyHead.take() { try await write(head, chunk.bytes) }
+                try add(clustering, body, chunk.bytes)
             case .endOfPartition:
                 position = partition.map { StreamPosition(token: $0.token, key: $0.key, clustering: nil) }
             }
             rowsUntilYield -= 1
-            if let writer, rowsUntilYield == 0 || writer.needsDrain {
+            if rowsUntilYield == 0 || writer?.needsDrain == true {
                 rowsUntilYield = RowIngest.rowsPerYield
-                if writer.needsDrain { try await writer.drain() }
+                if let writer, writer.needsDrain { try await writer.drain() }
                 await Task.yield()
             }
         }
@@ -107,6 +127,16 @@ final class RowIngest: @unchecked Sendable {
                 head.token == last.token ? ByteOrder.precedes(last.key, head.key) : last.token < head.token
             guard isAfter else { throw .decoding(.invalid(offset: 0, what: "partitions out of order")) }
         }
+        partition = (head.token, head.key)
+        last = partition
+        if head.deletion.isNone, head.staticRow.isEmpty, head.ranges.isEmpty {
+            emptyHead = head
+        } else {
+            try await write(head, bytes)
+        }
+    }
+
+    private func write(_ head: RowChunk.Partition, _ bytes: [UInt8]) async throws(StorageError) {
         if let writer, writer.byteCount >= fileByteCountLimit || writer.partitionCount >= 2 * expectedPartitionCount {
             try await finishFile()
         }
@@ -118,9 +148,7 @@ final class RowIngest: @unchecked Sendable {
             self.writer = writer
         }
         head.key.withUnsafeBytes { writer.beginPartition(token: head.token, key: $0, deletion: head.deletion) }
-        partition = (head.token, head.key)
-        last = partition
-        clustering = nil
+        (last, isWritingPartition) = (partition, true)
         if !head.staticRow.isEmpty {
             try bytes.span.bytes.withUnsafeBytes { (all) throws(StorageError) in
                 try writer.setStaticRow(UnsafeRawBufferPointer(rebasing: all[head.staticRow]))
@@ -148,9 +176,8 @@ final class RowIngest: @unchecked Sendable {
     }
 
     private func endPartition() {
-        if partition != nil { writer?.endPartition() }
-        partition = nil
-        clustering = nil
+        if isWritingPartition { writer?.endPartition() }
+        (partition, clustering, emptyHead, isWritingPartition) = (nil, nil, nil, false)
     }
 
     private func makeWriter() async throws(StorageError) -> SSTableWriter {

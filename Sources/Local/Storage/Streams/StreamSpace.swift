@@ -1,6 +1,6 @@
 import DataModel
 import Environment
-import Primitives
+package import Primitives
 import Synchronization
 
 /// The disk space that a node's incoming streams still need. Other streams and new compactions do not count it as free.
@@ -46,9 +46,12 @@ package final class StreamSpace: Sendable {
     /// After this time the source's data may have shrunk.
     private static let shortageNanoseconds: UInt64 = 600_000_000_000
     private static let largestFloorByteCount: Int = 1 << 30
+    private static let floorCountLimit: Int = 16
 
     private let claims: Mutex<[Claim]> = Mutex([])
     private let shortages: Mutex<[Shortage]> = Mutex([])
+    /// The free space that the latest pulls leave to the writes of clients. It does not shrink as a pull fills the disk.
+    private let floors: Mutex<[(pull: UUID, byteCount: Int)]> = Mutex([])
 
     package init() {}
 
@@ -99,31 +102,58 @@ package final class StreamSpace: Sendable {
         throw .closed
     }
 
-    /// Claims space for an ingest until it has written that much or ends.
+    /// Returns the bytes that a pull may store.
+    ///
+    /// - Parameter expectedByteCount: automatic snapshots are removed if less than this is available.
+    package func availableByteCount(for pull: UUID, in engine: StorageEngine, expectedByteCount: Int)
+        async throws(StorageError) -> Int
+    {
+        let free: Int = try await freeByteCount(of: engine.shards[0], expectedByteCount: expectedByteCount)
+        return max(0, free - floor(of: pull, free: free) - claimedByteCount)
+    }
+
+    /// Claims space for an ingest of a pull until it has written that much or ends.
     ///
     /// - Parameters:
     ///   - expectedByteCount: automatic snapshots are removed if less than this is available.
     ///   - decide: gets the available bytes, and returns how many to claim. No other claim is made in between.
     package func claim<Value: Sendable>(
-        for ingest: TableIngest, expectedByteCount: Int,
+        for ingest: TableIngest, of pull: UUID, expectedByteCount: Int,
         _ decide: (_ availableByteCount: Int) throws -> (byteCount: Int, value: Value)
     ) async throws -> Value {
         for index in ingest.shardIndices where expectedByteCount > 0 {
             try await ingest.on(index) { $0.shard.maintenance.compactor.streamSpace = self }
         }
-        let free: Int = try await ingest.on(ingest.shardIndices[0]) { [self] (part) throws(StorageError) in
-            if expectedByteCount > 0 {
-                await part.shard.backups.reclaimDiskSpace(for: expectedByteCount + claimedByteCount)
-            }
-            return try await part.shard.freeByteCount()
-        }
+        let free: Int = try await freeByteCount(of: ingest.shards[0].shard, expectedByteCount: expectedByteCount)
+        let floor: Int = floor(of: pull, free: free)
         return try claims.withLock { claims in
             claims.removeAll { $0.remaining == 0 }
-            let (byteCount, value): (Int, Value) = try decide(max(0, claims.reduce(free) { $0 - $1.remaining }))
+            let available: Int = max(0, claims.reduce(free - floor) { $0 - $1.remaining })
+            let (byteCount, value): (Int, Value) = try decide(available)
             ingest.claim.byteCount.withLock { $0 = byteCount }
-            ingest.claim.floorByteCount.withLock { $0 = min(free / 16, StreamSpace.largestFloorByteCount) }
+            ingest.claim.floorByteCount.withLock { $0 = floor }
             claims.append(ingest.claim)
             return value
+        }
+    }
+
+    private func freeByteCount(of shard: ShardStore, expectedByteCount: Int) async throws(StorageError) -> Int {
+        try await LoopCall<Int>("find the free space", on: shard.loop, of: shard.host) {
+            [self] () throws(StorageError) in
+            if expectedByteCount > 0 {
+                // The margin covers the floor.
+                await shard.backups.reclaimDiskSpace(for: expectedByteCount + expectedByteCount / 8 + claimedByteCount)
+            }
+            return try await shard.freeByteCount()
+        }.value()
+    }
+
+    private func floor(of pull: UUID, free: Int) -> Int {
+        floors.withLock { floors in
+            let known: Int = floors.first { $0.pull == pull }?.byteCount ?? 0
+            let byteCount: Int = max(known, min(free / 16, StreamSpace.largestFloorByteCount))
+            floors = (floors.filter { $0.pull != pull } + [(pull, byteCount)]).suffix(StreamSpace.floorCountLimit)
+            return byteCount
         }
     }
 }

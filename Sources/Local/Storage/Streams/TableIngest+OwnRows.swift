@@ -1,5 +1,6 @@
 package import DataModel
 import Environment
+import Primitives
 
 /// What the receiving node already has. Only SSTables count, because a fetched range must be durable.
 ///
@@ -52,9 +53,55 @@ extension TableIngest {
 }
 
 extension ShardIngest {
-    fileprivate func ownRows(in ranges: TokenRanges) async throws(StorageError) -> ShardCapture {
+    func ownRows(in ranges: TokenRanges) async throws(StorageError) -> ShardCapture {
         if outcome == .dropped { return ShardCapture(of: shard) }
         try await table.examineCorruptSSTables()
         return ShardCapture(own: table, ranges)
+    }
+}
+
+extension ShardCapture {
+    /// Whether merging a row into these SSTables would change nothing. False if they are too corrupt to tell.
+    ///
+    /// - Parameter clustering: nil for the static row.
+    func supersedes(_ row: [UInt8], token: Token, key: [UInt8], clustering: [UInt8]?) async throws(StorageError) -> Bool
+    {
+        let command: ReadCommand = ReadCommand(
+            partitions: .one(token: token, key: key), slices: clustering.map { [ClusteringSlice.row($0)] } ?? [])
+        let sources: [any SourceCursor] = allFiles.filter { $0.mightContain(token) }.map {
+            $0.makeCursor(command, cache: shard.cache, avoiding: avoided[$0.path])
+        }
+        if sources.isEmpty { return false }
+        let cursor: ReadCursor = ReadCursor(sources: sources, isReversed: false)
+        var (own, shadow): ([UInt8], Deletion) = ([], .none)
+        do throws(StorageError) {
+            while case let step = try cursor.step(), step != .end {
+                if step == .blocked { try await cursor.load() }
+                if step == .row { own = [UInt8](cursor.row) }
+                guard step == .partition else { continue }
+                shadow = cursor.partitionDeletion
+                if let clustering {
+                    shadow = shadow.merged(with: clustering.withUnsafeBytes { cursor.ranges.covering($0) })
+                } else {
+                    own = [UInt8](cursor.staticRow)
+                }
+            }
+        } catch {
+            // The comparison reports the corruption when it reads these rows.
+            guard case .damaged = error else { throw error }
+            return false
+        }
+        do throws(DecodingError) {
+            return try ShardCapture.isUnchanged(own, by: row, shadow: shadow)
+        } catch { throw .decoding(error) }
+    }
+
+    private static func isUnchanged(_ own: [UInt8], by row: [UInt8], shadow: Deletion) throws(DecodingError) -> Bool {
+        var merged: ByteWriter = ByteWriter()
+        if own.isEmpty { return try !RowMerge.apply(shadow, to: row.span.bytes, writer: &merged) }
+        var alone: ByteWriter = ByteWriter()
+        try RowMerge.apply(shadow, to: own.span.bytes, writer: &alone)
+        try RowMerge.merge(own.span.bytes, row.span.bytes, shadow: shadow, to: &merged)
+        return merged.array() == alone.array()
     }
 }

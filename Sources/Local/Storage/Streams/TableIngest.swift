@@ -81,16 +81,18 @@ package final class TableIngest: Sendable {
 
     /// Writes a chunk produced by `CapturedRows`.
     ///
-    /// - Returns: the position reached, whether this was the last chunk, and its row count.
+    /// - Parameter omitsSuperseded: whether to leave out the rows that would change nothing in this node's SSTables.
+    /// - Returns: the position reached, whether this was the last chunk, and how many rows it has stored.
     package func addRows(
-        _ chunk: [UInt8], on shard: Int
+        _ chunk: [UInt8], on shard: Int, omitsSuperseded: Bool = false
     ) async throws(StorageError) -> (position: StreamPosition?, isLast: Bool, rowCount: Int) {
         try await on(shard) { [claim] (part) throws(StorageError) in
             try await claim.checkFreeSpace(of: part.shard)
             guard let rows = part.rows else { throw .closed }
             let before: Int = rows.rowCount
             let storedBefore: Int = rows.storedByteCount
-            let isLast: Bool = try await rows.add(chunk)
+            let own: ShardCapture? = omitsSuperseded ? try await part.ownRows(in: rows.ranges) : nil
+            let isLast: Bool = try await rows.add(chunk, omittingRowsSupersededBy: own)
             claim.use(rows.storedByteCount - storedBefore)
             return (rows.position, isLast, rows.rowCount - before)
         }

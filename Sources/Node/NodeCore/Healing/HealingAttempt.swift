@@ -175,8 +175,7 @@ actor HealingAttempt {
                 if !found.tokens.isEmpty, found.cells != nil || found.tokens.share < repaired.share / 16 {
                     _ = try await receiver.salvage(
                         file.table, found.tokens, from: node, title: HealingAttempt.streamTitle,
-                        copiesAll: found.cells == nil,
-                        willAcceptIncomplete: nil)
+                        duplicates: found.cells == nil ? .all : .differing, willAcceptIncomplete: nil)
                 }
             } catch StreamFailure.noSpace {
                 // They are fetched after the cutoff has made room.

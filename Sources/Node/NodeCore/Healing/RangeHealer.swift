@@ -229,6 +229,9 @@ package final class RangeHealer: Sendable {
         case .noCompleteReplica?:
             "all replicas have lost data in the same token range; keep what is left with nodetool scrub --accept-loss"
         case .onlyReplica?: "there is no other replica; nodetool scrub keeps the readable data and discards the rest"
+        case nil where (error as? StreamFailure)?.isOutOfSpace == true:
+            "\(error). The differences need room beside the old data; if there is none and the other replicas are "
+                + "complete, replace this node with an empty one"
         case nil: StorageFailure.message(error)
         }
     }

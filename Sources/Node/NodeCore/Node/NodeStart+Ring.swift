@@ -81,7 +81,11 @@ extension NodeStart {
             engine: engine, host: host, messenger: membership.messages.service, settings: settings,
             paxosTable: SystemTables.paxos.id, knownEpoch: { metadata.epoch },
             name: { metadata.current?.member($0)?.internode.description ?? "\($0)" }, truncations: truncations,
-            watermarks: repair.watermarks, afterFetch: { try await data.changes.inherit($0, from: $1) })
+            watermarks: repair.watermarks,
+            load: { node in
+                await data.gossip.endpoints().first { $0.id == node }?[.load].flatMap { Double($0) }
+                    .flatMap { Int(exactly: $0.rounded()) }
+            }, afterFetch: { try await data.changes.inherit($0, from: $1) })
         return NodeStreams(
             source: source, receiver: receiver, engine: engine, metadata: metadata, local: NodeID(local.hostID),
             applied: applied, holds: repair.watermarks.holds, host: host)

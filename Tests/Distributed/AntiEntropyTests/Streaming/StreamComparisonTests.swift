@@ -60,7 +60,7 @@ import Testing
             let ranges: TokenRanges = seed % 5 == 0 ? stripes : .wholeRing
             for source in test.nodes[..<2] {
                 _ = try await control.receiver.salvage(
-                    StreamWorld.table, ranges, from: source.id, title: "", copiesAll: true)
+                    StreamWorld.table, ranges, from: source.id, title: "", duplicates: .all)
             }
             #expect(test.requestCounts[.streamHashes] == nil)
             test.lossRate = seed % 3 == 1 ? 20 : 0
@@ -282,7 +282,7 @@ import Testing
             for node in test.nodes { try await node.store(changes) }
             let tokens = TokenRanges(changes[..<1_100].map { StreamWorld.token($0.key) }.map { $0...$0 })
             _ = try await test.nodes[1].receiver.salvage(
-                StreamWorld.table, tokens, from: StreamWorld.id(0), title: "", copiesAll: true)
+                StreamWorld.table, tokens, from: StreamWorld.id(0), title: "", duplicates: .all)
             #expect(test.nodes[1].receivedRowCount == 1_100)
             #expect(test.requestCounts[.streamRows, default: 0] < 8)
         }
