@@ -24,6 +24,7 @@ extension RingOperations {
         defer {
             requested[request.id] = nil
             withdrawn.remove(request.id)
+            if services.log.current?.change(request.id) == nil { progress[request.id] = nil }
         }
         do {
             try await begin(request.id, within: timeout, waitsForTurn: waitsForTurn, yieldsToReplication: true) {
@@ -67,7 +68,8 @@ extension RingOperations {
             let yields: Bool =
                 yieldsToReplication && time.monotonicNanoseconds - idleSince < RingOperations.yieldNanoseconds
             do {
-                if yields, !replicationsInProgress(in: present).isEmpty {
+                if yields, let keyspace = replicationsInProgress(in: present).first {
+                    noteWait(of: request, "Waiting for the end of the change of replication of \(keyspace)")
                     // One of their sources may be incomplete, and be waiting for this node to heal it.
                     if let node = dead(present) { try await declareLost(node) }
                     deadline = time.monotonicNanoseconds &+ limit
@@ -94,6 +96,7 @@ extension RingOperations {
                     hasAsked = true
                     continue
                 }
+                noteWait(of: request, refusal.description)
             }
             pauseCount = min(pauseCount + 1, 10)
             let milliseconds = Int64(50 * pauseCount) + Int64(host.entropy.next() % 100)
@@ -101,6 +104,10 @@ extension RingOperations {
             // Metadata changes are not sent to a node that is not a member yet.
             await services.log.refresh()
         }
+    }
+
+    private func noteWait(of request: UUID?, _ reason: String) {
+        if let change = request.flatMap({ requested[$0] }) { note(change, reason) }
     }
 
     /// A change can wait for hours. Meanwhile it may be aborted, and a node that was to be removed may return.
@@ -134,7 +141,7 @@ extension RingOperations {
     {
         let time: any TimeSource = host.time
         let (change, begun): (RingChange, ClusterMetadata) = try propose(present)
-        waitingToBegin[change.id] = change
+        (waitingToBegin[change.id], progress[change.id]) = (change, nil)
         defer {
             waitingToBegin[change.id] = nil
             if services.log.current?.change(change.id) == nil { progress[change.id] = nil }

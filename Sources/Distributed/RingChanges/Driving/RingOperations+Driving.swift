@@ -138,7 +138,13 @@ extension RingOperations {
         if let reason = confidence.wait(in: metadata) {
             return RangeFetchStatus(state: .waiting, held: .none, waitReason: reason)
         }
-        return await receptions.proceed(with: id, in: metadata)
+        let status: RangeFetchStatus? = await receptions.proceed(with: id, in: metadata)
+        if let reason = status?.waitReason, fetchWaits.updateValue(reason, forKey: id) != reason, !reason.isEmpty,
+            let change = metadata.change(id), change.driver != local
+        {
+            services.waits(change, reason)
+        }
+        return status
     }
 
     private func handOver(_ arrival: ChangeDriver.Arrival, in change: RingChange) async throws {

@@ -183,16 +183,11 @@ extension RingOperations {
             let other: Member? = stewardMember(in: metadata).flatMap { $0.id == local ? nil : $0 }
             reports.append(Report(change: change, isQueued: true, progress: nil, waitReason: message, initiator: other))
         }
-        for change in waitingToBegin.values.sorted(by: { $0.node < $1.node })
-        where change.target == nil && metadata.change(change.id) == nil {
+        for request in requestedChanges where waitingToBegin[request.id] != nil || progress[request.id] != nil {
             reports.append(
-                Report(change: change, isQueued: true, progress: nil, waitReason: progress[change.id]?.waitReason ?? "")
-            )
-        }
-        for change in requestedChanges where waitingToBegin[change.id] == nil {
-            guard let keyspace = replicationsInProgress(in: metadata).first else { break }
-            let message: String = "Waiting for the end of the change of replication of \(keyspace)"
-            reports.append(Report(change: change, isQueued: true, progress: nil, waitReason: message))
+                Report(
+                    change: waitingToBegin[request.id] ?? request, isQueued: true, progress: nil,
+                    waitReason: progress[request.id]?.waitReason ?? ""))
         }
         return reports
     }
@@ -201,7 +196,7 @@ extension RingOperations {
         if let message = progress[change.id]?.waitReason, !message.isEmpty { return message }
         let blockingNodes: [NodeID] = plan(change, in: metadata).blockingNodes
         if !blockingNodes.isEmpty { return change.advice(waitingFor: blockingNodes) }
-        guard !isAlive(change.driver), change.kind != .replication else { return "" }
+        guard !isAlive(change.driver), change.kind != .replication else { return fetchWaits[change.id] ?? "" }
         if change.memberState == .joining, !isAlive(change.node) { return change.advice(waitingFor: [change.node]) }
         return
             "Its coordinator \(change.driver) is down. Start it, or run 'nodetool bootstrap resume' to coordinate it from this node"

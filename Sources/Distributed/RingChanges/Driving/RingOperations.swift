@@ -104,6 +104,8 @@ package actor RingOperations {
     private(set) var isStopped = false
     private var drives: [UUID: any BackgroundWork] = [:]
     var progress: [UUID: Progress] = [:]
+    /// Why this node's own fetch for a change is waiting, as it last told the driver.
+    var fetchWaits: [UUID: String] = [:]
     /// The changes that this node is waiting to begin.
     var waitingToBegin: [UUID: RingChange] = [:]
     /// The node changes that were requested here and have not begun, and those of them that were withdrawn.
@@ -197,9 +199,10 @@ package actor RingOperations {
         if followedChanges.contains(where: { metadata.change($0) == nil }) { sealLater(metadata.placementEpoch) }
         followedChanges = Set(metadata.changes.map(\.id))
         await receptions.keepOnly(metadata.changes)
-        for id in progress.keys where metadata.change(id)?.driver != local && waitingToBegin[id] == nil {
-            progress[id] = nil
+        progress = progress.filter { id, _ in
+            metadata.change(id)?.driver == local || waitingToBegin[id] != nil || requested[id] != nil
         }
+        fetchWaits = fetchWaits.filter { metadata.change($0.key)?.phase == .streaming }
         let own: RingChange? = metadata.change(of: local)
         if own == nil || own?.isAborting == true { await services.cancelLeave() }
         for change in metadata.changes where change.driver == local { drive(change.id) }

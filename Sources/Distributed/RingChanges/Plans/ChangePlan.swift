@@ -192,8 +192,8 @@ extension ChangePlan {
     ///
     /// - Parameter sealed: the nodes that have applied the step and reject requests routed by older ones.
     package func unfenced(despite sealed: Set<NodeID>) -> [NodeID] {
-        // Every step of a change of replication writes to the old replicas as before, so going back to them is safe.
-        if change.kind == .replication, change.isAborting { return [] }
+        // Every step of these changes writes to a quorum of the old replicas, so going back to them is safe.
+        if change.isAborting, change.kind == .replication || change.kind == .join { return [] }
         var missing: Set<NodeID> = []
         for group in groups where !group.isExpendable {
             for move in group.moves {
@@ -232,21 +232,23 @@ extension ChangePlan {
 extension RingChange {
     /// Tells an operator that a change waits for nodes that are down, and how to end the wait.
     package func advice(waitingFor nodes: [NodeID]) -> String {
-        let names: String = nodes.map(\.description).joined(separator: ", ")
-        if memberState == .joining, nodes.contains(node) {
+        let start: String =
+            "Waiting for \(nodes.map(\.description).joined(separator: ", ")). Start the nodes that are down"
+        if kind == .replace, nodes.contains(node) {
+            return "\(start); if the replacement is permanently lost, replace the dead node again"
+        }
+        if kind == .join, nodes.contains(node) {
             return
-                "Waiting for \(names). Start the nodes that are down. The change is rolled back if the joining node stays down; "
-                + "'nodetool abortbootstrap' ends it now"
+                "\(start). The change is rolled back if the joining node stays down; 'nodetool abortbootstrap' ends it now"
         }
         if kind == .move, !isAborting, nodes.contains(node) {
-            return
-                "Waiting for \(names). Start the nodes that are down, or run 'nodetool abortmove \(node)' and then replace or remove them"
+            return "\(start), or run 'nodetool abortmove \(node)' and then replace or remove them"
         }
         let remedy: String =
             kind == .leave && !isAborting
             ? "run 'nodetool abortdecommission', then replace or remove it"
             : (dead == nil && target == nil ? "" : "replace or remove it, or ")
                 + "run 'nodetool forceringchange' to continue with the replicas that are up"
-        return "Waiting for \(names). Start the nodes that are down; if a node is permanently lost, \(remedy)"
+        return "\(start); if a node is permanently lost, \(remedy)"
     }
 }

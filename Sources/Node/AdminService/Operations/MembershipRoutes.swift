@@ -105,17 +105,24 @@ struct MembershipRoutes: Sendable {
                 try request.refuseParameters(except: "change")
                 let name: String? = request.parameter("change")
                 return try self.change("ring change") { ring, _ in
-                    let matches: [RingOperations.Report] = await ring.reports.filter { report in
-                        if report.isQueued, report.change.target == nil { return false }
-                        guard let name else { return !report.waitReason.isEmpty }
-                        return name == report.change.id.description || name == report.change.target?.keyspace
+                    let reports: [RingOperations.Report] = await ring.reports
+                    let isNodeChanging: Bool = reports.contains { !$0.isQueued && $0.change.target == nil }
+                    let matches: [RingOperations.Report] = reports.filter { report in
+                        let change: RingChange = report.change
+                        if report.isQueued, change.target == nil { return false }
+                        // A queued change of replication cannot begin before a change of nodes has ended.
+                        guard let name else {
+                            return !report.waitReason.isEmpty && !(report.isQueued && isNodeChanging)
+                        }
+                        return [change.id.description, change.target?.keyspace ?? change.node.description].contains(
+                            name)
                     }
                     guard let report = matches.first else {
                         throw AdminFailure.invalid("No such ring change is waiting.")
                     }
                     guard matches.count == 1 else {
                         throw AdminFailure.invalid(
-                            "Several ring changes are waiting: specify one by its ID or keyspace.")
+                            "Several ring changes are waiting: specify one by its host ID or keyspace.")
                     }
                     return try await ring.goOnWithoutMissingReplicas(report)
                 }

@@ -117,7 +117,7 @@ enum MembershipCommands {
     private static let recoveries: [NodetoolCommand] = [
         NodetoolCommand(
             "forceringchange", "Continue a ring change that is waiting for dead nodes, using the live replicas",
-            operands: "[CHANGE | KEYSPACE]", 0...1, options: NodetoolCall.operationOptions
+            operands: "[CHANGE | ID | KEYSPACE]", 0...1, options: NodetoolCall.operationOptions
         ) { (call) throws(AdminClientError) in
             NodetoolOutput(try await call.operate("/ring/proceed", .given(["change": call.operands.first])), "")
         },
