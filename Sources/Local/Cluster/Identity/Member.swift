@@ -20,7 +20,7 @@ package struct Member: Hashable, Sendable {
     package var id: NodeID
     /// The address for other nodes.
     package var internode: SocketAddress
-    /// The address for clients.
+    /// The address for clients. Its port is 0 while it is not known.
     package var native: SocketAddress
     package var datacenter: String
     package var rack: String
@@ -32,6 +32,9 @@ package struct Member: Hashable, Sendable {
     package var name: String
 
     package static let maximumNameByteCount = 255
+
+    /// Whether drivers are told of the member.
+    package var isAdvertised: Bool { state.isOwner && native.port != 0 }
 
     package init(
         id: NodeID, internode: SocketAddress, native: SocketAddress, datacenter: String, rack: String,

@@ -20,6 +20,11 @@ extension MetadataLog {
             throw MetadataFailure.seedIsNotClone(seed, name: settings.cloneName)
         }
         saved.clusterID = id
+        // Drivers do not check the cluster ID, and would take the original's nodes for members of the clone.
+        for var member in saved.members {
+            member.native = SocketAddress(host: member.native.host, port: 0)
+            saved.set(member)
+        }
         try await store.save(saved)
         return saved
     }
@@ -31,44 +36,67 @@ extension MetadataLog {
         return UUID(high: id.high, low: UUID.named(digest: digest).low)
     }
 
-    /// Throws if a peer has decided another edit than this node, as far as both still have it. Called before `start`.
+    /// Compares this node's edits with those of peers, as far as both still have them. Called before `start`.
+    ///
+    /// Edits that a peer has decided differently are discarded if they only record addresses, which members record again.
+    ///
+    /// - Throws: `MetadataFailure.forked` if they change anything else.
     package func requireSameHistory(as peers: [SocketAddress]) async throws {
-        guard !peers.isEmpty, let saved = try await store.load() else { return }
         for peer in peers {
-            var epoch: UInt64 = saved.metadata.epoch
-            while let own = saved.edits.last(where: { $0.epoch == epoch }) {
-                let body: [UInt8] = MetadataMessages.encode(
-                    .init(clusterID: saved.metadata.clusterID, after: epoch - 1))
-                guard
-                    case .edits(let edits, let newest)? = try? MetadataMessages.decodeFetched(
-                        await messenger.request(.metadataFetch, body, at: peer, timeout: settings.seedTimeout).body)
-                else { break }
-                if let other = edits.first, other.id != own.id { throw MetadataFailure.forked(peer, epoch: epoch) }
-                guard newest < epoch else { break }
-                epoch = newest
+            guard let saved = try await store.load(), let fork = await firstDifference(from: peer, saved) else {
+                continue
             }
+            let keys: [String] = saved.edits.filter { $0.epoch >= fork }.flatMap(\.changes).map(\.key)
+            guard saved.metadata.placementEpoch < fork, keys.allSatisfy({ $0.hasPrefix("member/") }) else {
+                throw MetadataFailure.forked(peer, epoch: fork)
+            }
+            try await store.forgetChanges(from: fork)
         }
     }
 
-    /// Delays the edits of new addresses while no member responds at its recorded one. The cluster may then be starting from
-    /// images, and a majority of older ones would reuse the epochs that a later one has.
-    func waitForLatecomers() async {
-        var heard: Set<NodeID> = [identity.id]
-        var lastNanoseconds: UInt64 = host.time.monotonicNanoseconds
-        while !isStopped, let known = metadata, let own = known.member(identity.id),
-            own.internode != identity.internode,
-            host.time.monotonicNanoseconds - lastNanoseconds < MetadataLog.nanoseconds(settings.latecomerTimeout)
-        {
-            let silent: [NodeID] = known.survivors(heard)
-            let found: [NodeID] = await RequestFanOut("metadata-latecomers", to: silent, of: host) {
-                await self.catchUp(from: $0, timeout: self.settings.seedTimeout)
-            }.confirmedTargets()
-            heard.formUnion(found)
-            if !found.isEmpty { lastNanoseconds = host.time.monotonicNanoseconds }
-            if metadata?.survivors(heard).isEmpty == true { return }
-            if heard.contains(where: { $0 != identity.id && movedMembers[$0] == nil }) { return }
+    /// Returns the first epoch for which a peer has another edit than this node.
+    private func firstDifference(from peer: SocketAddress, _ saved: MetadataStore.Saved) async -> UInt64? {
+        var (epoch, found): (UInt64, UInt64?) = (saved.metadata.epoch, nil)
+        while let own = saved.edits.last(where: { $0.epoch == epoch }) {
+            let body: [UInt8] = MetadataMessages.encode(.init(clusterID: saved.metadata.clusterID, after: epoch - 1))
+            guard
+                case .edits(let edits, let newest)? = try? MetadataMessages.decodeFetched(
+                    await messenger.request(.metadataFetch, body, at: peer, timeout: settings.seedTimeout).body),
+                edits.first?.id != own.id
+            else { break }
+            if !edits.isEmpty { found = epoch }
+            epoch = min(epoch - 1, newest)
+        }
+        return found
+    }
+
+    /// Delays an edit of addresses after a restart. All nodes may be starting from images, and a majority of older ones
+    /// would reuse the epochs that a later one has. A node that has been running for longer records the addresses meanwhile.
+    ///
+    /// - Parameter isPending: whether the edit is still needed.
+    func waitForLatecomers(while isPending: (ClusterMetadata) -> Bool) async {
+        guard metadata.map(isPending) == true else { return }
+        // If the edit is no longer pending, another node has stopped waiting.
+        while let known = metadata, let waiting = latecomers, isPending(known), !isStopped {
+            let isOverdue: Bool = host.time.monotonicNanoseconds >= waiting.endNanoseconds
+            if isOverdue || known.survivors(waiting.heard).isEmpty {
+                let peers: [NodeID] = known.survivors([]).filter(waiting.heard.contains)
+                let reached: [NodeID] = await RequestFanOut("metadata-latecomers", to: peers, of: host) {
+                    await self.catchUp(from: $0, timeout: self.settings.seedTimeout)
+                }.confirmedTargets()
+                // A later image does not admit this node until it has found that it is behind.
+                if isOverdue || reached.count == peers.count { break }
+            }
             do { try await host.time.sleep(for: settings.rankDelay) } catch { return }
         }
+        latecomers = nil
+    }
+
+    /// Records that a member is running. Each new one extends the wait for the others.
+    func noteRunning(_ node: NodeID) {
+        let now: UInt64 = host.time.monotonicNanoseconds
+        guard now < latecomers?.endNanoseconds ?? 0, latecomers?.heard.insert(node).inserted == true else { return }
+        latecomers?.endNanoseconds = now &+ MetadataLog.nanoseconds(settings.latecomerTimeout)
     }
 
     /// Fetches the decisions and votes that this node may have forgotten, from peers that do not admit it yet.

@@ -73,6 +73,7 @@ extension MetadataLog {
     /// - Returns: false if the process at that address does not count as the member.
     @discardableResult
     package func moved(_ node: NodeID, to address: SocketAddress) -> Bool {
+        noteRunning(node)
         guard node != identity.id, let member = metadata?.member(node), member.state != .left else { return true }
         guard address.port != 0, addressSeen?(node, address) != false else { return false }
         movedMembers[node] = member.internode == address ? nil : address
@@ -84,8 +85,9 @@ extension MetadataLog {
 
     private func updateMovedMembers() async {
         defer { isUpdatingMovedMembers = false }
-        await waitForLatecomers()
-        while !isStopped, let metadata {
+        while !isStopped {
+            await waitForLatecomers { known in movedMembers.contains { known.member($0.key)?.internode != $0.value } }
+            guard let metadata else { return }
             movedMembers = movedMembers.filter { node, address in
                 metadata.member(node).map { $0.state != .left && $0.internode != address } ?? false
             }

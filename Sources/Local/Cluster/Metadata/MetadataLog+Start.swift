@@ -37,7 +37,10 @@ extension MetadataLog {
         }
         registerHandlers()
         let isRestart: Bool = metadata != nil
-        if !isRestart { try await findOrFoundCluster(seeds, until: deadline) }
+        if !isRestart {
+            latecomers = nil
+            try await findOrFoundCluster(seeds, until: deadline)
+        }
         // The messaging layer learns the members' addresses from the listener.
         await waitForDelivery(metadata?.epoch ?? 0)
         if isRestart {
@@ -188,7 +191,11 @@ extension MetadataLog {
 
     /// Updates the addresses, name and release in this node's member entry. Retries until it succeeds.
     func updateOwnEntry() async {
-        await waitForLatecomers()
+        await waitForLatecomers { known in
+            known.member(identity.id).map {
+                $0.internode != identity.internode || $0.native.port == 0 && !settings.cloneName.isEmpty
+            } ?? false
+        }
         while !isStopped {
             guard let metadata, let entry = metadata.member(identity.id) else { return }
             let desired: Member = ownEntry(tokens: [], in: metadata.formats)

@@ -72,7 +72,7 @@ package actor MetadataLog {
         package var unresolvedSeedTimeout: Duration = .seconds(5)
         /// How long a restarting node waits to catch up from its peers.
         package var catchUpTimeout: Duration = .seconds(2)
-        /// How long a cluster whose nodes have all moved waits for one more member before it records the addresses.
+        /// How long a node that has restarted waits for one more member before it records new addresses.
         package var latecomerTimeout: Duration = .seconds(60)
         package var seedTimeout: Duration = .seconds(1)
         package var seedInterval: Duration = .milliseconds(100)
@@ -124,6 +124,8 @@ package actor MetadataLog {
     /// Members that were seen at an address other than the one in the metadata.
     var movedMembers: [NodeID: SocketAddress] = [:]
     var isUpdatingMovedMembers = false
+    /// The members that have been heard since this node restarted, and until when it waits for more; nil afterward.
+    var latecomers: (heard: Set<NodeID>, endNanoseconds: UInt64)?
     /// Called with a member's new address before the metadata has it.
     private(set) var addressSeen: (@Sendable (NodeID, SocketAddress) -> Bool)?
     private var listener: (@Sendable (ClusterMetadata) async -> Void)?
@@ -141,6 +143,9 @@ package actor MetadataLog {
         self.identity = identity
         self.settings = settings
         self.store = MetadataStore(disk: host.disk, directory: directory)
+        self.latecomers = (
+            [identity.id], host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(settings.latecomerTimeout)
+        )
     }
 
     // MARK: Interface

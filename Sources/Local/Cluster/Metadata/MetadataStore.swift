@@ -73,12 +73,12 @@ struct MetadataStore: Sendable {
     /// The path of the snapshot, for error messages.
     var clusterPath: String { cluster.path }
 
-    /// Removes the acceptor state and the edits since the snapshot, before another cluster's snapshot replaces it.
-    func forgetChanges() async throws(MetadataError) {
+    /// Removes the acceptor state and the edits from an epoch on, before those of other nodes replace them.
+    func forgetChanges(from first: UInt64 = 0) async throws(MetadataError) {
         do throws(DiskError) {
             try await acceptor.remove()
         } catch { throw .disk(error) }
-        for epoch in try await savedEpochs().reversed() {
+        for epoch in try await savedEpochs().reversed() where epoch >= first {
             do throws(DiskError) { try await edit(epoch).remove() } catch { throw .disk(error) }
         }
     }

@@ -55,7 +55,7 @@ final class ClusterWatch: Sendable {
                 var peer: Peer = state.peers[member.id] ?? Peer()
                 if member.state == .left {
                     // Clients also know peers from `system.peers` that have not been up since this node started.
-                    guard peer.isAnnouncedMember || old?.state.isOwner == true else { continue }
+                    guard peer.isAnnouncedMember || old?.isAdvertised == true else { continue }
                     state.peers[member.id] = nil
                     state.events.append(.topology(.removedNode, NodeAddresses.endpoint(member.native)))
                     continue
@@ -103,7 +103,7 @@ final class ClusterWatch: Sendable {
     }
 
     private static func announce(_ member: Member, _ state: inout State) {
-        guard var peer = state.peers[member.id], member.state.isOwner else { return }
+        guard var peer = state.peers[member.id], member.isAdvertised else { return }
         let isUp: Bool = peer.isAlive && peer.isReady
         let endpoint: InetEndpoint = NodeAddresses.endpoint(member.native)
         if isUp, !peer.isAnnouncedMember {
@@ -133,7 +133,7 @@ final class ClusterWatch: Sendable {
         state.withLock { state in
             let isFresh: Bool =
                 time.monotonicNanoseconds &- state.schemaChangedAtNanoseconds < ClusterWatch.gossipDelayNanoseconds
-            return state.members.filter { $0.id != local && $0.state.isOwner }.map { member in
+            return state.members.filter { $0.id != local && $0.isAdvertised }.map { member in
                 let peer: Peer = state.peers[member.id] ?? Peer()
                 let isBehind: Bool = peer.epoch < state.schemaEpoch && !(isFresh && peer.isAlive)
                 return PeerDescription(

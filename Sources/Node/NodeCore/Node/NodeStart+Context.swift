@@ -1,3 +1,4 @@
+import CQL
 import Cluster
 import Coordination
 import Definitions
@@ -24,7 +25,8 @@ extension NodeStart {
                 own.truncations = truncations.all
                 if let member = metadata.current?.member(NodeID(local.hostID)) {
                     own.tokens = member.tokens
-                    own.native = NodeAddresses.endpoint(member.native)
+                    // The metadata may still have a former address, but only it has a port that was chosen at startup.
+                    if own.native.port == 0 { own.native = NodeAddresses.endpoint(member.native) }
                 }
                 return (own, watch.peers(schema))
             }, clients: { sessions.flatMap(\.descriptions) }, settings: admin.liveSettings,

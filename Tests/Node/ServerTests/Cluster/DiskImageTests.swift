@@ -382,7 +382,7 @@ extension OperatedCluster {
         }
     }
 
-    @Test(arguments: [10, 70]) func olderImagesDoNotForkTheMetadataOfALaterOne(delay: Int) throws {
+    @Test(arguments: [0, 1, 4, 10, 70]) func olderImagesDoNotForkTheMetadataOfALaterOne(delay: Int) throws {
         try OperatedCluster.withRows(spareCount: 3) { site in
             var images = [site.image(0), site.image(1)]
             try await site.query("CREATE TABLE k.n (id int PRIMARY KEY)")
@@ -399,7 +399,77 @@ extension OperatedCluster {
             if delay > 60 { return }
             try await site.letTimePass(.seconds(5))
             try await site.heal()
-            for index in 3..<6 { #expect(try await site.count("k.n", at: index, .all) == 0) }
+            for index in 3..<6 {
+                #expect(try await site.count("k.n", at: index, .all) == 0)
+                #expect(try site.metadata(index) == site.metadata(3))
+            }
+        }
+    }
+
+    @Test func aNodeThatKeepsItsAddressWaitsForTheLaterImageToo() throws {
+        try OperatedCluster.withRows(spareCount: 2) { site in
+            var images = [site.image(0), site.image(1)]
+            try await site.query("CREATE TABLE k.n (id int PRIMARY KEY)")
+            try await site.runOn()
+            images.append(site.image(2))
+            for index in 0..<3 { site[index].kill() }
+            try await site.boot(0, from: images[0])
+            try await site.boot(3, from: images[1])
+            try await site.letTimePass(.seconds(10))
+            try await site.boot(4, from: images[2])
+            try await site.letTimePass(.seconds(5))
+            try await site.heal()
+            for index in [0, 3, 4] { #expect(try await site.count("k.n", at: index, .all) == 0) }
+        }
+    }
+
+    @Test func anImageWhoseLaterEditsAreOnlyAddressesMayStartAtAnyTime() throws {
+        try OperatedCluster.withRows(spareCount: 4) { site in
+            var images = [site.image(0), site.image(1)]
+            await site[2].stop()
+            try await site.boot(6, from: site.image(2))
+            try await site.runOn()
+            images.append(site.image(6))
+            for index in [0, 1, 6] { site[index].kill() }
+            for index in 3..<6 { try site[index].configuration.set("seeds", site[3].address.hostText) }
+            for index in 0..<2 { try await site.boot(3 + index, from: images[index]) }
+            try await site.letTimePass(.seconds(70))
+            try await site.boot(5, from: images[2])
+            try await site.letTimePass(.seconds(5))
+            try await site.heal()
+            #expect(try site.metadata(5) == site.metadata(3))
+            #expect(try await site.count(at: 3, .all) == 25)
+        }
+    }
+
+    @Test func aMoveIsRecordedAtOnceWhileAnotherNodeIsDown() throws {
+        try OperatedCluster.withRows(spareCount: 1) { site in
+            let id = try site.id(2)
+            try await site.kill(1)
+            await site[2].stop()
+            try await site.boot(3, from: site.image(2))
+            try await site.cluster.waitUntil("drivers get the new address", within: 10) {
+                (try? site.metadata(0))?.member(id)?.native.host == site[3].address.host
+            }
+        }
+    }
+
+    @Test func aCloneTellsDriversNoAddressOfTheOriginal() throws {
+        try OperatedCluster.withRows(spareCount: 2) { site in
+            for index in 3..<5 {
+                try site[index].configuration.set("clone_name", "staging")
+                try site[index].configuration.set("seeds", site[3].address.hostText)
+                try await site.boot(index, from: site.image(index - 3))
+            }
+            func hosts(in table: String) async throws -> [[UInt8]?] {
+                let client = try await site.cluster.clients.connect(to: site[3])
+                defer { client.close() }
+                return try await client.query("SELECT rpc_address FROM system.\(table)").rows.map { $0.bytes(at: 0) }
+            }
+            #expect(try await hosts(in: "peers") == [])
+            #expect(try await hosts(in: "local") == [site[3].address.host])
+            try await site.letTimePass(.seconds(70))
+            #expect(try await hosts(in: "peers") == [site[4].address.host])
         }
     }
 
