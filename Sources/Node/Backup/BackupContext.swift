@@ -21,6 +21,7 @@ package struct BackupContext: Sendable {
     let staging: RestoreStaging
     let features: RestorableFeatures
     let log: Logger
+    let restartWait: RestartWait
 
     private static let metadataTimeout: Duration = .seconds(7)
 
@@ -41,6 +42,7 @@ package struct BackupContext: Sendable {
         self.staging = staging
         self.features = features
         self.log = log
+        self.restartWait = RestartWait(metadata.current, liveness, host.time)
     }
 
     /// Microseconds since the Unix epoch, on the clock that timestamps writes.
@@ -75,7 +77,8 @@ package struct BackupContext: Sendable {
 
     /// Whether this node starts the scheduled backups. Joining nodes are excluded, since they may not be ready.
     func runsSchedules(in metadata: ClusterMetadata) -> Bool {
-        liveMembers(in: metadata).first { metadata.member($0)?.state == .normal } == local
+        restartWait.isOver(in: metadata)
+            && liveMembers(in: metadata).first { metadata.member($0)?.state == .normal } == local
     }
 
     func name(of node: NodeID) -> String { metadata.current?.member(node)?.internode.description ?? node.description }

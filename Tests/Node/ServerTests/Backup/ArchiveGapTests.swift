@@ -81,6 +81,26 @@ import Testing
         }
     }
 
+    @Test func aScheduleThatIsDueInOlderImagesWaitsForTheLaterOne() throws {
+        try ArchivedCluster.run(nodeCount: 3, everySeconds: 30) { cluster in
+            let nodes = cluster.nodes
+            var images = (0..<2).map { nodes[$0].machine.disk.image() }
+            try await nodes.query("CREATE TABLE k.later (id int PRIMARY KEY)")
+            try await nodes.letTimePass(.seconds(2))
+            images.append(nodes[2].machine.disk.image())
+            for index in 0..<3 { nodes[index].kill() }
+            try await nodes.letTimePass(.seconds(40))
+            for index in 0..<3 { nodes[index].machine.disk.restore(images[index]) }
+            for index in 0..<2 { try await nodes[index].restart() }
+            try await nodes.letTimePass(.seconds(10))
+            try await nodes.restart(2)
+            try await nodes.cluster.waitUntilHealed()
+
+            for index in 0..<3 { #expect(try await nodes.count("k.later", at: index, .all) == 0) }
+            try await cluster.waitForScheduledBackup(after: cluster.mark())
+        }
+    }
+
     @Test func ringChangesLeaveNoGap() throws {
         try ArchivedCluster.run(nodeCount: 2, running: 1, factor: 1) { cluster in
             try await cluster.insert(10..<20)
