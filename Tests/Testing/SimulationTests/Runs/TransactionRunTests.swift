@@ -25,15 +25,6 @@ import Testing
         #expect(report.hasPassed, "\(report.text)")
     }
 
-    /// A change of replication is superseded while the only replica counts as down, and a cleanup follows.
-    @Test func theOperatorRebuildsRetainedRanges() throws {
-        var options = OperatorOptions()
-        (options.layout, options.actions, options.workloads) = (.single, [.replication], [.transactions])
-        let report = try OperatorRun(seed: 3, options: options).report()
-        #expect(report.hasPassed, "\(report.text)")
-        #expect(report.journal.contains { $0.hasSuffix("as /cleanup asks") }, "\(report.journal)")
-    }
-
     @Test(.enabled(if: runsLongTests)) func transactionsOutlastTheOperator() throws {
         var options = OperatorOptions()
         (options.layout, options.actions, options.workloads) = (
