@@ -1,67 +1,59 @@
 import Cluster
 import DataModel
 import Primitives
+import TestSupport
 import Testing
 
 /// Where new nodes are put on the ring.
 @Suite struct TokenAllocationTests {
-    /// A cluster that grows one node at a time; node *n* stands in rack *n* modulo the number of racks.
-    private func grown(
-        to count: Int, tokens: Int, racks: Int, seed: UInt64, _ check: (Int, [Member]) -> Void = { _, _ in }
-    ) -> [Member] {
+    /// Grows a cluster one node at a time, with each node's token count and rack.
+    private func grown(_ nodes: [(tokens: Int, rack: Int)], seed: UInt64) -> [Member] {
         var members: [Member] = []
-        for number in 1...count {
-            let rack = "r\(number % racks)"
+        for (count, rack) in nodes {
             let chosen = TokenAllocation.tokens(
-                count: tokens, datacenter: "dc1", rack: rack, among: members, seed: seed &+ UInt64(number))
-            members.append(member(number, "dc1", rack, tokens: chosen.map(\.value)))
-            check(number, members)
+                count: count, datacenter: "dc1", rack: "r\(rack)", among: members, seed: seed)
+            members.append(member(members.count + 1, "dc1", "r\(rack)", tokens: chosen.map(\.value)))
         }
         return members
     }
 
-    private func scattered(to count: Int, tokens: Int, racks: Int, seed: UInt64) -> [Member] {
-        var generator = SeededGenerator(seed: seed)
-        return (1...count).map { number in
-            member(number, "dc1", "r\(number % racks)", tokens: (0..<tokens).map { _ in generator.token() })
+    private func grown(to count: Int, tokens: Int, racks: Int, seed: UInt64) -> [Member] {
+        grown((1...count).map { (tokens, $0 % racks) }, seed: seed)
+    }
+
+    /// The largest share per token, divided by the smallest.
+    private func imbalance(_ members: [Member], factor: Int = 3) -> Double {
+        let shares = Topology(members: members, local: .none)
+            .placement(for: .networkTopology([.init(datacenter: members[0].datacenter, factor: factor)])).shares
+        let sorted = members.map { shares[$0.id, default: 0] / Double($0.tokens.count) }.sorted()
+        return sorted[sorted.count - 1] / sorted[0]
+    }
+
+    @Test(arguments: [1, 2, 3, 4]) func ownershipIsEvenWheneverTheRacksHaveEqualSizes(racks: Int) {
+        let members = grown(to: runsLongTests ? 100 : 24, tokens: 16, racks: racks, seed: 41)
+        for count in 2...members.count where count % racks == 0 {
+            let ring = Array(members.prefix(count))
+            #expect(imbalance(ring) <= (racks > 3 ? 1.25 : 1.15), "\(count) nodes")
+            #expect(max(imbalance(ring, factor: 1), imbalance(ring, factor: 2)) <= 1.25, "\(count) nodes")
         }
     }
 
-    /// By how much the most loaded node exceeds the least loaded, over the mean.
-    private func spread(_ shares: [NodeID: Double]) -> Double {
-        let values: [Double] = shares.values.sorted()
-        guard let least = values.first, let most = values.last else { return 0 }
-        return (most - least) / (values.reduce(0, +) / Double(values.count))
+    @Test(arguments: [2, 3, 4, 8]) func ownershipIsEvenIfOneRackIsFilledAfterAnother(rackSize: Int) {
+        #expect(imbalance(grown((0..<3 * rackSize).map { (16, $0 / rackSize) }, seed: 1)) <= 1.15)
     }
 
-    private func copies(_ members: [Member]) -> Double {
-        let topology = Topology(members: members, local: .none)
-        return spread(topology.placement(for: .networkTopology([.init(datacenter: "dc1", factor: 3)])).shares)
+    @Test(arguments: [1, 3]) func ownershipIsProportionalToTheTokenCount(racks: Int) {
+        #expect(imbalance(grown((0..<18).map { ([8, 16, 32][$0 / 3 % 3], $0 % racks) }, seed: 1)) <= 1.15)
     }
 
-    private func primaries(_ members: [Member]) -> Double {
-        spread(Topology(members: members, local: .none).primaryShares)
+    @Test func aSampledSearchBalancesManyTokens() {
+        #expect(imbalance(grown(to: 6, tokens: 256, racks: 3, seed: 1)) <= 1.05)
     }
 
-    /// Growth from one node to twelve: at every size the primary ranges are even, and once there are more nodes than
-    /// copies, the copies are more even than chance makes them on average.
-    @Test(arguments: [1, 2, 3, 4])
-    func sixteenTokensShareTheRingEvenlyAndBetterThanChance(_ racks: Int) {
-        let seed: UInt64 = 41 &+ UInt64(racks)
-        var held = 0.0
-        var heldByChance = 0.0
-        _ = grown(to: 12, tokens: 16, racks: racks, seed: seed) { count, members in
-            #expect(members.last?.tokens.count == 16)
-            let difference: Double = primaries(members)
-            #expect(difference < 0.2, "\(count) nodes on \(racks) racks")
-            guard count > 1 else { return }
-            let random = scattered(to: count, tokens: 16, racks: racks, seed: seed)
-            #expect(difference < primaries(random), "\(count) nodes on \(racks) racks")
-            guard count >= 6, count % racks == 0 else { return }
-            held += copies(members)
-            heldByChance += copies(random)
-        }
-        #expect(held < heldByChance * 0.8, "\(racks) racks")
+    @Test func adjacentAndExtremeTokensLeaveRoomForNewOnes() {
+        let members = [Int64.min + 1, .max - 1, .max].enumerated().map { member($0 + 1, "dc1", "r", tokens: [$1]) }
+        let tokens = TokenAllocation.tokens(count: 16, datacenter: "dc1", rack: "r", among: members, seed: 1)
+        #expect(Set(tokens + members.flatMap(\.tokens) + [.minimum]).count == 20)
     }
 
     @Test(arguments: [1, 4, 20])
@@ -88,16 +80,8 @@ import Testing
         #expect(Set(members.flatMap(\.tokens)).count == 128)
         for datacenter in ["a", "b"] {
             let own = members.filter { $0.datacenter == datacenter }
-            #expect(primaries(own) < 0.2)
+            #expect(imbalance(own) <= 1.15)
         }
-    }
-
-    @Test func aNodeWithHalfTheTokensGetsHalfTheData() {
-        var members = grown(to: 3, tokens: 16, racks: 1, seed: 3)
-        let tokens = TokenAllocation.tokens(count: 8, datacenter: "dc1", rack: "r0", among: members, seed: 1)
-        members.append(member(4, "dc1", "r0", tokens: tokens.map(\.value)))
-        let share: Double = Topology(members: members, local: .none).primaryShares[node(4)] ?? 0
-        #expect(abs(share - 8.0 / 56) < 0.01)
     }
 
     @Test func nodesThatJoinCountAndNodesThatLeftDoNot() {
