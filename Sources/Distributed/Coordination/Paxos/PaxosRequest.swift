@@ -65,7 +65,8 @@ package struct PaxosRequest {
         guard datacenters.contains(datacenter) else { return plan.writeRule(.serial) }
         let setFromDatacenter: ReplicaSet = ReplicaSet(
             natural: set.natural, pending: set.pending, datacenters: datacenters, localDatacenter: datacenter,
-            strategy: set.strategy, isHandedOver: set.isHandedOver, keyspace: set.keyspace, transition: set.transition)
+            strategy: set.strategy, isHandedOver: set.isHandedOver, keyspace: set.keyspace, transition: set.transition,
+            omitsDead: set.omitsDead)
         let counts: ReplicaCounts = ReplicaCounts(set.strategy, localDatacenter: datacenter)
         return ReplicaPlan(setFromDatacenter, counts, local: local).writeRule(serial)
     }

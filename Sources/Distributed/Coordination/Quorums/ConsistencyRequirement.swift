@@ -89,7 +89,8 @@ extension ConsistencyRequirement {
     }
 
     /// Returns the rule for writes. Pending replicas count too, and each raises the required count by one. That
-    /// includes ANY: without a hint, a write on a leaving replica alone would be lost.
+    /// includes ANY: without a hint, a write on a leaving replica alone would be lost. A quorum that takes all survivors
+    /// of a dead node does not need its successor.
     package static func writes(_ level: Consistency, of set: ReplicaSet, _ counts: ReplicaCounts)
         -> ConsistencyRequirement
     {
@@ -106,13 +107,21 @@ extension ConsistencyRequirement {
         func mask(_ isMember: (Int) -> Bool) -> UInt64 {
             positions.reduce(0) { isMember($1) ? $0 | 1 << UInt64($1) : $0 }
         }
+        func groups(_ members: UInt64, needed: Int, pending: Int, factor: Int) -> [Group] {
+            let survivors: UInt64 = members & mask { $0 < set.natural.count }
+            guard set.omitsDead, !set.isHandedOver, pending > 0, needed == survivors.nonzeroBitCount,
+                needed * 2 > factor, needed + pending <= factor
+            else { return [Group(members: members, needed: needed + pending)] }
+            // The survivors are a quorum before and after the change, so the dead node's successor may be down too.
+            return [Group(members: survivors, needed: needed), Group(members: members & ~survivors, needed: 0)]
+        }
         if level == .eachQuorum, counts.isDatacenterAware {
             return ConsistencyRequirement(
-                counts.datacenters.map { datacenter in
-                    let pending: Int = includingPending ? set.count(in: datacenter.name).pending : 0
-                    return Group(
-                        members: mask { set.datacenter(at: $0) == datacenter.name },
-                        needed: datacenter.factor / 2 + 1 + pending)
+                counts.datacenters.flatMap { datacenter in
+                    groups(
+                        mask { set.datacenter(at: $0) == datacenter.name }, needed: datacenter.factor / 2 + 1,
+                        pending: includingPending ? set.count(in: datacenter.name).pending : 0,
+                        factor: datacenter.factor)
                 })
         }
         let isLocal: Bool = level.isDatacenterLocal && counts.isDatacenterAware
@@ -120,6 +129,8 @@ extension ConsistencyRequirement {
         let members: UInt64 = isLocal ? mask { set.isLocal[$0] } : mask { _ in true }
         let needed: Int = counts.required(level, nodeCount: set.natural.count)
         let addsPending: Bool = includingPending && (level != .any || !set.natural.isEmpty)
-        return ConsistencyRequirement([Group(members: members, needed: needed + (addsPending ? pending : 0))])
+        let factor: Int = isLocal ? counts.localFactor : counts.required(.all, nodeCount: set.natural.count)
+        return ConsistencyRequirement(
+            groups(members, needed: needed, pending: addsPending ? pending : 0, factor: factor))
     }
 }

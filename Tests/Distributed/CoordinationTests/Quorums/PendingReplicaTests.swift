@@ -39,6 +39,21 @@ import Testing
         #expect(rule.members & 0b1100_0000 == (needed == 1 ? 0 : former))
     }
 
+    @Test(arguments: 2...6, [Consistency.quorum, .localQuorum, .eachQuorum, .serial, .localSerial])
+    func aDeadNodesSuccessorIsNeededOnlyIfTheSurvivorsAreNoQuorum(factor: Int, level: Consistency) {
+        let set = ReplicaSet(
+            natural: (1..<factor).map { ReplicaWorld.id($0) }, pending: [ReplicaWorld.id(0)],
+            datacenters: Array(repeating: "dc1", count: factor), localDatacenter: "dc1", omitsDead: true)
+        let counts = ReplicaCounts(.networkTopology([.init(datacenter: "dc1", factor: factor)]), localDatacenter: "dc1")
+        let rule = ConsistencyRequirement.writes(level, of: set, counts)
+        let all = (UInt64(1) << factor) - 1
+        let survivors = all >> 1
+        #expect(rule.members == all && rule.isMet(by: survivors) == (factor > 2))
+        for answered in 0...all where rule.isMet(by: answered) {
+            #expect((answered & survivors).nonzeroBitCount > factor / 2)
+        }
+    }
+
     @Test func anyWithoutAHintNeedsAReplicaOfBothReplications() {
         let set = ReplicaSet(
             natural: [ReplicaWorld.id(0)], pending: [ReplicaWorld.id(1)], datacenters: ["dc1", "dc2"],
