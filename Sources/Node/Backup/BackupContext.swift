@@ -21,7 +21,6 @@ package struct BackupContext: Sendable {
     let staging: RestoreStaging
     let features: RestorableFeatures
     let log: Logger
-    let restartWait: RestartWait
 
     private static let metadataTimeout: Duration = .seconds(7)
 
@@ -42,7 +41,6 @@ package struct BackupContext: Sendable {
         self.staging = staging
         self.features = features
         self.log = log
-        self.restartWait = RestartWait(metadata.current, liveness, host.time)
     }
 
     /// Microseconds since the Unix epoch, on the clock that timestamps writes.
@@ -57,8 +55,13 @@ package struct BackupContext: Sendable {
 
     /// Changes the metadata. Even if nothing changes, the result is confirmed to be the latest version.
     @discardableResult
-    func change(_ body: @Sendable (inout ClusterMetadata) throws -> Void) async throws -> ClusterMetadata {
-        try await metadata.change(timeout: BackupContext.metadataTimeout, confirmsNoChange: true, confirmsError: true) {
+    func change(isRequested: Bool = false, _ body: @Sendable (inout ClusterMetadata) throws -> Void) async throws
+        -> ClusterMetadata
+    {
+        try await metadata.change(
+            timeout: BackupContext.metadataTimeout, isRequested: isRequested, confirmsNoChange: true,
+            confirmsError: true
+        ) {
             guard $0.formats >= .backups else {
                 throw BackupError.invalid(
                     "Backups need formats \(FormatVersion.backups), and the cluster writes \($0.formats). "
@@ -77,8 +80,7 @@ package struct BackupContext: Sendable {
 
     /// Whether this node starts the scheduled backups. Joining nodes are excluded, since they may not be ready.
     func runsSchedules(in metadata: ClusterMetadata) -> Bool {
-        restartWait.isOver(in: metadata)
-            && liveMembers(in: metadata).first { metadata.member($0)?.state == .normal } == local
+        liveMembers(in: metadata).first { metadata.member($0)?.state == .normal } == local
     }
 
     func name(of node: NodeID) -> String { metadata.current?.member(node)?.internode.description ?? node.description }

@@ -72,7 +72,7 @@ package final class BackupService: Sendable {
             throw BackupError.invalid("A time or an option of the request is out of range.")
         }
         let id: UUID = context.newID()
-        try await context.change { metadata in
+        try await context.change(isRequested: true) { metadata in
             if request.kind == .backup { try BackupCatalog(of: metadata, scope: request.scope).require(request.scope) }
             try metadata.submit(request, id: id, driver: context.local, now: context.now)
         }
@@ -142,7 +142,7 @@ package final class BackupService: Sendable {
     }
 
     package func cancel(_ id: UUID) async throws {
-        try await context.change { metadata in
+        try await context.change(isRequested: true) { metadata in
             let job: BackupJob = try BackupService.job(id, in: metadata)
             if job.state == .cancelled { return }
             if job.hasEnded { throw BackupError.invalid("Job \(id) has already \(job.state.rawValue).") }
@@ -187,7 +187,7 @@ package final class BackupService: Sendable {
     package func create(_ requested: BackupSchedule, ifNotExists: Bool) async throws {
         try requested.validate()
         try context.destinations.require(requested.destination)
-        try await context.change { metadata in
+        try await context.change(isRequested: true) { metadata in
             guard try metadata.schedule(requested.name) == nil else {
                 if ifNotExists { return }
                 throw BackupError.invalid("The backup schedule \(requested.name) exists already.")
@@ -210,7 +210,7 @@ package final class BackupService: Sendable {
     package func dropSchedule(
         _ name: String, ifExists: Bool, authorize: @Sendable (BackupSchedule) throws -> Void = { _ in }
     ) async throws {
-        try await context.change { metadata in
+        try await context.change(isRequested: true) { metadata in
             if let schedule = try metadata.schedule(name) { try authorize(schedule) }
             guard try ifExists || metadata.schedule(name) != nil else {
                 throw BackupError.invalid("There is no backup schedule \(name). SHOW BACKUP SCHEDULES lists them.")

@@ -74,8 +74,11 @@ extension RingOperations {
                     if let node = dead(present) { try await declareLost(node) }
                     deadline = time.monotonicNanoseconds &+ limit
                 } else {
-                    if try await rollBackLostJoiners(for: propose, replacing: dead(present), in: present) { continue }
-                    if let node = dead(present), try await clearWay(forLossOf: node) { continue }
+                    let node: NodeID? = dead(present)
+                    let hasRolledBack: Bool = try await rollBackLostJoiners(
+                        for: propose, replacing: node, in: present, isRequested: request != nil)
+                    if hasRolledBack { continue }
+                    if let node, try await clearWay(forLossOf: node) { continue }
                     // A lost joiner may still have this node's name or address.
                     guard lostJoiners(in: present).contains(where: \.isAborting), time.monotonicNanoseconds < deadline
                     else {
@@ -162,7 +165,8 @@ extension RingOperations {
         try checkStillWanted(change.id)
         let live: Set<NodeID> =
             change.mode == .forced ? [] : change.target.map { witness.liveSources(of: $0.keyspace) } ?? []
-        _ = try await services.log.change(timeout: settings.changeTimeout) { before in
+        let isRequested: Bool = change.kind != .replication || change.mode == .forced
+        _ = try await services.log.change(timeout: settings.changeTimeout, isRequested: isRequested) { before in
             guard before.placementEpoch == present.placementEpoch, before.formats == present.formats else {
                 throw RingChangeRefused.superseded
             }

@@ -204,10 +204,10 @@ extension RingOperations {
     package func progress(of id: UUID) -> Progress? { progress[id] }
 
     /// Resumes a change by taking over as its driver if the current driver is down.
-    package func resume(_ id: UUID) async throws {
+    package func resume(_ id: UUID, isRequested: Bool = true) async throws {
         guard let change = services.log.current?.change(id) else { throw RingChangeRefused.noSuchChange }
         guard change.driver != local, !services.liveness.isAlive(change.driver) else { return }
-        try await takeOver(id)
+        try await takeOver(id, isRequested: isRequested)
     }
 
     /// Completes a change without streaming the data that is still missing.
@@ -215,10 +215,10 @@ extension RingOperations {
         try await takeOver(id, mode: .withoutData)
     }
 
-    func takeOver(_ id: UUID, mode: RingChange.Mode = .strict) async throws {
+    func takeOver(_ id: UUID, mode: RingChange.Mode = .strict, isRequested: Bool = true) async throws {
         let local: NodeID = self.local
         let isDriven: Bool = services.log.current?.change(id).map { services.liveness.isAlive($0.driver) } ?? false
-        _ = try await services.log.change(timeout: settings.changeTimeout) { before in
+        _ = try await services.log.change(timeout: settings.changeTimeout, isRequested: isRequested) { before in
             guard let change = before.change(id) else { throw RingChangeRefused.noSuchChange }
             if mode != .strict, !change.isAborting {
                 // A node that has left keeps nothing, so ranges that it could not hand over would be lost.
@@ -234,16 +234,17 @@ extension RingOperations {
     }
 
     /// Aborts a change, including one that is still waiting to begin on this node.
-    package func abort(_ id: UUID) async throws {
+    package func abort(_ id: UUID, isRequested: Bool = true) async throws {
         if try await withdraw(id) { return }
         let local: NodeID = self.local
         let isDriven: Bool = services.log.current?.change(id).map { services.liveness.isAlive($0.driver) } ?? false
-        _ = try await services.log.change(timeout: settings.changeTimeout) { [isAlive, confidence] before in
+        _ = try await services.log.change(timeout: settings.changeTimeout, isRequested: isRequested) {
+            [isAlive, confidence] before in
             if let change = before.change(id), !change.isAborting {
                 let isSure: Bool = confidence.update(before)
+                let plan: ChangePlan = ChangePlan(of: change, in: before) { !isSure || isAlive($0) }
                 let held: [String] = before.keyspacesWithData(
-                    among: ChangePlan(of: change, in: before, isAlive: { !isSure || isAlive($0) })
-                        .keyspacesHeldBySuccessors)
+                    among: plan.keyspacesHeldBySuccessors + plan.keyspacesHeldByJoiner)
                 guard held.isEmpty else { throw RingChangeRefused.successorsAreOnlyReplicas(keyspaces: held) }
             }
             return try before.aborting(id, by: isDriven ? nil : local)
@@ -255,9 +256,11 @@ extension RingOperations {
     package func assassinate(_ node: NodeID) async throws {
         if await witness.isSeenAlive(node) { try await witness.waitUntilSeenDown(node) }
         try await recoverVotersIfNeeded(without: node)
-        try await clearWay(forLossOf: node)
+        try await removeLostJoiners(besides: node)
+        // The first call may only declare the loss.
+        if try await clearWay(forLossOf: node) { try await clearWay(forLossOf: node) }
         let now: Int64 = host.time.wallMicroseconds
-        _ = try await services.log.change(timeout: settings.changeTimeout) { [isAlive] before in
+        _ = try await services.log.change(timeout: settings.changeTimeout, isRequested: true) { [isAlive] before in
             var after: ClusterMetadata = try before.assassinating(node) { removal, removing, result in
                 ChangePlan(of: removal, in: removing, isAlive: isAlive).record(
                     .init(ranges: .wholeRing), at: now, in: &result)

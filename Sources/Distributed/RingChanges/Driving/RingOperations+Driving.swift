@@ -44,6 +44,12 @@ extension RingOperations {
             driver.fenced(change)
         case .poll:
             let arrival: ChangeDriver.Arrival = await pollReceivers(change, remaining, in: metadata)
+            // A later ALTER KEYSPACE does not wait behind a change that is stuck, for example without disk space.
+            if let target = change.target, metadata.schema.keyspace(target.keyspace)?.replication != target.options,
+                progress[change.id]?.waitReason.isEmpty == false
+            {
+                return try await abort(change.id, isRequested: false)
+            }
             guard driver.polled(arrival, remaining: remaining, now: now) else {
                 return try await host.time.sleep(for: settings.interval)
             }

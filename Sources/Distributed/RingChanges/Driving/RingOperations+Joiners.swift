@@ -32,9 +32,9 @@ extension RingOperations {
                     && (downTime >= settings.rollbackDelay || !metadata.queuedReplications.isEmpty)
                 do {
                     if change.isAborting {
-                        try await resume(change.id)
+                        try await resume(change.id, isRequested: false)
                     } else if isDue {
-                        _ = try await rollBack(change, replacing: nil)
+                        _ = try await rollBack(change, replacing: nil, isRequested: false)
                     }
                 } catch { services.waits(change, "Its rollback has failed and is retried: \(error)") }
             }
@@ -45,9 +45,9 @@ extension RingOperations {
     /// Makes way for a change that wants to begin. Returns whether the metadata has changed.
     ///
     /// - Parameter dead: the node that the new change removes or replaces.
-    func rollBackLostJoiners(for propose: Proposal, replacing dead: NodeID?, in metadata: ClusterMetadata) async throws
-        -> Bool
-    {
+    func rollBackLostJoiners(
+        for propose: Proposal, replacing dead: NodeID?, in metadata: ClusterMetadata, isRequested: Bool
+    ) async throws -> Bool {
         let lost: [RingChange] = lostJoiners(in: metadata).filter { !$0.isAborting }
         guard !lost.isEmpty, case .failure(let obstacle) = Result(catching: { try propose(metadata) }) else {
             return false
@@ -59,12 +59,24 @@ extension RingOperations {
             return false
         }
         for change in lost {
-            if try await rollBack(change, replacing: dead) { return true }
+            if try await rollBack(change, replacing: dead, isRequested: isRequested) { return true }
         }
         return false
     }
 
-    private func rollBack(_ change: RingChange, replacing dead: NodeID?) async throws -> Bool {
+    /// Makes way for the assassination of another node, which cannot wait for its turn.
+    func removeLostJoiners(besides dead: NodeID) async throws {
+        let deadline: Duration = now + settings.beginTimeout
+        while let metadata = services.log.current, !isStopped, now < deadline,
+            (try? metadata.assassinating(dead)) == nil, metadata.member(dead)?.state.isOwner == true,
+            let change = lostJoiners(in: metadata).first
+        {
+            if !change.isAborting, try await !rollBack(change, replacing: nil, isRequested: true) { return }
+            try await host.time.sleep(for: settings.interval)
+        }
+    }
+
+    private func rollBack(_ change: RingChange, replacing dead: NodeID?, isRequested: Bool) async throws -> Bool {
         // A replacement that has become a sole replica is given up only by an operator, or by the next replacement.
         @Sendable func isExpendable(in metadata: ClusterMetadata) -> Bool {
             guard let present = metadata.change(change.id) else { return false }
@@ -83,7 +95,8 @@ extension RingOperations {
         guard !reached.contains(change.node), metadata.voters.count(where: reached.contains) >= metadata.majority else {
             return false
         }
-        _ = try await services.log.change(timeout: settings.changeTimeout) { [isAlive] before in
+        _ = try await services.log.change(timeout: settings.changeTimeout, isRequested: isRequested) {
+            [isAlive] before in
             isExpendable(in: before) && !isAlive(change.node)
                 ? try before.aborting(change.id, by: driver, isRollback: true) : nil
         }

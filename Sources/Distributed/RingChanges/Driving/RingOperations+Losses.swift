@@ -26,7 +26,8 @@ extension RingOperations {
     /// operation.
     ///
     /// A replication change is aborted and starts again afterward. For changes of other nodes, the node is declared
-    /// lost.
+    /// lost. A join that still needs it, as the only replica of a range, is forced past it. A rollback would delete the
+    /// ranges that the joining node has already taken over from it.
     ///
     /// - Returns: whether the metadata has changed.
     @discardableResult
@@ -39,8 +40,18 @@ extension RingOperations {
         for change in replications { try await abort(change.id) }
         for change in replications { _ = try await end(of: change.id) }
         if !replications.isEmpty { return true }
-        guard blocked.contains(where: { plan($0, in: metadata).blockingNodes.contains(node) }) else { return false }
-        return try await declareLost(node)
+        let waiting: [RingChange] = blocked.filter { plan($0, in: metadata).blockingNodes.contains(node) }
+        if waiting.isEmpty { return false }
+        guard metadata.lostNodes.contains(node) else { return try await declareLost(node) }
+        guard let join = waiting.first(where: { $0.kind == .join && $0.mode == .strict }), isAlive(join.node),
+            metadata.lostNodes.isSuperset(of: plan(join, in: metadata).blockingNodes)
+        else { return false }
+        _ = try await services.log.change(timeout: settings.changeTimeout, isRequested: true) { before in
+            guard before.change(join.id) == join, before.lostNodes.contains(node) else { return nil }
+            return try before.driving(
+                join.id, by: join.driver, mode: .forced, absent: before.absentNodes { !before.lostNodes.contains($0) })
+        }
+        return true
     }
 
     /// Records that no change should wait for a node that is about to be removed or replaced.
@@ -50,7 +61,7 @@ extension RingOperations {
     func declareLost(_ node: NodeID) async throws -> Bool {
         guard services.log.current?.lostNodes.contains(node) == false, !isAlive(node) else { return false }
         try await witness.waitUntilSeenDown(node)
-        _ = try await services.log.change(timeout: settings.changeTimeout) { [isAlive] before in
+        _ = try await services.log.change(timeout: settings.changeTimeout, isRequested: true) { [isAlive] before in
             guard let member = before.member(node), member.state != .left else { return nil }
             var after: ClusterMetadata = before
             after.lostNodes.insert(node)
@@ -66,7 +77,7 @@ extension RingOperations {
     /// - Returns: false if the node must stay declared lost.
     @discardableResult
     package func revokeLoss(of node: NodeID) async throws -> Bool {
-        _ = try await services.log.change(timeout: settings.changeTimeout) { [isAlive] before in
+        _ = try await services.log.change(timeout: settings.changeTimeout, isRequested: true) { [isAlive] before in
             before.revokingLoss(of: node, isAlive: isAlive)
         }
         return services.log.current?.lostNodes.contains(node) == false

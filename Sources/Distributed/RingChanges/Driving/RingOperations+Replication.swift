@@ -90,9 +90,9 @@ extension RingOperations {
             && (targetReplication == metadata.formerReplications[keyspace]
                 || !plan(running, in: metadata).blockingNodes.isEmpty)
         if isOutdated, !running.isAborting {
-            try await abort(running.id)
+            try await abort(running.id, isRequested: false)
         } else {
-            try await resume(running.id)
+            try await resume(running.id, isRequested: false)
         }
     }
 

@@ -98,6 +98,15 @@ package struct ChangePlan: Sendable {
         }.flatMap(\.keyspaces)
     }
 
+    /// The keyspaces in which a live joining node has taken over a range whose old replicas are all declared lost.
+    var keyspacesHeldByJoiner: [String] {
+        guard change.kind == .join, isAlive(change.node) else { return [] }
+        return groups.filter { group in
+            let orphaned: [RangeMove] = group.moves.filter { !$0.before.isEmpty && lost.isSuperset(of: $0.before) }
+            return !change.handedOver.intersection(TokenRanges(orphaned.map(\.range))).isEmpty
+        }.flatMap(\.keyspaces)
+    }
+
     /// Returns the old replicas of a range that are not waited for: the lost ones, and those of a dead datacenter that
     /// a replication change removes. Only an abort or the change of a dead node may excuse all of them.
     func exempt(of move: RangeMove) -> Set<NodeID> {

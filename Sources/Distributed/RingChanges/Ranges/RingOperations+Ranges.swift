@@ -53,7 +53,7 @@ extension RingOperations {
     ) async throws {
         try await waitForReplication(of: keyspaces, tell)
         // The metadata gives the ranges up first, because a partly deleted one may have rows without their tombstones.
-        _ = try await services.log.change(timeout: settings.changeTimeout) { [local] before in
+        _ = try await services.log.change(timeout: settings.changeTimeout, isRequested: true) { [local] before in
             if let change = before.changes.first(where: { $0.target == nil }) {
                 throw RingChangeRefused.busy(with: change)
             }
@@ -86,7 +86,7 @@ extension RingOperations {
     func clear(_ request: [UInt8]) async throws {
         var reader: ByteReader = ByteReader(request.span.bytes)
         let ranges: TokenRanges = try reader.readRingRanges(limit: request.count)
-        _ = try await services.log.change(timeout: settings.changeTimeout) { [local] before in
+        _ = try await services.log.change(timeout: settings.changeTimeout, isRequested: true) { [local] before in
             var after: ClusterMetadata = before
             for name in before.schema.keyspaces.keys {
                 after.handovers[name, local].update(ranges) { if $0.proof == .quorum { $0.proof = .handover } }

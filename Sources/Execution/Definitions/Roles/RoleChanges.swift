@@ -77,7 +77,7 @@ package final class RoleChanges: RoleStatements {
         }
         let committed: ClusterMetadata
         do {
-            committed = try await log.change(timeout: timeout, confirmsNoChange: true, change)
+            committed = try await log.change(timeout: timeout, isRequested: true, confirmsNoChange: true, change)
         } catch let error as CQLError { throw error } catch let error as HashNeeded { throw error } catch {
             throw CQLError.serverError(message: "The roles could not be changed: \(StorageFailure.message(error))")
         }

@@ -86,7 +86,8 @@ package final class SchemaChanges: SchemaStatements {
         let committed: ClusterMetadata
         do {
             // A no-op must be confirmed against the newest schema, not just this node's.
-            committed = try await log.change(timeout: timeout, confirmsNoChange: true, confirmsError: true, change)
+            committed = try await log.change(
+                timeout: timeout, isRequested: true, confirmsNoChange: true, confirmsError: true, change)
         } catch let failure as MetadataFailure {
             if case .tooLarge = failure {
                 throw CQLError.invalid(message: "The schema could not be changed: \(failure)")

@@ -65,7 +65,7 @@ package struct FormatVersion: RawRepresentable, Hashable, Comparable, Sendable, 
     package static let groupedReads: FormatVersion = FormatVersion(rawValue: 13)
     /// Indexes can have analyzers, and replicas search and rank by them.
     package static let textIndexes: FormatVersion = FormatVersion(rawValue: 14)
-    /// Manifests store range states, ring changes have a phase, and handovers have epochs.
+    /// Manifests store range states, ring changes have a phase, handovers have epochs, and the metadata has a lineage.
     package static let rangeStates: FormatVersion = FormatVersion(rawValue: 15)
 
     /// The newest version that this release supports.

@@ -42,6 +42,8 @@ package struct ClaimResponse: Sendable {
 
     /// Where the responder has last seen the other members. Sent only to a new run, which may know none of these.
     package var addresses: [SocketAddress] = []
+    /// Whether the responder acts as a member and no longer waits for latecomers.
+    package var isEstablished: Bool = false
 
     package init(claim: MemberClaim, verdict: ClaimVerdict) {
         self.claim = claim
@@ -63,6 +65,7 @@ package struct ClaimResponse: Sendable {
         for _ in 0..<(try reader.readCount(ofAtLeast: 3, limit: bytes.count)) {
             addresses.append(try MemberCodec.address(&reader))
         }
+        isEstablished = try reader.readUInt8() != 0
     }
 
     package var bytes: [UInt8] {
@@ -84,6 +87,7 @@ package struct ClaimResponse: Sendable {
         }
         writer.writeLength(addresses.count)
         for address in addresses { MemberCodec.write(address, to: &writer) }
+        writer.write(isEstablished ? 1 as UInt8 : 0)
         return writer.array()
     }
 }

@@ -42,8 +42,8 @@ package enum RingChangeRefused: Error, Equatable, Sendable, CustomStringConverti
             "This node holds ranges of \(keyspaces.joined(separator: ", ")) that were never streamed to their new "
                 + "owners. They fetch them once all replicas are up, or at once with 'nodetool rebuild'. Use --force to discard the ranges"
         case .successorsAreOnlyReplicas(let keyspaces):
-            "Ranges of \(keyspaces.joined(separator: ", ")) have been handed over, and an abort would lose what has been "
-                + "written to them since. Let the change finish; 'nodetool ringchanges' shows what it waits for"
+            "Ranges of \(keyspaces.joined(separator: ", ")) have been handed over, and an abort would lose rows that "
+                + "only their new replica has. Let the change finish; 'nodetool ringchanges' shows what it waits for"
         case .unknownNode(let node): "Host ID \(node) not found"
         case .wrongState(let node, .left): "The node \(node) has left the ring"
         case .wrongState(let node, .moving):

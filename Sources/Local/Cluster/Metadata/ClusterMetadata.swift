@@ -34,6 +34,8 @@ package struct ClusterMetadata: Hashable, Sendable {
     package var lostNodes: Set<NodeID> = []
     /// Backup jobs and schedules, by name. The `Backup` target defines their contents.
     package var backupRecords: [String: [UInt8]] = [:]
+    /// Empty before format 15.
+    var lineage: MetadataLineage = MetadataLineage()
 
     /// The maximum number of concurrent ring changes. They must not overlap.
     package static let maximumChangeCount = 4
@@ -171,6 +173,8 @@ package struct ClusterMetadata: Hashable, Sendable {
     mutating func skip(epochs count: UInt64) {
         epoch &+= count
         placementEpoch = epoch
+        // A lost voter that returns adopts this value, whatever it has decided.
+        lineage = MetadataLineage()
     }
 
     private static func shared(_ schema: Schema) -> [String: KeyspaceDefinition] {

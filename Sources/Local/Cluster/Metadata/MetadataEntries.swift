@@ -8,6 +8,7 @@ import Primitives
 ///     schema                  epoch 8 │ version 16
 ///     placement               epoch 8; missing when it is 0
 ///     formats                 the format version that all nodes write 2; missing when it is 1
+///     lineage                 MetadataLineage; missing when it is empty
 ///     member/ID               MemberCodec
 ///     name/ID                 UTF-8; missing when the member has none
 ///     change/ID               RingChangeCodec
@@ -146,6 +147,7 @@ struct MetadataEntries: Hashable, Sendable {
             writer.write(metadata.formats.rawValue)
             entries.append((MetadataEntries.formatsKey, writer.array()))
         }
+        if !metadata.lineage.isEmpty { entries.append(("lineage", metadata.lineage.bytes)) }
         for member in metadata.members { entries.append(("member/\(member.id)", MemberCodec.encode(member))) }
         for member in metadata.members where metadata.formats >= .nodeNames && !member.name.isEmpty {
             entries.append(("name/\(member.id)", Array(member.name.utf8)))

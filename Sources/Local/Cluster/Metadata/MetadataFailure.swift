@@ -10,6 +10,8 @@ package enum MetadataFailure: Error, Equatable, Sendable, CustomStringConvertibl
     /// The node has not found its cluster yet.
     case notStarted
     case stopped
+    /// An automatic edit was held back after a restart.
+    case waitingForLatecomers
     /// No seed reported a cluster before the deadline.
     case noCluster(seeds: [String])
     /// The node has data, but the file that identifies its cluster is missing.
@@ -45,10 +47,12 @@ package enum MetadataFailure: Error, Equatable, Sendable, CustomStringConvertibl
             "clone_name is '\(name)', but the seed \(seed) is not part of that clone. Give a clone its own seeds, and "
                 + "stop all of its nodes before you set clone_name; if this node is not part of a clone, unset it"
         case .forked(let peer, let epoch):
-            "This node and \(peer) have different schema or topology changes at epoch \(epoch): nodes with older disk images "
+            "This node and \(peer) have different schema, role or topology changes at epoch \(epoch): nodes with older disk images "
                 + "have changed the cluster without the newer ones. Replace this node with an empty one, or restore all images again "
                 + "and start the newest first"
         case .notStarted: "The node has not found its cluster yet"
+        case .waitingForLatecomers:
+            "After a restart of the whole cluster, automatic metadata changes wait up to a minute for the nodes that are down"
         case .stopped: "The node is stopping"
         case .noCluster(let seeds) where seeds.isEmpty:
             "This node has no seeds to contact, and found_cluster prevents it from founding a cluster"

@@ -13,6 +13,7 @@ extension MetadataLog {
     ///
     /// - Parameters:
     ///   - timeout: how long to retry. A vote that is in progress at the timeout is still awaited.
+    ///   - isRequested: whether a user has asked for the change. Any other waits for latecomers after a restart.
     ///   - confirmsNoChange: whether a no-op succeeds only after a majority confirms that nothing newer is decided.
     ///   - confirmsError: whether that confirmation is also needed before an error from `body` is rethrown.
     ///   - body: derives the new metadata from the current one, or returns nil or an equal value for a no-op. It is
@@ -20,15 +21,14 @@ extension MetadataLog {
     ///     metadata.
     /// - Returns: the metadata that includes the change, after the listener has been notified of it.
     package func change(
-        timeout: Duration, confirmsNoChange: Bool = false, confirmsError: Bool = false,
+        timeout: Duration, isRequested: Bool = false, confirmsNoChange: Bool = false, confirmsError: Bool = false,
         _ body: @Sendable (ClusterMetadata) throws -> ClusterMetadata?
     ) async throws -> ClusterMetadata {
         await lock(.propose)
         defer { unlock(.propose) }
         let deadline: UInt64 = host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(timeout)
         var proposedEditIDs: Set<UUID> = []
-        var round: UInt64 = 1
-        var backoffCount = 0
+        var (round, backoffCount): (UInt64, Int) = (1, 0)
         // The epochs for which a voter may have accepted an edit of this change.
         var openEpochs: Set<UInt64> = []
         while true {
@@ -36,14 +36,14 @@ extension MetadataLog {
             guard let before = metadata else { throw MetadataFailure.notStarted }
             // Another proposer may have completed a failed attempt in the meantime.
             if recentEdits.contains(where: { proposedEditIDs.contains($0.id) }) {
+                latecomers = nil
                 await waitForDelivery(before.epoch)
                 return before
             }
             var edit: MetadataEdit?
             var bodyError: (any Error)?
             do { edit = try await self.edit(before, body) } catch {
-                // The error may be caused by this very change, because a snapshot does not show which edits it
-                // contains.
+                // This very change may have caused the error, because a snapshot does not show its edits.
                 guard openEpochs.allSatisfy(knowsDecision) else { throw MetadataFailure.contended(isUncertain: true) }
                 guard confirmsError, confirmsNoChange, before.voters != [identity.id] else { throw error }
                 bodyError = error
@@ -54,6 +54,9 @@ extension MetadataLog {
                     await waitForDelivery(before.epoch)
                     return before
                 }
+            } else if !isRequested, latecomers != nil {
+                try await waitForLatecomers(until: deadline)
+                continue
             }
             if let edit { proposedEditIDs.insert(edit.id) }
             let (outcome, mayBeCompleted) = try await decide(edit, from: before, round)
@@ -123,9 +126,14 @@ extension MetadataLog {
             if metadata?.epoch != before.epoch { return nil }
             throw error
         }
-        if let desired {
+        if var desired {
             let id = UUID.version4(high: host.entropy.next(), low: host.entropy.next())
-            let edit = MetadataEdit(from: before, to: desired, id: id)
+            var edit = MetadataEdit(from: before, to: desired, id: id)
+            let proposer: UInt64 = proposerID ?? id.low
+            proposerID = proposer
+            if !edit.isEmpty, desired.formats >= .rangeStates, desired.lineage.record(proposer, at: edit.epoch) {
+                edit = MetadataEdit(from: before, to: desired, id: id)
+            }
             try sizeLimit.check(edit, from: before, to: desired)
             if !edit.isEmpty {
                 // A decided edit that no node can apply would block all later ones. A sole voter decides by applying it.

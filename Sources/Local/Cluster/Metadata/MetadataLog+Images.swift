@@ -1,3 +1,4 @@
+import DataModel
 package import Environment
 import Primitives
 
@@ -7,6 +8,7 @@ extension MetadataLog {
     package func loadSaved(seeds: @Sendable () async -> SeedAddresses) async throws -> ClusterMetadata? {
         guard var saved = try await store.load()?.metadata else { return nil }
         try checkFormats(of: saved)
+        expectLatecomers(of: saved)
         let id: UUID = clusterID(from: saved.clusterID)
         if id == saved.clusterID { return saved }
         // A node at its old address may be an original whose only seed is itself.
@@ -36,67 +38,30 @@ extension MetadataLog {
         return UUID(high: id.high, low: UUID.named(digest: digest).low)
     }
 
-    /// Compares this node's edits with those of peers, as far as both still have them. Called before `start`.
+    /// Compares this node's lineage with those of peers. Called before `start`.
     ///
-    /// Edits that a peer has decided differently are discarded if they only record addresses, which members record again.
+    /// If a peer has decided an epoch differently, its metadata replaces this node's, provided that only bookkeeping is
+    /// lost, such as addresses and backup jobs.
     ///
-    /// - Throws: `MetadataFailure.forked` if they change anything else.
-    package func requireSameHistory(as peers: [SocketAddress]) async throws {
+    /// - Returns: the first epoch whose edits were discarded, if any.
+    /// - Throws: `MetadataFailure.forked` if anything else would be lost.
+    package func requireSameHistory(as peers: [SocketAddress]) async throws -> UInt64? {
+        guard let own = try await store.load()?.metadata, !own.lineage.isEmpty else { return nil }
         for peer in peers {
-            guard let saved = try await store.load(), let fork = await firstDifference(from: peer, saved) else {
-                continue
-            }
-            let keys: [String] = saved.edits.filter { $0.epoch >= fork }.flatMap(\.changes).map(\.key)
-            guard saved.metadata.placementEpoch < fork, keys.allSatisfy({ $0.hasPrefix("member/") }) else {
-                throw MetadataFailure.forked(peer, epoch: fork)
-            }
+            guard case .cluster(let other, _) = await querySeed(peer, timeout: settings.fetchTimeout),
+                other.clusterID == own.clusterID,
+                let fork = own.lineage.fork(from: other.lineage, through: min(own.epoch, other.epoch))
+            else { continue }
+            // Range states compare the epochs of ring changes with the last one applied, so neither branch may have any.
+            guard max(own.schema.epoch, own.placementEpoch, other.placementEpoch) < fork, own.access == other.access,
+                own.handovers == other.handovers, own.formats == other.formats
+            else { throw MetadataFailure.forked(peer, epoch: fork) }
+            // This node's votes go too: they are for an epoch of its own branch.
             try await store.forgetChanges(from: fork)
+            try await store.save(other)
+            return fork
         }
-    }
-
-    /// Returns the first epoch for which a peer has another edit than this node.
-    private func firstDifference(from peer: SocketAddress, _ saved: MetadataStore.Saved) async -> UInt64? {
-        var (epoch, found): (UInt64, UInt64?) = (saved.metadata.epoch, nil)
-        while let own = saved.edits.last(where: { $0.epoch == epoch }) {
-            let body: [UInt8] = MetadataMessages.encode(.init(clusterID: saved.metadata.clusterID, after: epoch - 1))
-            guard
-                case .edits(let edits, let newest)? = try? MetadataMessages.decodeFetched(
-                    await messenger.request(.metadataFetch, body, at: peer, timeout: settings.seedTimeout).body),
-                edits.first?.id != own.id
-            else { break }
-            if !edits.isEmpty { found = epoch }
-            epoch = min(epoch - 1, newest)
-        }
-        return found
-    }
-
-    /// Delays an edit of addresses after a restart. All nodes may be starting from images, and a majority of older ones
-    /// would reuse the epochs that a later one has. A node that has been running for longer records the addresses meanwhile.
-    ///
-    /// - Parameter isPending: whether the edit is still needed.
-    func waitForLatecomers(while isPending: (ClusterMetadata) -> Bool) async {
-        guard metadata.map(isPending) == true else { return }
-        // If the edit is no longer pending, another node has stopped waiting.
-        while let known = metadata, let waiting = latecomers, isPending(known), !isStopped {
-            let isOverdue: Bool = host.time.monotonicNanoseconds >= waiting.endNanoseconds
-            if isOverdue || known.survivors(waiting.heard).isEmpty {
-                let peers: [NodeID] = known.survivors([]).filter(waiting.heard.contains)
-                let reached: [NodeID] = await RequestFanOut("metadata-latecomers", to: peers, of: host) {
-                    await self.catchUp(from: $0, timeout: self.settings.seedTimeout)
-                }.confirmedTargets()
-                // A later image does not admit this node until it has found that it is behind.
-                if isOverdue || reached.count == peers.count { break }
-            }
-            do { try await host.time.sleep(for: settings.rankDelay) } catch { return }
-        }
-        latecomers = nil
-    }
-
-    /// Records that a member is running. Each new one extends the wait for the others.
-    func noteRunning(_ node: NodeID) {
-        let now: UInt64 = host.time.monotonicNanoseconds
-        guard now < latecomers?.endNanoseconds ?? 0, latecomers?.heard.insert(node).inserted == true else { return }
-        latecomers?.endNanoseconds = now &+ MetadataLog.nanoseconds(settings.latecomerTimeout)
+        return nil
     }
 
     /// Fetches the decisions and votes that this node may have forgotten, from peers that do not admit it yet.

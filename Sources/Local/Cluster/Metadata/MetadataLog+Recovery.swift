@@ -55,6 +55,7 @@ extension MetadataLog {
         after.voters = after.chosenVoters
         if !lost.isDisjoint(with: after.voters) { after.voters = [after.survivors(lost).first ?? identity.id] }
         try await adopt(after)
+        latecomers = nil
         await waitForDelivery(after.epoch)
     }
 

@@ -25,10 +25,11 @@ extension MetadataLog {
         case silence
     }
 
-    func querySeed(_ seed: SocketAddress) async -> SeedResponse {
+    func querySeed(_ seed: SocketAddress, timeout: Duration? = nil) async -> SeedResponse {
         let body: [UInt8] = MetadataMessages.encode(.init(clusterID: MetadataMessages.noCluster, after: 0))
         do throws(MessageFailure) {
-            let answer = try await messenger.request(.metadataFetch, body, at: seed, timeout: settings.seedTimeout)
+            let answer = try await messenger.request(
+                .metadataFetch, body, at: seed, timeout: timeout ?? settings.seedTimeout)
             // A seed list may contain this node under an address that it does not recognize as its own.
             if answer.sender == identity.id { return .none }
             guard case .snapshot(let snapshot) = try? MetadataMessages.decodeFetched(answer.body) else { return .none }
@@ -86,7 +87,6 @@ extension MetadataLog {
     private func updateMovedMembers() async {
         defer { isUpdatingMovedMembers = false }
         while !isStopped {
-            await waitForLatecomers { known in movedMembers.contains { known.member($0.key)?.internode != $0.value } }
             guard let metadata else { return }
             movedMembers = movedMembers.filter { node, address in
                 metadata.member(node).map { $0.state != .left && $0.internode != address } ?? false

@@ -37,12 +37,10 @@ extension MetadataLog {
         }
         registerHandlers()
         let isRestart: Bool = metadata != nil
-        if !isRestart {
-            latecomers = nil
-            try await findOrFoundCluster(seeds, until: deadline)
-        }
+        if !isRestart { try await findOrFoundCluster(seeds, until: deadline) }
         // The messaging layer learns the members' addresses from the listener.
         await waitForDelivery(metadata?.epoch ?? 0)
+        if latecomers != nil { inBackground("metadata-latecomers") { log in await log.watchLatecomers() } }
         if isRestart {
             try await checkSeeds(await seeds())
             await catchUpAfterRestart()
@@ -170,7 +168,8 @@ extension MetadataLog {
         let seed: UInt64 = host.entropy.next()
         let own: Member = ownEntry(tokens: [], in: metadata?.formats ?? .first)
         let tokenCount: Int = identity.node.tokens.count
-        _ = try await change(timeout: .nanoseconds(Int64(clamping: remainingNanoseconds))) { before in
+        _ = try await change(timeout: .nanoseconds(Int64(clamping: remainingNanoseconds)), isRequested: true) {
+            before in
             if let known = before.member(own.id) {
                 if known.state == .left { throw MetadataFailure.left }
                 return nil
@@ -191,11 +190,6 @@ extension MetadataLog {
 
     /// Updates the addresses, name and release in this node's member entry. Retries until it succeeds.
     func updateOwnEntry() async {
-        await waitForLatecomers { known in
-            known.member(identity.id).map {
-                $0.internode != identity.internode || $0.native.port == 0 && !settings.cloneName.isEmpty
-            } ?? false
-        }
         while !isStopped {
             guard let metadata, let entry = metadata.member(identity.id) else { return }
             let desired: Member = ownEntry(tokens: [], in: metadata.formats)

@@ -72,7 +72,7 @@ package actor MetadataLog {
         package var unresolvedSeedTimeout: Duration = .seconds(5)
         /// How long a restarting node waits to catch up from its peers.
         package var catchUpTimeout: Duration = .seconds(2)
-        /// How long a node that has restarted waits for one more member before it records new addresses.
+        /// How long a node that has restarted waits for one more member before it makes automatic edits.
         package var latecomerTimeout: Duration = .seconds(60)
         package var seedTimeout: Duration = .seconds(1)
         package var seedInterval: Duration = .milliseconds(100)
@@ -124,8 +124,10 @@ package actor MetadataLog {
     /// Members that were seen at an address other than the one in the metadata.
     var movedMembers: [NodeID: SocketAddress] = [:]
     var isUpdatingMovedMembers = false
-    /// The members that have been heard since this node restarted, and until when it waits for more; nil afterward.
-    var latecomers: (heard: Set<NodeID>, endNanoseconds: UInt64)?
+    /// Nil unless this node holds back its automatic edits after a restart.
+    var latecomers: LatecomerWait?
+    /// Identifies this process in the lineage, from its first edit on.
+    var proposerID: UInt64?
     /// Called with a member's new address before the metadata has it.
     private(set) var addressSeen: (@Sendable (NodeID, SocketAddress) -> Bool)?
     private var listener: (@Sendable (ClusterMetadata) async -> Void)?
@@ -143,9 +145,6 @@ package actor MetadataLog {
         self.identity = identity
         self.settings = settings
         self.store = MetadataStore(disk: host.disk, directory: directory)
-        self.latecomers = (
-            [identity.id], host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(settings.latecomerTimeout)
-        )
     }
 
     // MARK: Interface
@@ -191,7 +190,7 @@ package actor MetadataLog {
         guard identity.native != address else { return }
         identity.native = address
         // A sole voter decides immediately. Otherwise the update may have to wait for a majority.
-        if metadata?.voters == [identity.id] {
+        if metadata?.voters == [identity.id], latecomers == nil {
             await updateOwnEntry()
         } else {
             inBackground("metadata-entry") { log in await log.updateOwnEntry() }
@@ -290,9 +289,11 @@ package actor MetadataLog {
     }
 
     private func publish(_ value: ClusterMetadata) {
-        // A newer format may allow more fields in this node's entry, and a node that was declared lost reports back.
+        // A newer format may allow more fields in this node's entry, a node that was declared lost reports back, and a
+        // copy of this node may have recorded its own address.
         if let before = metadata,
             before.formats < value.formats || value.lostNodes.subtracting(before.lostNodes).contains(identity.id)
+                || value.member(identity.id).map({ $0.native != identity.native && $0 != before.member($0.id) }) == true
         {
             inBackground("metadata-entry") { log in await log.updateOwnEntry() }
         }

@@ -77,7 +77,7 @@ struct NetworkRoutes: Sendable {
     ) async throws(AdminFailure) {
         let metadata: MetadataLog = try source.current().services.metadata
         _ = try await withAdminFailure {
-            try await metadata.change(timeout: .seconds(10), confirmsNoChange: true) { before in
+            try await metadata.change(timeout: .seconds(10), isRequested: true, confirmsNoChange: true) { before in
                 try RoleChanges.checkFormats(of: before)
                 var after: ClusterMetadata = before
                 try change(&after.access)

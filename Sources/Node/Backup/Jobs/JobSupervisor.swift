@@ -41,9 +41,7 @@ final class JobSupervisor: @unchecked Sendable {
             }
             orphanedSinceNanoseconds = orphanedSinceNanoseconds.filter { entry in open.contains { $0.id == entry.key } }
             let live: [NodeID] = context.liveMembers(in: metadata)
-            for job in open where !context.restartWait.holdsBack(job, in: metadata) && shouldClaim(job, live) {
-                try await claim(job)
-            }
+            for job in open where shouldClaim(job, live) { try await claim(job) }
             if context.runsSchedules(in: metadata) {
                 for schedule in try metadata.schedules() { try await startIfDue(schedule) }
             }

@@ -65,6 +65,7 @@ final class ClaimExchange: Sendable {
             let response: ClaimResponse = try ClaimResponse(bytes)
             // A copy of a member knows the history of the other copies, not of this cluster.
             if case .taken = try await judge(response.claim, of: node) { return nil }
+            await noteIfEstablished(node, response)
             return Witness(node: node, address: target, response: response)
         }
         return await requests.results().compactMap { try? $0.get() }
@@ -76,10 +77,18 @@ final class ClaimExchange: Sendable {
     /// Tells connected members the current position. Returns false if one of them objects.
     func announce(to nodes: [NodeID], timeout: Duration) async -> Bool {
         let body: [UInt8] = register.claim(at: address).bytes
-        return await RequestFanOut<NodeID, Bool>("announce position", to: nodes, of: host) { [messages] node in
-            try ClaimResponse(await messages.request(.memberClaim, body, to: node, timeout: timeout)).verdict
-                != .accepted
+        return await RequestFanOut<NodeID, Bool>("announce position", to: nodes, of: host) { [self] node in
+            let response: ClaimResponse = try ClaimResponse(
+                await messages.request(.memberClaim, body, to: node, timeout: timeout))
+            await noteIfEstablished(node, response)
+            return response.verdict != .accepted
         }.confirmedTargets().isEmpty
+    }
+
+    private func noteIfEstablished(_ node: NodeID, _ response: ClaimResponse) async {
+        if response.isEstablished, register.entry(of: node) != nil {
+            await metadata.noteRunning(node, isEstablished: true)
+        }
     }
 
     /// Whether a process of a member responds at an address, other than the given run.
@@ -111,6 +120,7 @@ final class ClaimExchange: Sendable {
             verdict = try await judge(claim, of: message.sender)
         }
         var response: ClaimResponse = ClaimResponse(claim: register.claim(at: address), verdict: verdict)
+        response.isEstablished = await !metadata.isWaitingForLatecomers && register.isActive
         if isNewRun {
             response.addresses = register.peers.filter { $0 != message.sender }.compactMap {
                 register.entry(of: $0)?.address

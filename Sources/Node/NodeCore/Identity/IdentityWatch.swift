@@ -65,7 +65,11 @@ actor IdentityWatch {
         let witnesses: [Witness] = await askAll()
         if let rival = rivals(witnesses).first { throw conflict(with: rival) }
         let active: [SocketAddress] = witnesses.filter(\.response.claim.isBinding).map(\.address)
-        try await exchange.metadata.requireSameHistory(as: Array(active.prefix(IdentityWatch.witnessCount)))
+        if let epoch = try await exchange.metadata.requireSameHistory(as: Array(active.prefix(Self.witnessCount))) {
+            log.warning(
+                "The cluster has continued from older disk images; discarded this node's later addresses, backup jobs and schedules",
+                metadata: ["epoch": "\(epoch)"])
+        }
         if missingPositions(witnesses).isEmpty { try await activate(witnesses) } else { firstWitnesses = witnesses }
     }
 

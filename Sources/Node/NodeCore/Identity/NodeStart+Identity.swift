@@ -8,29 +8,34 @@ import Storage
 
 /// Establishing that this process is the member, and that its data directory is the latest one.
 extension NodeStart {
-    /// Exists in a data directory that was found to be a copy. Each `clone_name` makes a new cluster, and so has its own.
+    /// Exists in a data directory that was refused. Each `clone_name` makes a new cluster, and so has its own.
     private var refusalPath: String {
         let clone: [UInt8] = Array(configuration[.cloneName].utf8)
         let suffix: String = clone.isEmpty ? "" : "-\(Checksum.crc32c(clone.span.bytes, seed: 0))"
         return configuration.dataDirectory + "/metadata/refused" + suffix
     }
 
-    /// A service manager restarts a refused copy, which would otherwise take over at the original's next restart.
+    /// A service manager restarts a refused node, which would otherwise get in when the objecting nodes restart.
     func requireNoRefusal() async throws {
         guard try await host.disk.kind(of: refusalPath) != nil else { return }
         throw ConfigurationError.permanent(
-            "This data directory was refused because a node with its host ID was already running. To use it instead of that "
-                + "node's, stop that node and delete \(refusalPath). To add a node, start with an empty data directory."
-        )
+            "This data directory was refused at an earlier start: a node with its host ID was already running, or its "
+                + "metadata conflicted with the cluster's. To check again, or to use it once that other process is stopped, "
+                + "delete \(refusalPath). To add or replace a node, start with an empty data directory.")
     }
 
     private func rememberingRefusal(_ claim: () async throws -> Void) async throws {
-        do { try await claim() } catch let conflict as ConfigurationError {
-            try await host.disk.open(refusalPath, .create).close()
-            try await host.disk.syncDirectory(configuration.dataDirectory + "/metadata")
-            throw ConfigurationError.permanent(
-                "\(conflict) This data directory stays refused until you delete \(refusalPath).")
+        let reason: String
+        do { return try await claim() } catch let conflict as ConfigurationError {
+            reason = "\(conflict)"
+        } catch let failure as MetadataFailure {
+            guard case .forked = failure else { throw failure }
+            reason = "\(failure)."
         }
+        try await host.disk.open(refusalPath, .create).close()
+        try await host.disk.syncDirectory(configuration.dataDirectory + "/metadata")
+        throw ConfigurationError.permanent(
+            "\(reason) This data directory stays refused until you delete \(refusalPath).")
     }
 
     /// Must precede all other contact with the cluster, so that a copy of a running node changes nothing.

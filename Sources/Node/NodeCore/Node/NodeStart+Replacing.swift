@@ -100,8 +100,20 @@ extension NodeStart {
         let found: [Member] = metadata.members.filter { member in
             member.state != .left && (member.internode.host == address.host || member.native.host == address.host)
         }.sorted { $0.state.isOwner && !$1.state.isOwner }
-        guard let member = found.first(where: { $0.internode == address }) ?? found.first else {
+        guard var member = found.first(where: { $0.internode == address }) ?? found.first else {
             throw ConfigurationError("Cannot replace_address \(text) because it doesn't exist in gossip")
+        }
+        // Another member may have moved to the dead one's address.
+        let owners: [Member] = found.filter { $0.internode == member.internode && $0.state.isOwner }
+        if owners.count > 1 {
+            let live: [NodeID] = await ring.witness.responding(among: owners.map(\.id))
+            let down: [Member] = owners.filter { !live.contains($0.id) }
+            guard down.count <= 1 else {
+                throw ConfigurationError(
+                    "Cannot replace \(text): several nodes that are down have had that address. Start those that are not "
+                        + "lost, or remove all but one with 'nodetool removenode ID'.")
+            }
+            member = down.first ?? member
         }
         try check(member, called: text)
         // If the member had this node's address, the ping would only reach this node.

@@ -61,6 +61,41 @@ struct MachineActions {
         try await site.waitForHealing()
     }
 
+    /// Restores all nodes from images with schema changes between them, and starts them slowly, often the oldest first.
+    func restoreCluster() async throws {
+        site.traffic.expectRecovery()
+        try await site.traffic.paused {
+            // Every image must have the writes that its node has acknowledged.
+            await console.sleep(milliseconds: OperatorConsole.drainMilliseconds)
+            try await console.command(.work, "/flush")
+            var images: [(node: Int, image: DiskImage)] = []
+            var schemaVersion: UUID?
+            for node in cluster.present.shuffled(using: &site.generator) {
+                try await console.execute("ALTER TABLE ledger WITH comment = '\(site.generator.next())'")
+                await console.sleep(milliseconds: site.generator.below(2_000))
+                images.append((node, cluster.nodes[node].machine.disk.image()))
+                schemaVersion = cluster.nodes[node].running?.services.metadata.current?.schema.version
+            }
+            for (node, _) in images { site.supervisor.hold(node) { $0.kill() } }
+            if site.generator.oneIn(2) { images.shuffle(using: &site.generator) }
+            for (node, image) in images {
+                console.note("node\(node + 1) starts from its image")
+                cluster.nodes[node].machine.disk.restore(image)
+                // Like a new address, a new name makes the node change the metadata by itself.
+                try cluster.nodes[node].configuration.set("node_name", "restored-\(site.generator.next())")
+                site.supervisor.release(node)
+                await console.sleep(milliseconds: site.generator.below(20_000))
+            }
+            try await console.wait(until: "all nodes have the schema of the latest image") {
+                let behind: [Int] = cluster.present.filter {
+                    cluster.nodes[$0].running?.services.metadata.current?.schema.version != schemaVersion
+                }
+                return behind.isEmpty ? nil : "not \(OperatorConsole.names(behind))"
+            }
+            try await site.waitForHealing()
+        }
+    }
+
     /// Kills a node while it joins. It stays away, returns after its rollback, or gives way to the replacement of a member.
     func loseJoiner() async throws {
         site.traffic.expectRecovery()

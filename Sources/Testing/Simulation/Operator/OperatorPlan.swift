@@ -16,12 +16,13 @@ package enum OperatorAction: String, Sendable, CaseIterable {
     case oldImage = "old-image"
     case loseJoiner = "lose-joiner"
     case replaceFull = "replace-full"
+    case clusterImages = "cluster-images"
 
     /// Whether the action may destroy the data of one node in a datacenter.
     var destroysData: Bool {
         [
             .removeDatacenter, .remove, .replace, .loseFiles, .loseLog, .abort, .unstreamed, .oldImage, .loseJoiner,
-            .replaceFull,
+            .replaceFull, .clusterImages,
         ].contains(self)
     }
 }

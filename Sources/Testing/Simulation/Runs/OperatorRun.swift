@@ -148,6 +148,7 @@ package final class OperatorRun: @unchecked Sendable {
         case .unstreamed: try await UnusualRingActions(site: site).skipStreaming()
         case .clone: try await MachineActions(site: site).clone()
         case .oldImage: try await MachineActions(site: site).restoreOldImage()
+        case .clusterImages: try await MachineActions(site: site).restoreCluster()
         case .loseJoiner: try await MachineActions(site: site).loseJoiner()
         case .replaceFull: try await MachineActions(site: site).replaceOnEqualDisk()
         case .truncate: try await schema.truncate()

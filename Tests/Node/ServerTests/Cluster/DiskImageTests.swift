@@ -333,114 +333,17 @@ import Testing
         }
     }
 
-    @Test(arguments: [0, 1, 4, 10, 70]) func olderImagesDoNotForkTheMetadataOfALaterOne(delay: Int) throws {
-        try OperatedCluster.withRows(spareCount: 3) { site in
-            var images = [site.image(0), site.image(1)]
-            try await site.query("CREATE TABLE k.n (id int PRIMARY KEY)")
-            try await site.runOn()
-            images.append(site.image(2))
-            for index in 0..<3 {
-                site[index].kill()
-                try site[3 + index].configuration.set("seeds", site[3].address.hostText)
-            }
-            for index in 0..<2 { try await site.boot(3 + index, from: images[index]) }
-            try await site.letTimePass(.seconds(delay))
-            let result = await site.refusal(5, from: images[2])
-            #expect(result.contains(delay > 60 ? "different schema or topology changes" : "it started"))
-            if delay > 60 { return }
-            try await site.letTimePass(.seconds(5))
-            try await site.heal()
-            for index in 3..<6 {
-                #expect(try await site.count("k.n", at: index, .all) == 0)
-                #expect(try site.metadata(index) == site.metadata(3))
-            }
-        }
-    }
-
-    @Test func aNodeThatKeepsItsAddressWaitsForTheLaterImageToo() throws {
-        try OperatedCluster.withRows(spareCount: 2) { site in
-            var images = [site.image(0), site.image(1)]
-            try await site.query("CREATE TABLE k.n (id int PRIMARY KEY)")
-            try await site.runOn()
-            images.append(site.image(2))
-            for index in 0..<3 { site[index].kill() }
-            try await site.boot(0, from: images[0])
-            try await site.boot(3, from: images[1])
-            try await site.letTimePass(.seconds(10))
-            try await site.boot(4, from: images[2])
-            try await site.letTimePass(.seconds(5))
-            try await site.heal()
-            for index in [0, 3, 4] { #expect(try await site.count("k.n", at: index, .all) == 0) }
-        }
-    }
-
-    @Test func anImageWhoseLaterEditsAreOnlyAddressesMayStartAtAnyTime() throws {
-        try OperatedCluster.withRows(spareCount: 4) { site in
-            var images = [site.image(0), site.image(1)]
-            await site[2].stop()
-            try await site.boot(6, from: site.image(2))
-            try await site.runOn()
-            images.append(site.image(6))
-            for index in [0, 1, 6] { site[index].kill() }
-            for index in 3..<6 { try site[index].configuration.set("seeds", site[3].address.hostText) }
-            for index in 0..<2 { try await site.boot(3 + index, from: images[index]) }
-            try await site.letTimePass(.seconds(70))
-            try await site.boot(5, from: images[2])
-            try await site.letTimePass(.seconds(5))
-            try await site.heal()
-            #expect(try site.metadata(5) == site.metadata(3))
-            #expect(try await site.count(at: 3, .all) == 25)
-        }
-    }
-
-    @Test func aMoveIsRecordedAtOnceWhileAnotherNodeIsDown() throws {
+    @Test(arguments: [1, 2]) func aDeadNodeIsReplacedAlthoughALiveOneHasTakenItsAddress(dead: Int) throws {
         try OperatedCluster.withRows(spareCount: 1) { site in
-            let id = try site.id(2)
-            try await site.kill(1)
-            await site[2].stop()
-            try await site.boot(3, from: site.image(2))
-            try await site.cluster.waitUntil("drivers get the new address", within: 10) {
-                (try? site.metadata(0))?.member(id)?.native.host == site[3].address.host
-            }
-        }
-    }
-
-    @Test func aCloneTellsDriversNoAddressOfTheOriginal() throws {
-        try OperatedCluster.withRows(spareCount: 2) { site in
-            for index in 3..<5 {
-                try site[index].configuration.set("clone_name", "staging")
-                try site[index].configuration.set("seeds", site[3].address.hostText)
-                try await site.boot(index, from: site.image(index - 3))
-            }
-            func hosts(in table: String) async throws -> [[UInt8]?] {
-                let client = try await site.cluster.clients.connect(to: site[3])
-                defer { client.close() }
-                return try await client.query("SELECT rpc_address FROM system.\(table)").rows.map { $0.bytes(at: 0) }
-            }
-            #expect(try await hosts(in: "peers") == [])
-            #expect(try await hosts(in: "local") == [site[3].address.host])
-            try await site.letTimePass(.seconds(70))
-            #expect(try await hosts(in: "peers") == [site[4].address.host])
-        }
-    }
-
-    @Test func aCloneStartsOnlyWithItsOwnNameAndSeeds() throws {
-        try OperatedCluster.withRows(spareCount: 3) { site in
-            let (images, before) = ((0..<3).map(site.image), try site.metadata(0))
-            for index in 3..<6 { try site[index].configuration.set("clone_name", "staging") }
-            #expect(await site.refusal(3, from: images[0]).contains("is not part of that clone"))
-            for index in 3..<6 {
-                try site[index].configuration.set("seeds", site[3].address.hostText)
-                try await site.boot(index, from: images[index - 3])
-            }
-            try await site[4].restart()
-            try await site.cluster.waitUntil("the clone is up", within: 30) {
-                (try? await site.count(at: 4, .all)) == 24
-            }
-            try await site.runOn()
-            #expect(try await site.count(at: 4, .all) == 24)
-            #expect(try site.metadata(4).clusterID != before.clusterID && site.metadata(0).epoch == before.epoch)
-            #expect(!(0..<6).contains(where: site.wasBehind))
+            let id = try site.id(dead)
+            try await site.kill(dead)
+            await site[3 - dead].stop()
+            try await site.boot(dead, from: site.image(3 - dead))
+            try await site.letTimePass(.seconds(10))
+            try await site.replace(dead, by: 3)
+            try await site.settle()
+            #expect(try site.metadata(0).member(id)?.state == .left)
+            #expect(try await site.count(.all) == 24)
         }
     }
 

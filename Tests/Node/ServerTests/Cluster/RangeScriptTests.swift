@@ -77,6 +77,14 @@ extension OperatedCluster {
             try await fillLarge()
             try await throttle(to: 8_192)
         case "fast-streams": try await throttle(to: 0)
+        case "fast-source":
+            try await self[number].perform {
+                await $0.services.streams.source.setThroughput(bytesPerSecond: 0, interDatacenter: 0)
+            }
+        case "fill-disk":
+            let disk = self[number].machine.disk
+            disk.faults.capacityByteCount = disk.usedByteCount + (1 << 20)
+        case "quorum": try await query(rest, at: number, .quorum)
         case "cql": try await query(rest, at: number)
         case "alter": try await alter(words.dropFirst().joined(separator: " "))
         case "force": try await forceBlockedChange()

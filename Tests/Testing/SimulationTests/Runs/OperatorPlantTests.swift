@@ -30,6 +30,7 @@ extension RunTests {
             OperatorPlant(.countIncompleteReplica, .plain, .loseFiles, seed: 1, .acknowledgedWriteIsReadable),
             OperatorPlant(.admitSecondProcess, .plain, .clone, seed: 1, .clusterRecovers),
             OperatorPlant(.trustOldDiskImage, .plain, .oldImage, seed: 2, .nothingDeletedReturns),
+            OperatorPlant(.ignoreLaterImages, .plain, .clusterImages, seed: 1, .operationsEnd),
             OperatorPlant(.skipDifferences, .plain, .oldImage, seed: 2, .nothingDeletedReturns),
             OperatorPlant(.waitForLostJoiner, .plain, .loseJoiner, seed: 1, .operationsEnd),
             OperatorPlant(.ignoreRemoteSources, .spread, .replace, seed: 2, .acknowledgedWriteIsReadable),
