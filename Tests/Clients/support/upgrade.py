@@ -40,6 +40,10 @@ SCHEMA = [
 # when its range moves. So few such errors are accepted while a node runs the old release.
 OLD_FAULTS = re.compile(r"Batches: WriteTimeout: .*BATCH_LOG|Counts: (WriteFailure|Unavailable): ")
 OLD_FAULT_LIMIT = 4
+# A lightweight transaction can end with an unknown outcome when its replicas change (docs/operating/ring.md). One is in flight
+# at a time, and a ring change alters its replicas at the beginning, the handover and the end. The stored value is still checked.
+UNKNOWN_OUTCOME = re.compile(r"Locks: .*code=1700 ")
+STEPS_PER_RING_CHANGE = 3
 
 
 class Steps:
@@ -309,12 +313,16 @@ class Upgrade:
         for worker in self.workers:
             worker.start()
 
-    def look_at_clients(self, when):
+    def look_at_clients(self, when, ring_changes=0):
         """Says how much the clients have done since the last time, and what went wrong."""
         counts = [worker.done for worker in self.workers]
         problems = [f"{type(worker).__name__}: {problem}" for worker in self.workers for problem in worker.problems]
         for worker in self.workers:
             worker.problems = []
+        unknown = [problem for problem in problems if UNKNOWN_OUTCOME.match(problem)]
+        if 0 < len(unknown) <= STEPS_PER_RING_CHANGE * ring_changes:
+            self.steps.say(f"  lightweight transactions with an unknown outcome: {len(unknown)}")
+            problems = [problem for problem in problems if problem not in unknown]
         known = [problem for problem in problems if OLD_FAULTS.match(problem)]
         if known and self.had_old_node and len(known) <= OLD_FAULT_LIMIT:
             self.steps.say(f"  known errors of the old release: {known}")
@@ -421,7 +429,7 @@ def main(old, new, folder):
             upgrade.look_at_clients("with one node upgraded")
             upgrade.join(new)
             upgrade.join(old, 5)
-            upgrade.look_at_clients("while a node joined and left")
+            upgrade.look_at_clients("while a node joined and left", ring_changes=4)
             upgrade.restart(1, old)
             upgrade.look_at_clients("while it went back")
             for number in (1, 2, 3):
@@ -432,7 +440,7 @@ def main(old, new, folder):
             upgrade.go_on(old)
             upgrade.look_at_clients("while the cluster went on")
             upgrade.join(new, 6)
-            upgrade.look_at_clients("while a node joined and left the upgraded cluster")
+            upgrade.look_at_clients("while a node joined and left the upgraded cluster", ring_changes=2)
             upgrade.end(session)
         upgrade.run(new, "destroy")
         upgrade_during_changes(upgrade)
