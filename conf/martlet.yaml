@@ -17,6 +17,9 @@ cluster_name: 'Test Cluster'
 # The number of tokens (vnodes) of a new node, 1 to 1536. It is fixed at the node's first start.
 num_tokens: 16
 
+# The tokens of a new node, separated by commas, instead of `num_tokens` that it chooses itself. A replacement ignores it.
+initial_token: ''
+
 # The node's datacenter, as used by NetworkTopologyStrategy and LOCAL_QUORUM.
 data_center: datacenter1
 
@@ -68,7 +71,8 @@ clone_name: ''
 # the data afterwards; until then, reads that need it fail or miss rows. A replacement node always streams.
 auto_bootstrap: true
 
-# How long a joining node may be down before its bootstrap is rolled back. It starts over when it returns.
+# How long a joining node may be down before its bootstrap is rolled back. It starts over when it returns. One that has
+# streamed for long gets half of that time, up to 30 minutes.
 bootstrap_rollback_delay: 60s
 
 # The address of the dead node that this node replaces at its first start, taking over its tokens and data.
@@ -699,8 +703,9 @@ backup_s3_checksum: crc32c
 # The limit on hard links created per second for snapshots, 0 to 1000000; 0 for no limit.
 snapshot_links_per_second: 0
 
-# The limit on streaming to other nodes; 0 for no limit.
-stream_throughput_outbound: 24MiB/s
+# The limit on streaming to other nodes, such as 100MiB/s; 0 for no limit. With auto, streams use what client requests
+# leave free, and at least 24MiB/s.
+stream_throughput_outbound: auto
 
 # The limit on streaming to other datacenters; 0 for no limit.
 inter_dc_stream_throughput_outbound: 24MiB/s

@@ -93,17 +93,12 @@ def test_a_loss_on_all_replicas_waits_until_it_is_accepted_and_a_backup_restores
     assert count(cluster, "both") == ROWS
 
 
-def test_what_cleanup_removed_can_be_imported(cluster):
+def test_cleanup_keeps_no_snapshot_of_what_was_handed_over(cluster):
     fill(cluster, "fewer", 2)
     cluster.cql(1, "ALTER KEYSPACE fewer WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
     nodetool(cluster, "cleanup", "fewer")
-    assert "cleanup-" in nodetool(cluster, "listsnapshots")
-    cluster.cql(1, "TRUNCATE fewer.t")
-    (folder,) = data(cluster, 1).glob("snapshots/cleanup-*/fewer.t-*")
-    nodetool(cluster, "import", folder)
-    assert count(cluster, "fewer") == ROWS
-    nodetool(cluster, "clearsnapshot", "-t", folder.parent.name)
     assert "cleanup-" not in nodetool(cluster, "listsnapshots")
+    assert count(cluster, "fewer") == ROWS
 
 
 def test_a_table_dropped_while_a_node_was_down_becomes_a_snapshot(cluster):

@@ -12,6 +12,8 @@ package struct SSTableFolder: Sendable {
         package let tokens: ClosedRange<Token>
         /// The tokens whose rows are from an earlier ownership, and are skipped.
         package var stale: TokenRanges = .none
+        /// The visible stripe of a file that interleaved shards share.
+        package var stripe: TokenStripe = .all
     }
 
     package let path: String
@@ -33,7 +35,10 @@ package struct SSTableFolder: Sendable {
                 let prefix = String(name.dropLast(CassandraFileName.data.count))
                 if !leftovers.contains(prefix) { cassandra.append("\(path)/\(name)") }
             } else if name.hasSuffix(".sst") {
-                martlet.append(MartletFile(path: "\(path)/\(name)", tokens: SnapshotFileName.tokens(of: name)))
+                martlet.append(
+                    MartletFile(
+                        path: "\(path)/\(name)", tokens: SnapshotFileName.tokens(of: name),
+                        stripe: SnapshotFileName.stripe(of: name)))
             } else if file == nil {
                 others.append(name)
             }
@@ -154,7 +159,10 @@ package struct FolderSearch {
         } else if CassandraFileName.isLegacyData(name) {
             found.cassandra = [path]
         } else if name.hasSuffix(".sst") {
-            found.martlet = [SSTableFolder.MartletFile(path: path, tokens: SnapshotFileName.tokens(of: path))]
+            found.martlet = [
+                SSTableFolder.MartletFile(
+                    path: path, tokens: SnapshotFileName.tokens(of: path), stripe: SnapshotFileName.stripe(of: path))
+            ]
         } else {
             throw SSTableToolError("\(path) is not an SSTable.")
         }
@@ -276,7 +284,8 @@ package struct FolderSearch {
             guard let bytes = try await file.read() else { return [] }
             return try ShardManifest(decoding: bytes).tables.filter { !$0.isDropped }.flatMap(\.files).map { file in
                 SSTableFolder.MartletFile(
-                    path: "\(path)/\(SSTableName.file(file.generation))", tokens: file.tokens, stale: file.discarded)
+                    path: "\(path)/\(SSTableName.file(file.generation))", tokens: file.tokens, stale: file.discarded,
+                    stripe: file.stripe)
             }
         } catch {
             throw SSTableToolError("The manifest in \(path) cannot be read: \(error).")

@@ -158,6 +158,7 @@ package struct FolderTable: Sendable {
         for file in folder.martlet {
             let table: SSTable = try await SSTable.open(path: file.path, disk: disk, clip: file.tokens)
             table.hide(file.stale)
+            table.restrict(to: file.stripe)
             files[table.statistics.tableID, default: []].append(.martlet(table))
         }
         var known: [TableDefinition] =

@@ -1,5 +1,5 @@
 package import Cluster
-import DataModel
+package import DataModel
 package import Primitives
 package import Storage
 import Synchronization
@@ -48,8 +48,11 @@ package final class ArchiveBuffer: Sendable {
     private static let segmentByteCount: Int = 4 << 20
     private static let maximumEventCount: Int = 16_384
 
-    package init(shardCount: Int, clock: DataClock) {
-        self.lanes = (0..<shardCount).map { _ in Lane() }
+    private let ignoredBitCount: UInt64
+
+    package init(_ slices: ShardSlices, clock: DataClock) {
+        self.ignoredBitCount = slices.ignoredBitCount
+        self.lanes = (0..<slices.count).map { _ in Lane() }
         self.clock = clock
     }
 
@@ -93,7 +96,9 @@ package final class ArchiveBuffer: Sendable {
                 ArchiveEvent(
                     kind: kind, microseconds: now, table: table.id,
                     names: [table.keyspace, table.name],
-                    tokens: ShardSlices(count: lanes.count).tokens(of: shard), stamp: stamp))
+                    tokens: ShardTokens(
+                        ShardSlices(count: lanes.count).tokens(of: shard), ignoredBitCount: ignoredBitCount),
+                    stamp: stamp))
             return true
         }
         if isArchived { due.signal() }

@@ -4,7 +4,7 @@ package import Primitives
 /// Selects the archived mutations that a restore replays from one node's segments. A pure value.
 package struct ReplayFilter {
     /// The time before which a truncation removed the mutations of some tokens.
-    package typealias Cutoff = (tokens: ClosedRange<Token>, microseconds: Int64)
+    package typealias Cutoff = (tokens: ShardTokens, microseconds: Int64)
 
     private struct Table {
         let tokens: TokenRanges

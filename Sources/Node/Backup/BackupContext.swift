@@ -17,6 +17,7 @@ package struct BackupContext: Sendable {
     let engine: StorageEngine
     let coordination: NodeCoordination
     let watermarks: RepairWatermarks
+    let streams: StreamReceiver
     let destinations: BackupDestinations
     let staging: RestoreStaging
     let features: RestorableFeatures
@@ -26,7 +27,8 @@ package struct BackupContext: Sendable {
 
     package init(
         metadata: MetadataLog, engine: StorageEngine, coordination: NodeCoordination, watermarks: RepairWatermarks,
-        destinations: BackupDestinations, staging: RestoreStaging, features: RestorableFeatures = RestorableFeatures(),
+        streams: StreamReceiver, destinations: BackupDestinations, staging: RestoreStaging,
+        features: RestorableFeatures = RestorableFeatures(),
         log: Logger
     ) {
         self.host = coordination.services.host
@@ -37,6 +39,7 @@ package struct BackupContext: Sendable {
         self.engine = engine
         self.coordination = coordination
         self.watermarks = watermarks
+        self.streams = streams
         self.destinations = destinations
         self.staging = staging
         self.features = features
@@ -80,7 +83,7 @@ package struct BackupContext: Sendable {
 
     /// Whether this node starts the scheduled backups. Joining nodes are excluded, since they may not be ready.
     func runsSchedules(in metadata: ClusterMetadata) -> Bool {
-        liveMembers(in: metadata).first { metadata.member($0)?.state == .normal } == local
+        liveMembers(in: metadata).first { metadata.member($0)?.state.isStaying == true } == local
     }
 
     func name(of node: NodeID) -> String { metadata.current?.member(node)?.internode.description ?? node.description }

@@ -181,7 +181,7 @@ package final class RepairReplica: Sendable {
 
     /// Flushes a table if its memtables have any data in the range.
     private func flush(_ table: UUID, _ tokens: ClosedRange<Token>) async throws {
-        for shard in PartitionRange(tokens).shards(node.slices) {
+        for shard in node.slices.shards(in: tokens) {
             let isUnflushed: Bool = try await node.run(on: shard) { shard in
                 try RepairReplica.table(table, shard).hasUnflushed(tokens)
             }
@@ -200,23 +200,27 @@ package final class RepairReplica: Sendable {
         var response = HashedLeaves()
         response.hashes = Array(repeating: .empty, count: all.count)
         var doneCount: Int = all.count
-        let range = PartitionRange(first.lowerBound...last.upperBound)
-        for index in range.shards(node.slices) {
-            let slice: ClosedRange<Token> = node.slices.tokens(of: index)
-            let touched: [Int] = all.indices.filter { all[$0].overlaps(slice) && $0 < doneCount }
-            guard let start = touched.first else { continue }
-            let requestedLeaves: [ClosedRange<Token>] = touched.map { all[$0].clamped(to: slice) }
-            let part: HashedLeaves = try await node.run(on: index) { shard in
-                try await RepairReplica.table(request.scope.table, shard).hash(
-                    requestedLeaves, request.frame, request.mode, deadline: deadline)
+        let slices: ShardSlices = node.slices
+        let parts: [([Int], HashedLeaves)] = try await node.run(
+            onEach: slices.shards(in: first.lowerBound...last.upperBound)
+        ) { shard in
+            let slice: ClosedRange<Token> = slices.tokens(of: shard.store.index)
+            let touched: [Int] = all.indices.filter {
+                all[$0].overlaps(slice) && shard.store.stripe.intersects(all[$0])
             }
-            for (offset, hash) in part.hashes.enumerated() { response.hashes[start + offset].add(hash) }
+            let table: TableStore = try RepairReplica.table(request.scope.table, shard)
+            return (
+                touched,
+                try await table.hash(
+                    touched.map { all[$0].clamped(to: slice) }, request.frame, request.mode, deadline: deadline)
+            )
+        }
+        for (touched, part) in parts {
+            for (index, hash) in zip(touched, part.hashes) { response.hashes[index].add(hash) }
             response.knownCount += part.knownCount
             response.wrongCount += part.wrongCount
             response.readByteCount += part.readByteCount
-            doneCount = min(doneCount, start + part.hashes.count)
-            // Stop at a partial result: the leaves of later shards would leave a gap in the response.
-            if part.hashes.count < requestedLeaves.count { break }
+            if part.hashes.count < touched.count { doneCount = min(doneCount, touched[part.hashes.count]) }
         }
         response.hashes.removeLast(all.count - doneCount)
         return response.encoded()
@@ -226,16 +230,19 @@ package final class RepairReplica: Sendable {
         let request = try RowHashesRequest(decoding: body.span.bytes)
         try requireIntact(request.scope.table, request.scope.tokens)
         openRepairs.noteRows(in: request.scope, of: coordinator)
-        let command: ReadCommand = request.command
+        let scan: ShardScan = ShardScan(
+            request.command, of: request.scope.table, on: node, nowSeconds: host.time.wallSeconds)
         let writer = RowHashPageWriter(request.frame, after: request.mark)
-        for index in command.partitions.shards(node.slices) {
+        while !writer.isFull, let step = try await scan.next(rowCount: RepairReplica.leafLimit) {
             let before: Int = writer.readByteCount
-            try await node.run(on: index) { shard in
-                let table: TableStore = try RepairReplica.table(request.scope.table, shard)
-                try await writer.fill(from: table.cursor(command))
-                try await shard.store.hashThrottle.spend(writer.readByteCount - before)
+            switch step {
+            case .gathered(let cursor): try await writer.fill(from: cursor)
+            case .shard(let index, let command):
+                try await node.run(on: index) {
+                    try await writer.fill(from: RepairReplica.table(request.scope.table, $0).cursor(command))
+                }
             }
-            if writer.isFull { break }
+            try await node.shards[0].store.hashThrottle.spend(writer.readByteCount - before)
         }
         var response = ByteWriter(capacity: 4_096)
         writer.page().write(to: &response)

@@ -43,24 +43,27 @@ struct LaneComparison {
         self.oldTimestamp = oldTimestamp
     }
 
-    /// Removes the ranges whose cached hashes are equal on both nodes.
-    mutating func skipEqualLeaves() async throws {
-        let all: [LeafSpan] = try await ingest.ownSpans(in: remaining, on: shard)
+    /// Returns the ranges whose cached hashes, summed over all shards, are equal on both nodes.
+    func equalRanges() async throws -> TokenRanges {
+        var equal: [ClosedRange<Token>] = []
+        let all: [LeafSpan] = try await ingest.ownSpans(in: remaining)
         for start in stride(from: 0, to: all.count, by: LaneComparison.spansPerRequest) {
             let spans: [LeafSpan] = Array(all[start...].prefix(LaneComparison.spansPerRequest))
             let matches: [UInt8] = try await send(
                 .streamLeaves, StreamMessages.Leaves(session: session, spans: spans).encoded())
             guard matches.count == spans.count else { throw peer.corrupt("an answer for other leaves") }
-            remaining = remaining.subtracting(TokenRanges(zip(spans, matches).filter { $1 == 1 }.map(\.0.tokens)))
+            equal += zip(spans, matches).filter { $1 == 1 }.map(\.0.tokens)
         }
+        return TokenRanges(equal)
     }
 
     /// Compares the next page, or returns nil after the last.
     mutating func next() async throws -> Finding? {
         if remaining.isEmpty { return nil }
-        let scope: UnitPage.Scope = UnitPage.Scope(
+        var scope: UnitPage.Scope = UnitPage.Scope(
             ranges: TokenRanges(Array(remaining.runs.prefix(LaneComparison.runsPerPage))), after: position,
             nowSeconds: peer.host.time.wallSeconds)
+        scope.stripe = ingest.slices.stripe(of: shard)
         let theirs: StreamMessages.PageSummary = try StreamMessages.summary(in: await request(.summary, of: scope))
         if let end = theirs.end, !scope.ranges.contains(end.token) || position?.precedes(end) == false {
             throw peer.corrupt("a page that ends outside the requested rows")
@@ -80,7 +83,7 @@ struct LaneComparison {
         if own.end == nil, own.sum == theirs.sum { return Finding() }
         var start: StreamMessages.LaneStart = StreamMessages.LaneStart(
             ranges: covered.ranges, position: scope.after,
-            selection: RowSelection(end: theirs.end, nowSeconds: scope.nowSeconds))
+            selection: RowSelection(end: theirs.end, nowSeconds: scope.nowSeconds), stripe: scope.stripe)
         if own.end == nil, own.oldCells.isEmpty, TransferPlan.isLittle(own.byteCount, of: theirs.byteCount) {
             return Finding(wanted: start)
         }

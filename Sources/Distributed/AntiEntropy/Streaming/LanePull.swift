@@ -36,7 +36,8 @@ final class LanePull: @unchecked Sendable {
     /// - Throws: `StreamRequestError` or a storage error. `remaining` then shows the progress.
     func copy(_ session: UUID, into ingest: TableIngest, includesEntireFiles: Bool) async throws {
         let start: StreamMessages.LaneStart = StreamMessages.LaneStart(
-            ranges: remaining, position: position, selection: includesEntireFiles ? RowSelection() : nil)
+            ranges: remaining, position: position, selection: includesEntireFiles ? RowSelection() : nil,
+            stripe: ingest.slices.stripe(of: shard))
         defer { remaining = position?.remaining(of: remaining) ?? remaining }
         try await run(session, UInt32(shard), start, into: ingest, omitsSuperseded: false)
         remaining = .none
@@ -45,11 +46,14 @@ final class LanePull: @unchecked Sendable {
     /// Fetches the remaining rows that differ, or only finds the surplus.
     ///
     /// A new session repeats the last partition, whose head may have changed.
-    func compare(_ session: UUID, into ingest: TableIngest, _ goal: TablePull.Goal) async throws {
+    func compare(_ session: UUID, into ingest: TableIngest, _ goal: TablePull.Goal, skipping equal: TokenRanges)
+        async throws
+    {
         let timestamp: Int64? = goal.surplusTimestamp
         var comparison: LaneComparison = LaneComparison(
-            remaining, on: shard, peer: peer, session: session, ingest: ingest, oldTimestamp: timestamp)
-        try await comparison.skipEqualLeaves()
+            remaining.subtracting(equal), on: shard, peer: peer, session: session, ingest: ingest,
+            oldTimestamp: timestamp)
+
         var lane: UInt32 = UInt32(shard)
         while let finding = try await comparison.next() {
             surplus.formUnion(finding.surplus)

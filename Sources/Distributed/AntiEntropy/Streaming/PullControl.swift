@@ -8,6 +8,8 @@ struct FetchedUnit: Sendable {
     let table: UUID
     let source: NodeID
     let ranges: TokenRanges
+    /// Limits the unit to one interleaved shard.
+    var stripe: TokenStripe = .all
     /// The source's state before the stream.
     var sourceState = StreamSourceState()
 }
@@ -23,6 +25,7 @@ final class PullControl: Sendable {
     private let shortOfSpace: Atomic<Bool> = Atomic(false)
     private let peers = Mutex<[NodeID: StreamProgress]>([:])
     private let fetched = Mutex<[FetchedUnit]>([])
+    let pieces: Mutex<PullPieces> = Mutex(PullPieces())
 
     init(id: UUID, title: String, requested: [UUID: TokenRanges], startedMicroseconds: Int64) {
         self.startedMicroseconds = startedMicroseconds
@@ -51,6 +54,8 @@ final class PullControl: Sendable {
             change(&peers[node, default: first])
         }
     }
+
+    func noteTableEnd(from source: NodeID) { note(source) { ($0.tableCount, $0.table) = ($0.tableCount + 1, nil) } }
 
     func noteFetched(_ unit: FetchedUnit) {
         fetched.withLock { $0.append(unit) }

@@ -39,11 +39,11 @@ final class PullSpaceCheck: Sendable {
     ///   - measure: returns the size of what a unit copies.
     /// - Throws: `StreamFailure`.
     func run(
-        _ control: PullControl, _ units: [FetchedUnit], name: (NodeID) -> String,
+        _ control: PullControl, _ units: [FetchedUnit], mustMeasure: Bool, name: (NodeID) -> String,
         measure: (FetchedUnit) async throws -> CaptureSize
     ) async throws {
         let (pull, sources): (UUID, [NodeID]) = (control.id, Set(units.map(\.source)).sorted())
-        guard units.count > 1, try await mayNotFit(pull, from: sources) else { return }
+        if !mustMeasure { guard units.count > 1, try await mayNotFit(pull, from: sources) else { return } }
         let now: UInt64 = time.monotonicNanoseconds
         let known: Estimate? = refused.withLock { $0 }.flatMap { $0.pull == pull && now < $0.endNanoseconds ? $0 : nil }
         let size: CaptureSize = if let known { known.size } else { await sum(of: units, measure) }
@@ -52,6 +52,7 @@ final class PullSpaceCheck: Sendable {
         let end: UInt64 = known?.endNanoseconds ?? time.monotonicNanoseconds + PullSpaceCheck.estimateNanoseconds
         refused.withLock { $0 = needed <= free ? nil : Estimate(pull: pull, size: size, endNanoseconds: end) }
         if TransferPlan.spaceForFiles(size.storedByteCount, of: size) > free { control.noteShortOfSpace() }
+        if needed <= free, mustMeasure, known != nil { _ = await sum(of: units, measure) }
         if needed <= free { return }
         throw StreamFailure.noSpace(
             peer: sources.map(name).joined(separator: ", "), table: "all tables", neededByteCount: needed,

@@ -115,6 +115,7 @@ extension StreamMessages.Hashes {
             writer.write(UInt32(truncatingIfNeeded: cellCount))
         case .list: writer.write(UInt8(2))
         }
+        if scope.stripe != .all { scope.stripe.write(to: &writer) }
         return writer.array()
     }
 
@@ -130,6 +131,7 @@ extension StreamMessages.Hashes {
         case 2: form = .list
         default: throw .invalid(offset: reader.offset, what: "an unknown form of hashes")
         }
+        if !reader.isAtEnd { scope.stripe = try TokenStripe(from: &reader) }
     }
 }
 

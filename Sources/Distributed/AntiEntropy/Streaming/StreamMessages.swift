@@ -18,7 +18,8 @@ package enum StreamMessages {
 
     /// Opens a session.
     ///
-    ///     open := session 16 · epoch u64 · table 16 · pull 16 · title · ranges · [1 u8]
+    ///     open := session 16 · epoch u64 · table 16 · pull 16 · title · ranges · [flags u8 · [stripe]]
+    ///     flags := 1 accepts an incomplete source · 2 has a stripe
     package struct Open: Sendable, Hashable {
         package var session: UUID
         package var epoch: UInt64
@@ -29,10 +30,12 @@ package enum StreamMessages {
         /// Whether a source that has lost data in these ranges should stream what it still has. Only set for a source
         /// that has responded with `StreamRefusal.incomplete`, because older releases cannot read the flag.
         package var acceptsIncomplete = false
+        /// From formats 15 on, the wanted stripe. The receiver then reads the parts of SSTables that it needs.
+        package var stripe: TokenStripe?
     }
 
     ///     opened := rest bytes u64 · rest partitions u64 · file count u32 · file* · truncation i64 · watermarks
-    ///               · [lacking ranges]
+    ///               · [lacking ranges · [(stripe · index count u8 · (ID u64 · bytes u64)*) for each file]]
     ///     file   := number u32 · bytes u64 · rows u64 · first token i64 · last token i64 · fingerprint 16
     package struct Opened: Sendable, Hashable {
         /// The estimated size of the data that is sent row by row instead of as entire SSTables.
@@ -48,6 +51,8 @@ package enum StreamMessages {
     }
 
     /// Requests bytes of an SSTable. If `offset` is the file's length, the response is the file's CRC-32C.
+    /// In a session with a stripe, that request reports the file as corrupt instead, and the number of its nth index file
+    /// is greater by n times `fileCountLimit`.
     ///
     ///     file piece := session 16 · number u32 · offset u64 · length u32
     package struct FilePiece: Sendable, Hashable {
@@ -60,7 +65,8 @@ package enum StreamMessages {
     /// Requests a chunk of rows. Each shard of the receiver has its own sequence of chunks, called a lane. The first
     /// request opens the lane and gives its token ranges.
     ///
-    ///     rows := session 16 · lane u32 · sequence u32 · confirmed u32 · offset u32 · (ranges · [3 u8 · selection] · position)?
+    ///     rows := session 16 · lane u32 · sequence u32 · confirmed u32 · offset u32 · (ranges · [3 u8 · selection] · position
+    ///             · [stripe])?
     package struct Rows: Sendable, Hashable {
         package var session: UUID
         package var lane: UInt32
@@ -78,6 +84,7 @@ package enum StreamMessages {
         package var position: StreamPosition?
         /// Only for a source that has answered `streamSize`. Older releases reject it.
         package var selection: RowSelection?
+        package var stripe: TokenStripe = .all
     }
 
     /// The maximum number of chunk bytes in one response. A larger chunk takes several responses.
@@ -97,7 +104,10 @@ extension StreamMessages.Open {
         writer.write(UInt32(truncatingIfNeeded: bytes.count))
         writer.write(bytes)
         writer.write(ranges)
-        if acceptsIncomplete { writer.write(UInt8(1)) }
+        if acceptsIncomplete || stripe != nil {
+            writer.write(UInt8(acceptsIncomplete ? 1 : 0) | (stripe == nil ? 0 : 2))
+        }
+        stripe?.write(to: &writer)
         return writer.array()
     }
 
@@ -113,8 +123,10 @@ extension StreamMessages.Open {
         title = String(decoding: bytes, as: UTF8.self)
         ranges = try reader.readRanges()
         if !reader.isAtEnd {
-            guard try reader.readUInt8() == 1 else { throw .invalid(offset: reader.offset, what: "an unknown flag") }
-            acceptsIncomplete = true
+            let flags: UInt8 = try reader.readUInt8()
+            guard (1...3).contains(flags) else { throw .invalid(offset: reader.offset, what: "an unknown flag") }
+            acceptsIncomplete = flags & 1 != 0
+            if flags & 2 != 0 { stripe = try TokenStripe(from: &reader) }
         }
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
     }
@@ -136,7 +148,16 @@ extension StreamMessages.Opened {
         }
         writer.write(truncation)
         watermarks.write(to: &writer)
-        if !lacking.isEmpty { writer.write(lacking) }
+        let hasDetails: Bool = files.contains { $0.stripe != .all || !$0.indexByteCounts.isEmpty }
+        if !lacking.isEmpty || hasDetails { writer.write(lacking) }
+        for file in files where hasDetails {
+            file.stripe.write(to: &writer)
+            writer.write(UInt8(clamping: file.indexByteCounts.count))
+            for (id, byteCount) in file.indexByteCounts.sorted(by: <).prefix(255) {
+                writer.write(id)
+                writer.write(UInt64(byteCount))
+            }
+        }
         return writer.array()
     }
 
@@ -162,6 +183,13 @@ extension StreamMessages.Opened {
         truncation = try reader.readInt64()
         watermarks = try TokenTimeMap(from: &reader)
         if !reader.isAtEnd { lacking = try reader.readRanges() }
+        for index in reader.isAtEnd ? 0..<0 : files.indices {
+            files[index].stripe = try TokenStripe(from: &reader)
+            for _ in 0..<(try reader.readUInt8()) {
+                let id: UInt64 = try reader.readUInt64()
+                files[index].indexByteCounts[id] = min(StreamMessages.sizeLimit, Int(clamping: try reader.readUInt64()))
+            }
+        }
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
     }
 }
@@ -227,6 +255,7 @@ extension StreamMessages.Rows {
             writer.write(hashes: selection.hashes)
         }
         writer.write(position: start.position)
+        if start.stripe != .all { start.stripe.write(to: &writer) }
         return writer.array()
     }
 
@@ -247,6 +276,7 @@ extension StreamMessages.Rows {
             selection = RowSelection(end: end, hashes: try reader.readHashes(), nowSeconds: now)
         }
         start = StreamMessages.LaneStart(ranges: ranges, position: try reader.readPosition(), selection: selection)
+        if !reader.isAtEnd { start?.stripe = try TokenStripe(from: &reader) }
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "trailing bytes") }
     }
 }

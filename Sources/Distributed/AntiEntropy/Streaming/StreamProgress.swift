@@ -32,3 +32,21 @@ package struct StreamProgress: Sendable, Hashable {
         self.isIncoming = isIncoming
     }
 }
+
+/// The progress of a pull, in the bytes that its data takes on the sources' disks.
+package struct StreamVolume: Sendable, Hashable {
+    package private(set) var done: Int
+    package private(set) var total: Int
+
+    package init(done: Int = 0, total: Int = 0) {
+        self.total = min(total, 1 << 60)
+        self.done = min(done, self.total)
+    }
+
+    /// Nil while nothing is measured.
+    package var share: Double? { total > 0 ? Double(done) / Double(total) : nil }
+
+    package mutating func add(_ other: StreamVolume) {
+        self = StreamVolume(done: done + other.done, total: total + other.total)
+    }
+}

@@ -11,9 +11,9 @@ package typealias IncompleteSourceHook = @Sendable () async throws -> Void
 
 /// Streams ranges of tables from other nodes into local storage.
 ///
-///     Pull ─▶ parts, a few concurrently ─▶ tables ─▶ sources ─▶ TablePull
+///     Pull ─▶ parts, a few concurrently ─▶ tables ─▶ pieces ─▶ sources ─▶ TablePull
 ///
-/// The data of one table from one source becomes live atomically, and stays even if the rest of the pull fails. While a
+/// A piece from one source becomes live atomically, and stays even if the rest of the pull fails. While a
 /// table is being fetched, this node purges none of its tombstones, because older rows that they shadow may still
 /// arrive.
 package final class StreamReceiver: Sendable {
@@ -39,13 +39,18 @@ package final class StreamReceiver: Sendable {
         package var parts: [Part]
         /// Whether each part includes the rows of `system.paxos` in its ranges.
         package var includesPaxos: Bool
+        /// Whether large tables are fetched in pieces that the range states record, so that a restart keeps them.
+        package var isResumable: Bool
 
-        package init(id: UUID, title: String, parts: [Part], includesPaxos: Bool) {
+        package init(id: UUID, title: String, parts: [Part], includesPaxos: Bool, isResumable: Bool = false) {
+            self.isResumable = isResumable
             self.id = id
             self.title = title
             self.parts = parts
             self.includesPaxos = includesPaxos
         }
+
+        fileprivate var firstGoal: TablePull.Goal { isResumable ? .newRange : .missing }
     }
 
     /// Which of the rows that this node already has a salvage stores again.
@@ -66,7 +71,7 @@ package final class StreamReceiver: Sendable {
     private let truncations: TruncationTimes?
     private let watermarks: RepairWatermarks?
     private let afterFetch: @Sendable (_ table: UUID, _ source: NodeID) async throws -> Void
-    package let space: StreamSpace = StreamSpace()
+    package var space: StreamSpace { engine.space }
     private let spaceCheck: PullSpaceCheck
     private let state = Mutex(State())
 
@@ -100,7 +105,7 @@ package final class StreamReceiver: Sendable {
         watermarks: RepairWatermarks? = nil, load: @escaping @Sendable (NodeID) async -> Int? = { _ in 0 },
         afterFetch: @escaping @Sendable (UUID, NodeID) async throws -> Void = { _, _ in }
     ) {
-        self.spaceCheck = PullSpaceCheck(engine, space, time: host.time, load: load)
+        self.spaceCheck = PullSpaceCheck(engine, engine.space, time: host.time, load: load)
         self.afterFetch = afterFetch
         self.truncations = truncations
         self.watermarks = watermarks
@@ -139,15 +144,34 @@ package final class StreamReceiver: Sendable {
         }
     }
 
+    /// Measures what is left to fetch, and checks that it fits.
     private func checkSpace(for pull: Pull, _ control: PullControl) async throws {
-        let units: [FetchedUnit] = pull.parts.filter { !$0.ranges.isEmpty }.flatMap { (part: Part) -> [FetchedUnit] in
-            guard let source = part.sources.first else { return [] }
-            return part.tables.map { FetchedUnit(table: $0, source: source, ranges: part.ranges) }
+        var units: [FetchedUnit] = []
+        for part in pull.parts {
+            guard let source = part.sources.first else { continue }
+            for table in part.tables {
+                let open: TokenRanges = try await openRanges(of: table, in: part, of: pull)
+                if !open.isEmpty { units.append(FetchedUnit(table: table, source: source, ranges: open)) }
+                guard open != part.ranges, let ingest = try await TableIngest.begin(table, in: engine) else { continue }
+                let kept: Int = try await ingest.ownSize(in: part.ranges.subtracting(open)).storedByteCount
+                control.pieces.withLock { $0.keptByteCount += kept }
+            }
         }
-        let open: [FetchedUnit] = state.withLock { state in units.filter { state.fetched($0, for: pull.id) == nil } }
-        try await spaceCheck.run(control, open, name: name) { unit in
-            try await makePull(unit, control, host.loops[0], .missing, ifIncomplete: .fail).copySize()
+        let open: [FetchedUnit] = state.withLock { [units] state in
+            units.filter { state.fetched($0, for: pull.id) == nil }
         }
+        try await spaceCheck.run(control, open, mustMeasure: pull.isResumable, name: name) { unit in
+            let (size, isCopied): (CaptureSize, Bool) = try await makePull(
+                unit, control, host.loops[0], pull.firstGoal, ifIncomplete: .fail
+            ).measure()
+            if pull.isResumable { control.pieces.withLock { $0.expect(size.storedByteCount, for: unit) } }
+            return isCopied ? size : CaptureSize()
+        }
+    }
+
+    private func openRanges(of table: UUID, in part: Part, of pull: Pull) async throws -> TokenRanges {
+        guard pull.isResumable, table != paxosTable else { return part.ranges }
+        return part.ranges.subtracting(try await engine.fetchedRanges(of: table, sources: part.sourceFingerprint))
     }
 
     /// Fetches whatever one node has of a table, even if that node has lost data in the ranges itself. The watermarks
@@ -156,7 +180,8 @@ package final class StreamReceiver: Sendable {
     /// - Parameter willAcceptIncomplete: nil to accept no rows from an incomplete source, and only learn what it lacks.
     /// - Throws: as `pull` does. An incomplete source of an older release rejects the request.
     package func salvage(
-        _ table: UUID, _ ranges: TokenRanges, from source: NodeID, title: String, duplicates: Duplicates = .none,
+        _ table: UUID, _ ranges: TokenRanges, in stripe: TokenStripe = .all, from source: NodeID, title: String,
+        duplicates: Duplicates = .none,
         willAcceptIncomplete: IncompleteSourceHook? = {}
     ) async throws -> SalvagedRanges {
         let goal: TablePull.Goal =
@@ -166,7 +191,7 @@ package final class StreamReceiver: Sendable {
             case .all: .all
             }
         let found: StreamSourceState = try await run(
-            FetchedUnit(table: table, source: source, ranges: ranges), title, goal,
+            FetchedUnit(table: table, source: source, ranges: ranges, stripe: stripe), title, goal,
             ifIncomplete: willAcceptIncomplete.map { .accept($0) } ?? .skip)
         return SalvagedRanges(lacking: found.lacking, watermarks: found.watermarks)
     }
@@ -176,9 +201,10 @@ package final class StreamReceiver: Sendable {
     ///
     /// - Throws: as `pull` does, also if the source is incomplete in the ranges.
     package func surplus(
-        _ table: UUID, _ ranges: TokenRanges, over source: NodeID, upTo timestamp: Int64, title: String
+        _ table: UUID, _ ranges: TokenRanges, in stripe: TokenStripe = .all, over source: NodeID, upTo timestamp: Int64,
+        title: String
     ) async throws -> Surplus {
-        let unit: FetchedUnit = FetchedUnit(table: table, source: source, ranges: ranges)
+        let unit: FetchedUnit = FetchedUnit(table: table, source: source, ranges: ranges, stripe: stripe)
         var found: Surplus = try await run(unit, title, .surplus(upTo: timestamp), ifIncomplete: .fail).surplus
         found.limit(to: ranges)
         return found
@@ -198,6 +224,7 @@ package final class StreamReceiver: Sendable {
             sourceState = try await LoopWork("salvage ranges", on: host.loops[0], of: host) { [self] in
                 try await fetch(unit, control, host.loops[0], goal, ifIncomplete: ifIncomplete)
             }.value()
+            control.noteTableEnd(from: unit.source)
             if goal.surplusTimestamp == nil { try await adopt(sourceState.truncation, of: table) }
             // Otherwise the caller would go on to its next source after a cleanup.
             if control.isCancelled { throw StreamFailure.cancelled }
@@ -267,6 +294,15 @@ package final class StreamReceiver: Sendable {
         return controls.flatMap(\.progress)
     }
 
+    /// Returns the progress of the latest attempt at a resumable pull.
+    package func volume(of id: UUID) -> StreamVolume {
+        guard let control = state.withLock({ $0.ended + $0.running }).last(where: { $0.id == id }) else {
+            return StreamVolume()
+        }
+        let received: Int = control.progress.reduce(0) { $0 + $1.byteCount }
+        return control.pieces.withLock { $0.volume(receivedByteCount: received) }
+    }
+
     private func fetch(
         _ pull: Pull, _ control: PullControl, _ held: @escaping @Sendable (Int, TokenRanges) async -> Void
     ) async throws {
@@ -295,24 +331,50 @@ package final class StreamReceiver: Sendable {
     }
 
     private func fetch(_ part: Part, of pull: Pull, _ control: PullControl, _ loop: any Loop) async throws {
-        let ranges: TokenRanges = part.ranges
-        guard !ranges.isEmpty else { return }
+        guard !part.ranges.isEmpty else { return }
         var tables: [UUID] = part.tables
         if pull.includesPaxos, let paxosTable { tables.append(paxosTable) }
         for table in tables {
             watermarks?.holds.begin(table)
             defer { watermarks?.holds.end(table) }
-            var sourceStates: [StreamSourceState] = []
-            for source in part.sources {
-                let unit = FetchedUnit(table: table, source: source, ranges: ranges)
-                let goal: TablePull.Goal = sourceStates.isEmpty ? .missing : .differences
-                sourceStates.append(try await fetch(unit, control, loop, goal, ifIncomplete: .fail))
+            let (open, minimum): (TokenRanges, Int) = (
+                try await openRanges(of: table, in: part, of: pull), settings.pieceByteCount * engine.shards.count
+            )
+            let (pieces, byteCount): ([TokenRanges], Int) = control.pieces.withLock {
+                $0.pieces(of: table, open, workerLimit: settings.partCount, minimumByteCount: minimum)
             }
-            watermarks?.inherit(table, ranges, from: sourceStates.map(\.watermarks))
-            // Do this before fetching `system.paxos`, whose decisions may be older than the truncation.
-            try await adopt(sourceStates.map(\.truncation).max() ?? 0, of: table)
+            for piece in pieces {
+                control.pieces.withLock { $0.begunByteCount += byteCount }
+                try await fetch(piece, of: table, from: part.sources, pull.firstGoal, control, loop)
+                control.pieces.withLock { $0.finishedByteCount += byteCount }
+                // Comparing a small table again costs less than an edit of every manifest.
+                guard byteCount >= minimum / 4 else { continue }
+                try await saveWatermarks()
+                try await engine.noteFetched(piece, of: table, sources: part.sourceFingerprint)
+            }
+            for source in part.sources { control.noteTableEnd(from: source) }
         }
-        // The sources may have purged by these watermarks. A replica that heals from this one needs them as its proof.
+        try await saveWatermarks()
+    }
+
+    private func fetch(
+        _ piece: TokenRanges, of table: UUID, from sources: [NodeID], _ firstGoal: TablePull.Goal,
+        _ control: PullControl, _ loop: any Loop
+    ) async throws {
+        var sourceStates: [StreamSourceState] = []
+        for source in sources {
+            let unit: FetchedUnit = FetchedUnit(table: table, source: source, ranges: piece)
+            sourceStates.append(
+                try await fetch(
+                    unit, control, loop, sourceStates.isEmpty ? firstGoal : .differences, ifIncomplete: .fail))
+        }
+        watermarks?.inherit(table, piece, from: sourceStates.map(\.watermarks))
+        // Do this before fetching `system.paxos`, whose decisions may be older than the truncation.
+        try await adopt(sourceStates.map(\.truncation).max() ?? 0, of: table)
+    }
+
+    /// The sources may have purged by these watermarks. A replica that heals from this one needs them as its proof.
+    private func saveWatermarks() async throws {
         guard let watermarks else { return }
         try await LoopWork("save watermarks", on: host.loops[0], of: host) { try await watermarks.save() }.value()
     }
@@ -331,10 +393,7 @@ package final class StreamReceiver: Sendable {
             if goal.surplusTimestamp == nil { try await afterFetch(unit.table, unit.source) }
         }
         control.noteFetched(unit)
-        control.note(unit.source) {
-            $0.tableCount += 1
-            $0.table = nil
-        }
+
         return unit.sourceState
     }
 
@@ -347,7 +406,7 @@ package final class StreamReceiver: Sendable {
             host: host, settings: settings, control: control)
         return TablePull(
             engine: engine, peer: peer, pull: control.id, title: control.title, table: unit.table,
-            ranges: unit.ranges, epoch: knownEpoch, loop: loop, truncations: truncations,
+            ranges: unit.ranges, stripe: unit.stripe, epoch: knownEpoch, loop: loop, truncations: truncations,
             ifIncomplete: ifIncomplete, goal: goal, space: space)
     }
 

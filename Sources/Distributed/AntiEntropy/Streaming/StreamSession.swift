@@ -1,5 +1,6 @@
 import Cluster
 import Coordination
+import DataModel
 import Environment
 import Primitives
 import Storage
@@ -24,7 +25,9 @@ final class StreamSession: @unchecked Sendable {
     var unthrottledByteCount: Int = 0
     /// The path of the last SSTable that was sent completely, until the peer's next request shows that it accepted it.
     private(set) var unacceptedPath: String?
-    var size: CaptureSize?
+    var size: CaptureSize? {
+        didSet { if let size, request.stripe != nil { progress.byteTotal = size.storedByteCount } }
+    }
     /// The lanes that are being hashed, and nil while the size is being measured.
     private var scans: Set<UInt32?> = []
 
@@ -39,9 +42,13 @@ final class StreamSession: @unchecked Sendable {
         self.usedAtNanoseconds = now
         let rest: (byteCount: Int, partitionCount: Int) = capture.estimatedRowStreamSize(in: request.ranges)
         let files: [OfferedFile] = capture.files.enumerated().map { number, file in
-            OfferedFile(
+            var offer: OfferedFile = OfferedFile(
                 number: UInt32(truncatingIfNeeded: number), byteCount: file.byteCount, rowCount: file.rowCount,
                 tokens: file.tokens, fingerprint: file.fingerprint)
+            if request.stripe != nil {
+                (offer.stripe, offer.indexByteCounts) = (file.stripe, file.indexes.mapValues(\.byteCount))
+            }
+            return offer
         }
         self.openResponse =
             StreamMessages.Opened(
@@ -56,6 +63,7 @@ final class StreamSession: @unchecked Sendable {
 
     /// Returns bytes of an SSTable, or its checksum if the offset is at the end.
     func piece(_ request: StreamMessages.FilePiece, byteCountLimit: Int) async throws -> [UInt8] {
+        if self.request.stripe != nil { return try await part(request, byteCountLimit: byteCountLimit) }
         guard request.number < capture.files.count else {
             throw Refusal(code: StreamRefusal.malformed, reason: "no file with this number")
         }
@@ -83,6 +91,24 @@ final class StreamSession: @unchecked Sendable {
         }
         checksum.note(bytes, at: offset)
         progress.byteCount += count
+        return bytes
+    }
+
+    /// Returns bytes of an SSTable or an index file, whose blocks the receiver verifies.
+    private func part(_ request: StreamMessages.FilePiece, byteCountLimit: Int) async throws -> [UInt8] {
+        let (kind, number): (Int, Int) = Int(request.number).quotientAndRemainder(
+            dividingBy: StreamMessages.fileCountLimit)
+        guard number < capture.files.count, case let file = capture.files[number], kind <= file.indexes.count else {
+            throw Refusal(code: StreamRefusal.malformed, reason: "no file with this number")
+        }
+        let table: SSTable = kind == 0 ? file.table : file.indexes.sorted { $0.key < $1.key }[kind - 1].value
+        guard request.offset < UInt64(table.byteCount) else {
+            unacceptedPath = file.table.path
+            return []
+        }
+        let bytes: [UInt8] = try await table.readBytes(
+            min(Int(request.byteCount), byteCountLimit), at: Int(request.offset))
+        progress.byteCount += bytes.count
         return bytes
     }
 
@@ -154,7 +180,8 @@ final class StreamLane: @unchecked Sendable {
     init(_ number: UInt32, _ start: StreamMessages.LaneStart, _ capture: StreamCapture) {
         self.number = number
         self.start = start
-        self.rows = capture.rows(in: start.ranges, from: start.position, selection: start.selection)
+        self.rows = capture.rows(
+            in: start.ranges, stripe: start.stripe, from: start.position, selection: start.selection)
     }
 
     var rowCount: Int { rows.rowCount }

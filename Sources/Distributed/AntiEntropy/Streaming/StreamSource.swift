@@ -34,6 +34,11 @@ package final class StreamSource: @unchecked Sendable {
     private let remoteThrottle: ByteThrottle
     private var isStopped = false
     private var isSweeping = false
+    /// Nil unless the rate within the datacenter adapts to the clients.
+    private var leastRate: Int?
+    private var isPacing: Bool = false
+    private var sentByteCount: Int = 0
+    private let latencies: Hook<@Sendable () async -> LogHistogram> = Hook()
     /// How often each table has been truncated since startup.
     var truncationCounts: [UUID: Int] = [:]
     /// For each table, the nodes that have fetched it and when.
@@ -67,6 +72,7 @@ package final class StreamSource: @unchecked Sendable {
         self.appliedEpoch = appliedEpoch
         self.isRemote = isRemote
         self.truncate = truncate
+        self.leastRate = settings.isAdaptive ? settings.bytesPerSecond : nil
         self.localThrottle = ByteThrottle(bytesPerSecond: settings.bytesPerSecond, pacing: .bursty, time: host.time)
         self.remoteThrottle = ByteThrottle(
             bytesPerSecond: settings.interDatacenterBytesPerSecond, pacing: .bursty, time: host.time)
@@ -94,8 +100,9 @@ package final class StreamSource: @unchecked Sendable {
     }
 
     /// Changes the throttle; 0 for no limit (`nodetool setstreamthroughput`, `setinterdcstreamthroughput`).
-    package func setThroughput(bytesPerSecond: Int, interDatacenter: Int) async {
+    package func setThroughput(bytesPerSecond: Int, interDatacenter: Int, isAdaptive: Bool = false) async {
         await host.loops[0].value { [self] in
+            leastRate = isAdaptive ? bytesPerSecond : nil
             localThrottle.restart(bytesPerSecond: bytesPerSecond)
             remoteThrottle.restart(bytesPerSecond: interDatacenter)
         }
@@ -155,7 +162,8 @@ package final class StreamSource: @unchecked Sendable {
             truncation: truncations?.finished(request.table) ?? 0,
             watermarks: watermarks?.watermarks(request.table, request.ranges) ?? TokenTimeMap())
         let capture: StreamCapture? = try await engine.capture(
-            table: request.table, ranges: request.ranges, entireSSTableByteCount: settings.entireSSTableByteCount)
+            table: request.table, ranges: request.ranges, stripe: request.stripe,
+            entireSSTableByteCount: settings.entireSSTableByteCount)
         guard let capture else {
             throw Refusal(code: StreamRefusal.unknownTable, reason: "this node has no table with id \(request.table)")
         }
@@ -280,7 +288,35 @@ package final class StreamSource: @unchecked Sendable {
         guard let wait = (isInterDatacenter ? remoteThrottle : localThrottle).reserve(byteCount) else {
             throw Refusal(code: StreamRefusal.busy, reason: "the stream throughput limit is reached")
         }
+        if !isInterDatacenter { noteSent(byteCount) }
         return wait
+    }
+
+    // MARK: Pacing
+
+    /// Sets the source of the latencies of all client requests that this node has coordinated, in nanoseconds.
+    package func watchClients(_ body: @escaping @Sendable () async -> LogHistogram) { latencies.set(body) }
+
+    private func noteSent(_ byteCount: Int) {
+        sentByteCount += byteCount
+        // Less than this hardly waits at the least rate.
+        guard !isPacing, let least = leastRate, sentByteCount > least / 16, let read = latencies.function else {
+            return
+        }
+        isPacing = true
+        host.background.run("pace streams", on: host.loops[0]) { [self] in
+            var (pacer, idle): (StreamPacer, Duration) = (StreamPacer(leastRate: least, latencies: await read()), .zero)
+            while idle < .seconds(5), (try? await host.time.sleep(for: StreamPacer.interval)) != nil, !isStopped,
+                case let present = await read(), leastRate == least
+            {
+                idle = sentByteCount == 0 ? idle + StreamPacer.interval : .zero
+                localThrottle.bytesPerSecond = pacer.nextRate(
+                    latencies: present, sentByteCount: exchange(&sentByteCount, with: 0),
+                    wallMilliseconds: host.time.wallMicroseconds / 1_000)
+            }
+            if let leastRate { localThrottle.bytesPerSecond = leastRate }
+            isPacing = false
+        }
     }
 
     // MARK: Comparisons

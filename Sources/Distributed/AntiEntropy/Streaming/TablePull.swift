@@ -25,6 +25,7 @@ struct TablePull: Sendable {
     let title: String
     let table: UUID
     let ranges: TokenRanges
+    let stripe: TokenStripe
     /// The epoch that the source must have applied. It is read after the ingest has begun, so the source never sends an
     /// earlier incarnation of the table.
     let epoch: @Sendable () -> UInt64
@@ -39,12 +40,19 @@ struct TablePull: Sendable {
         case all
         /// Copies if this node has little of the ranges, and compares otherwise.
         case missing
+        /// Like `missing`, but also copies beside the many writes that a long ring change has forwarded.
+        case newRange
         /// Like `missing`, but also stores the differences that this node's rows make redundant.
         case duplicates
         /// Compares unless this node has nothing.
         case differences
         /// Stores nothing, and finds this node's live data up to a timestamp that the source lacks.
         case surplus(upTo: Int64)
+
+        func copies(_ sourceByteCount: Int, besides ownByteCount: Int) -> Bool {
+            TransferPlan.isLittle(
+                self == .newRange ? ownByteCount / 4 : ownByteCount, of: self == .differences ? 0 : sourceByteCount)
+        }
 
         var surplusTimestamp: Int64? {
             if case .surplus(let timestamp) = self { timestamp } else { nil }
@@ -65,6 +73,8 @@ struct TablePull: Sendable {
 
     /// The maximum number of consecutive sessions that end without progress.
     private static let idleSessionLimit = 10
+    /// The others keep the network busy while one is opened or synced.
+    private static let concurrentFileCount: Int = 3
 
     /// Runs the pull. It starts over if the table is truncated locally in the meantime, and stops if it is dropped.
     ///
@@ -99,22 +109,24 @@ struct TablePull: Sendable {
         }
     }
 
-    /// Returns the size of what the pull would copy. It is empty for a comparison, and for a source of release 1.20.
-    func copySize() async throws -> CaptureSize {
-        guard let ingest = try await begin() else { return CaptureSize() }
+    /// Returns the size of the source's data, and whether the pull would copy it. It is empty for release 1.20.
+    func measure() async throws -> (size: CaptureSize, isCopied: Bool) {
+        guard let ingest = try await begin() else { return (CaptureSize(), false) }
         let session: UUID = newID()
         defer { close(session) }
-        guard try await requestOpen(session) != nil else { return CaptureSize() }
-        let response: [UInt8] = try await peer.send(.streamSize, session.bytes, isOptional: true)
-        if response.isEmpty { return CaptureSize() }
+        guard let opened = try await requestOpen(session, ingest),
+            !opened.files.isEmpty || opened.restPartitionCount > 0,
+            case let response = try await peer.send(.streamSize, session.bytes, isOptional: true), !response.isEmpty
+        else { return (CaptureSize(), false) }
         let source: CaptureSize = try StreamMessages.size(in: response)
-        let own: CaptureSize = try await ingest.ownSize(in: ranges)
-        return TransferPlan.isLittle(own.storedByteCount, of: source.mergedByteCount) ? source : CaptureSize()
+        return (
+            source, goal.copies(source.mergedByteCount, besides: try await ingest.ownSize(in: ranges).storedByteCount)
+        )
     }
 
     private func begin() async throws -> TableIngest? {
         do {
-            return try await TableIngest.begin(table, in: engine, tokens: ranges)
+            return try await TableIngest.begin(table, in: engine, tokens: ranges, stripe: stripe)
         } catch { throw failure(error) }
     }
 
@@ -141,7 +153,7 @@ struct TablePull: Sendable {
     /// Streams all data into `ingest`. Returns nil if the table was dropped on both nodes.
     private func fill(_ ingest: TableIngest) async throws -> StreamSourceState? {
         var sourceState: StreamSourceState?
-        let lanes: [LanePull] = engine.shards.indices.compactMap { shard in
+        let lanes: [LanePull] = ingest.shardIndices.compactMap { shard in
             let slice: TokenRanges = ranges.clamped(to: engine.slices.tokens(of: shard))
             return slice.isEmpty ? nil : LanePull(shard: shard, ranges: slice, peer: peer)
         }
@@ -154,7 +166,7 @@ struct TablePull: Sendable {
             var session: UUID = newID()
             do {
                 idleCount += 1
-                guard let opened = try await open(&session) else { return nil }
+                guard let opened = try await open(&session, ingest) else { return nil }
                 if case .skip = ifIncomplete, !opened.lacking.isEmpty {
                     close(session)
                     return StreamSourceState(opened)
@@ -210,10 +222,10 @@ struct TablePull: Sendable {
     /// A source that is still behind when the truncation must have ended never took part in it, and its rows are valid.
     ///
     /// - Returns: nil if the table was dropped on this node too.
-    private func open(_ session: inout UUID) async throws -> StreamMessages.Opened? {
+    private func open(_ session: inout UUID, _ ingest: TableIngest) async throws -> StreamMessages.Opened? {
         let start: UInt64 = peer.host.time.monotonicNanoseconds
         truncations?.noteStream(of: table)
-        while let opened = try await requestOpen(session) {
+        while let opened = try await requestOpen(session, ingest) {
             let started: Int64 = truncations?.started(table) ?? 0
             let age: Duration = .microseconds(peer.host.time.wallMicroseconds &- started)
             let waited: Duration = .nanoseconds(Int64(clamping: peer.host.time.monotonicNanoseconds &- start))
@@ -229,9 +241,10 @@ struct TablePull: Sendable {
     }
 
     /// Every session asks for all ranges, so that the source offers the same files for as long as it has them.
-    private func requestOpen(_ session: UUID) async throws -> StreamMessages.Opened? {
+    private func requestOpen(_ session: UUID, _ ingest: TableIngest) async throws -> StreamMessages.Opened? {
         var request = StreamMessages.Open(
-            session: session, epoch: epoch(), table: table, pull: pull, title: title, ranges: ranges)
+            session: session, epoch: epoch(), table: table, pull: pull, title: title, ranges: ranges,
+            stripe: ingest.copiesBlocks ? stripe : nil)
         let start: UInt64 = peer.host.time.monotonicNanoseconds
         while true {
             do {
@@ -267,8 +280,9 @@ struct TablePull: Sendable {
         let own: Int = isEmpty || goal == .all ? 0 : try await ingest.ownSize(in: ranges, pins: !stores).storedByteCount
         let response: [UInt8] = isEmpty ? [] : try await peer.send(.streamSize, session.bytes, isOptional: true)
         let source: CaptureSize? = response.isEmpty ? nil : try StreamMessages.size(in: response)
-        let copies: Bool = TransferPlan.isLittle(own, of: goal == .differences ? 0 : source?.mergedByteCount ?? 0)
-        let draft: TransferPlan = TransferPlan(opened, source: source, ownByteCount: own, compares: !(stores && copies))
+        let copies: Bool = goal.copies(source?.mergedByteCount ?? 0, besides: own)
+        let draft: TransferPlan = TransferPlan(
+            opened, source: source, ownByteCount: own, compares: !(stores && copies), copiesBlocks: ingest.copiesBlocks)
         guard stores, !isEmpty else { return draft }
         let shortage: Int = space.provenNeed(of: ingest)
         let plan: TransferPlan = try await space.claim(
@@ -302,17 +316,40 @@ struct TablePull: Sendable {
         _ opened: StreamMessages.Opened, _ session: UUID, _ missing: TokenRanges, into ingest: TableIngest,
         _ finished: inout Set<UUID>, onFileFetched: () -> Void
     ) async throws {
-        for offer in opened.files where !finished.contains(offer.fingerprint) {
-            guard ranges.contains(offer.tokens) else { throw peer.corrupt("a file of tokens that were not asked for") }
-            guard missing.intersects(offer.tokens) else { continue }
-            try await FilePull(peer: peer, session: session, offer: offer, loop: loop).run(into: ingest)
-            finished.insert(offer.fingerprint)
-            onFileFetched()
-            peer.control.note(peer.node) {
-                $0.fileCount += 1
-                $0.rowCount &+= offer.rowCount
-            }
+        guard ingest.copiesBlocks || opened.files.allSatisfy({ ranges.contains($0.tokens) }) else {
+            throw peer.corrupt("a file of tokens that were not asked for")
         }
+        var waiting: ArraySlice<OfferedFile> = opened.files.filter {
+            !finished.contains($0.fingerprint) && missing.intersects($0.tokens)
+        }[...]
+        var running: [(fingerprint: UUID, work: LoopWork<Int, any Error>)] = []
+        var failure: (any Error)?
+        while failure == nil && !waiting.isEmpty || !running.isEmpty {
+            while failure == nil, running.count < (ingest.copiesBlocks ? TablePull.concurrentFileCount : 1),
+                let offer = waiting.popFirst()
+            {
+                let pull: FilePull = FilePull(peer: peer, session: session, offer: offer, loop: loop)
+                running.append(
+                    (
+                        offer.fingerprint,
+                        LoopWork("fetch an SSTable", on: loop, of: peer.host) {
+                            if ingest.copiesBlocks { return try await pull.extract(ranges, into: ingest) }
+                            try await pull.run(into: ingest)
+                            return offer.rowCount
+                        }
+                    ))
+            }
+            let (fingerprint, work): (UUID, LoopWork<Int, any Error>) = running.removeFirst()
+            do {
+                let rowCount: Int = try await work.value()
+                finished.insert(fingerprint)
+                onFileFetched()
+                peer.control.note(peer.node) {
+                    ($0.fileCount, $0.rowCount) = ($0.fileCount + 1, $0.rowCount &+ rowCount)
+                }
+            } catch { if failure == nil || TablePull.isGone(failure) { failure = error } }
+        }
+        if let failure { throw failure }
     }
 
     private func fetchRows(
@@ -321,11 +358,18 @@ struct TablePull: Sendable {
         let laneCount: Int = max(1, lanes.count)
         // A lane with far more partitions than expected starts another SSTable, with its own Bloom filter.
         let expected: Int = plan.partitionCount / laneCount + plan.partitionCount / 8 + 64
+        let equal: TokenRanges =
+            plan.method != .differences
+            ? .none
+            : try await LaneComparison(
+                TokenRanges(lanes.flatMap(\.remaining.runs)), on: 0, peer: peer, session: session, ingest: ingest,
+                oldTimestamp: nil
+            ).equalRanges()
         let tasks: [LoopWork<Void, any Error>] = lanes.map { lane in
             LoopWork("fetch the rows of a shard", on: engine.shards[lane.shard].loop, of: peer.host) {
                 try await ingest.beginRows(on: lane.shard, in: lane.remaining, expectedPartitionCount: expected)
                 if plan.method == .differences {
-                    try await lane.compare(session, into: ingest, goal)
+                    try await lane.compare(session, into: ingest, goal, skipping: equal)
                 } else {
                     try await lane.copy(session, into: ingest, includesEntireFiles: plan.method == .rows)
                 }

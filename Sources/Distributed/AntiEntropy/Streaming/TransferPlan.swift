@@ -3,7 +3,7 @@ import Storage
 /// Decides how one table is fetched from one source, from the sizes on both nodes and the free disk space.
 struct TransferPlan: Sendable, Equatable {
     enum Method: Sendable {
-        /// Entire SSTables where the source offers them, and the rest as rows.
+        /// The SSTables that the source offers, or the wanted blocks of them, and the rest as rows.
         case files
         /// All rows, merged at the source.
         case rows
@@ -19,14 +19,20 @@ struct TransferPlan: Sendable, Equatable {
     let partitionCount: Int
     private let source: CaptureSize?
     private let fileByteCount: Int
+    private let copiesBlocks: Bool
 
     /// - Parameters:
     ///   - source: nil if it can neither compare nor merge entire SSTables.
     ///   - ownByteCount: what this node has of the ranges.
-    init(_ opened: StreamMessages.Opened, source: CaptureSize?, ownByteCount: Int, compares: Bool) {
+    init(
+        _ opened: StreamMessages.Opened, source: CaptureSize?, ownByteCount: Int, compares: Bool,
+        copiesBlocks: Bool = false
+    ) {
         let limit: Int = StreamMessages.sizeLimit
         self.source = source
-        self.fileByteCount = opened.files.reduce(0) { min(limit, $0 + min(limit, $1.byteCount)) }
+        let offered: Int = opened.files.reduce(0) { min(limit, $0 + min(limit, $1.byteCount)) }
+        self.fileByteCount = copiesBlocks ? min(offered, source?.storedByteCount ?? offered) : offered
+        self.copiesBlocks = copiesBlocks
         self.method = source != nil && compares ? .differences : .files
         self.partitionCount = max(min(limit, opened.restPartitionCount), source?.partitionCount ?? 0)
         guard let source else {
@@ -53,6 +59,8 @@ struct TransferPlan: Sendable, Equatable {
     /// Returns the plan for the available space. Entire SSTables are faster, but bring the source's duplicates.
     func fitted(into availableByteCount: Int) -> TransferPlan {
         guard method == .files, let source, fileByteCount > 0 else { return self }
+        // Merging would save nothing, and would mix time windows.
+        if copiesBlocks, source.storedByteCount - source.mergedByteCount <= source.mergedByteCount / 32 { return self }
         var plan: TransferPlan = self
         let needed: Int = TransferPlan.spaceForFiles(max(source.storedByteCount, fileByteCount), of: source)
         // Each shard that shares an SSTable offers all its bytes.

@@ -10,8 +10,8 @@ struct ChangeReplica: Sendable {
     let ledger: ChangeLedger
 
     private static var byteLimit: Int { internalLimit(2 << 20, small: 4 << 10) }
-    /// A shard reads at least this many changes, in case the others have few.
-    private static let minimumChangeCount: Int = 256
+    /// The shards together read at least this many changes, in case some have few.
+    private static let minimumChangeCount: Int = 128
     private static let rowsPerYield: Int = 128
     private static let drainNanoseconds: UInt64 = 1_000_000_000
 
@@ -79,9 +79,10 @@ struct ChangeReplica: Sendable {
 
     func read(_ request: ReadRequest) async throws -> ChangeReadResponse {
         try await ledger.close(request.through)
-        let slices: ShardSlices = node.replica.slices
-        let shards: [Int] = node.shards.indices.filter { request.tokens.intersects(slices.tokens(of: $0)) }
-        let limit: Int = min(request.limit, max(ChangeReplica.minimumChangeCount, request.limit / max(1, shards.count)))
+
+        let shards: [Int] = node.shards.indices.filter { node.replica.shards[$0].store.hasTokens(in: request.tokens) }
+        let limit: Int = min(
+            request.limit, max(16, max(ChangeReplica.minimumChangeCount, request.limit) / max(1, shards.count)))
         let tasks: [LoopWork<ChangeReadResponse, any Error>] = shards.map { index in
             let shard: ShardCoordination = node.shards[index]
             return LoopWork("read changes", on: shard.replica.store.loop, of: node.services.host) {
@@ -130,7 +131,7 @@ struct ChangeReplica: Sendable {
             guard let bytes = try await record(at: entry.rowKey, in: log, &scratch) else { continue }
             response.records.append((entry.time, bytes))
             byteCount += bytes.count
-            if byteCount >= byteLimit { response.through = entry.time }
+            if byteCount >= byteLimit / max(1, store.slices.count / 2) { response.through = entry.time }
             if (index + 1) % rowsPerYield == 0 { await Task.yield() }
         }
         if !response.records.isEmpty { try await shard.replica.waitUntilDurable(position) }

@@ -110,9 +110,9 @@ package final class BatchCoordinator: @unchecked Sendable {
     private func candidates(_ level: Consistency) throws(CoordinationFailure) -> [NodeID] {
         let members: [Member] = view.topology.members(in: view.topology.localDatacenter)
         guard let local = members.first(where: { $0.id == view.local }),
-            members.contains(where: { $0.id != view.local && $0.state == .normal })
+            members.contains(where: { $0.id != view.local && $0.state.isStaying })
         else { return [view.local] }
-        let others = members.filter { $0.id != view.local && $0.state == .normal && view.liveness.acceptsWrites($0.id) }
+        let others = members.filter { $0.id != view.local && $0.state.isStaying && view.liveness.acceptsWrites($0.id) }
         // An unresponsive node would only delay the batch.
         let responsive: [Member] = others.filter { !view.isLastResort($0.id) }
         var random = EntropyGenerator(host.entropy)

@@ -5,7 +5,7 @@ package import Storage
 
 /// Builds a page from a replica's cursors, until one of the page's limits is reached.
 ///
-///     cursor of shard 0 ─▶ fill ─▶ cursor of shard 1 ─▶ fill ─▶ … ─▶ page
+///     cursor ─▶ fill ─▶ next cursor of the `ShardScan` ─▶ fill ─▶ … ─▶ page
 ///
 /// Only live rows count toward the row limit. Dead rows and all tombstones are included, because other replicas may
 /// lack them. With `omitsDeadRows`, dead rows are omitted, and the digest shows whether the replicas agree on them.
@@ -163,6 +163,8 @@ package final class PageWriter: @unchecked Sendable {
     }
 
     package var counts: (rows: Int, tombstones: Int) { (liveRowCount, tombstoneCount) }
+
+    var freeByteCount: Int { byteLimit - bytes.count - unwrittenByteCount }
 
     private var isAtLimit: Bool { liveRowCount >= request.rowLimit || bytes.count &+ unwrittenByteCount >= byteLimit }
 

@@ -54,7 +54,7 @@ package struct PlacementMoved: Error {
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 package final class ReadCoordinator: @unchecked Sendable {
     let view: ClusterView
-    let node: NodeReplica
+    package let node: NodeReplica
     let loop: any Loop
     let host: Host
     private var latencies: [UUID: LatencyEstimate] = [:]

@@ -2,7 +2,7 @@ package import Cluster
 package import DataModel
 package import Environment
 package import Primitives
-package import Storage
+import Storage
 
 /// This node as a replica, across all of its shards. It serves the requests that are not on a hot path.
 package final class NodeReplica: Sendable {
@@ -18,7 +18,7 @@ package final class NodeReplica: Sendable {
         self.shards = shards
         self.handover = handover
         self.truncations = shards[0].admission.truncations
-        self.slices = ShardSlices(count: shards.count)
+        self.slices = shards[0].store.slices
         self.host = host
     }
 
@@ -29,6 +29,22 @@ package final class NodeReplica: Sendable {
         let replica: ReplicaShard = shards[shard]
         if replica.store.loop.isCurrent { return try await body(replica) }
         return try await LoopWork("replica work", on: replica.store.loop, of: host) { try await body(replica) }.value()
+    }
+
+    /// Runs `body` on several shards concurrently, and returns their results in the same order.
+    package func run<Value: Sendable>(
+        onEach chosen: [Int], _ body: @escaping @Sendable (ReplicaShard) async throws -> Value
+    ) async throws -> [Value] {
+        let own: Int? = chosen.firstIndex { shards[$0].store.loop.isCurrent }
+        let tasks: [LoopWork<Value, any Error>] = chosen.indices.filter { $0 != own }.map { index in
+            let replica: ReplicaShard = shards[chosen[index]]
+            return LoopWork("replica work", on: replica.store.loop, of: host) { try await body(replica) }
+        }
+        var values: [Value] = []
+        if let own { values.append(try await body(shards[chosen[own]])) }
+        for work in tasks { values.append(try await work.value()) }
+        if let own { values.insert(values.removeFirst(), at: own) }
+        return values
     }
 
     /// Applies a mutation; it may be acknowledged when this returns.
@@ -93,49 +109,6 @@ package final class NodeReplica: Sendable {
         if !handover.isEmpty { handover[shard].forwardToPendingOwners(mutation, madeAt: madeAt) }
     }
 
-    /// Searches an index on all relevant shards.
-    ///
-    /// - Throws: `ReplicaError`.
-    package func searchIndex(_ request: IndexSearchRequest) async throws -> IndexResponse {
-        if !request.command.isInOrder { return try await searchAllShards(request) }
-        var found: [IndexedRowKey] = []
-        var command: IndexCommand = request.command
-        for shard in command.partitions.shards(slices) {
-            let (id, shardCommand): (UUID, IndexCommand) = (request.table, command)
-            let response: IndexResponse = try await run(on: shard) { replica in
-                do throws(StorageError) {
-                    return try await replica.store.table(id)?.searchIndex(shardCommand) ?? .tooMany
-                } catch { throw ReplicaError.storage(error) }
-            }
-            guard case .places(let rowKeys, let isComplete, _) = response else { return response }
-            found += rowKeys
-            guard isComplete else { return .places(found, isComplete: false) }
-            command.placeLimit -= rowKeys.count
-            if command.placeLimit <= 0, shard < command.partitions.shards(slices).upperBound {
-                return .places(found, isComplete: false)
-            }
-        }
-        return .places(found, isComplete: true)
-    }
-
-    /// Searches all shards concurrently, for queries whose best matches may be on any shard.
-    private func searchAllShards(_ request: IndexSearchRequest) async throws -> IndexResponse {
-        let (id, command): (UUID, IndexCommand) = (request.table, request.command)
-        let tasks: [LoopWork<IndexResponse, any Error>] = command.partitions.shards(slices).map { shard in
-            let replica: ReplicaShard = shards[shard]
-            return LoopWork("search an index", on: replica.store.loop, of: host) {
-                do throws(StorageError) {
-                    return try await replica.store.table(id)?.searchIndex(command) ?? .tooMany
-                } catch { throw ReplicaError.storage(error) }
-            }
-        }
-        var responses: [IndexResponse] = []
-        for work in tasks { responses.append(try await work.value()) }
-        let response: IndexResponse = IndexResponse(joining: responses)
-        guard case .ranked(let rowKeys) = response else { return response }
-        return .ranked(RankedRowKey.best(rowKeys, limit: command.placeLimit))
-    }
-
     /// Reads a page from all relevant shards.
     ///
     /// - Throws: `ReplicaError`.
@@ -147,18 +120,44 @@ package final class NodeReplica: Sendable {
         part.further = []
         for index in 0...request.further.count {
             if index > 0 { part.command = request.further[index - 1] }
-            for shard in part.command.partitions.shards(slices) where !writer.isFull {
-                if shards[shard].store.loop.isCurrent {
-                    try await shards[shard].fill(writer, part, trace)
-                } else {
-                    try await run(on: shard) { [part] replica in try await replica.fill(writer, part, trace) }
-                }
-                if writer.hasTooManyTombstones { throw ReplicaError.tooManyTombstones }
+            if writer.isFull { break }
+            if case .one(let token, _) = part.command.partitions {
+                try await fill(writer, part, on: slices.shard(of: token), trace)
+            } else {
+                try await scan(writer, part, trace)
             }
+            if writer.hasTooManyTombstones { throw ReplicaError.tooManyTombstones }
         }
         var page: ReadPage = writer.page()
         page.truncation = truncation
         trace?.addRows(live: page.liveRowCount, tombstones: page.tombstoneCount)
         return page
+    }
+
+    private func fill(_ writer: PageWriter, _ part: PageRequest, on shard: Int, _ trace: RequestTrace?) async throws {
+        if shards[shard].store.loop.isCurrent { return try await shards[shard].fill(writer, part, trace) }
+        try await run(on: shard) { replica in try await replica.fill(writer, part, trace) }
+    }
+
+    private func scan(_ writer: PageWriter, _ request: PageRequest, _ trace: RequestTrace?) async throws {
+        var reader: ShardScan.Reader = ShardScan.Reader()
+        (reader.liveRowCount, reader.trace) = (max(1, request.partitionRowLimit ?? .max), trace)
+        let scan: ShardScan = ShardScan(
+            request.command, of: request.table, on: self, nowSeconds: request.nowSeconds, for: reader)
+        while !writer.isFull, !writer.hasTooManyTombstones,
+            let step = try await scan.next(
+                rowCount: request.rowLimit - writer.counts.rows, byteCount: max(16 << 10, writer.freeByteCount))
+        {
+            switch step {
+            case .shard(let index, let command):
+                var part: PageRequest = request
+                part.command = command
+                try await fill(writer, part, on: index, trace)
+            case .gathered(let cursor):
+                do throws(StorageError) { try await writer.fill(from: cursor) } catch {
+                    throw ReplicaError.storage(error)
+                }
+            }
+        }
     }
 }

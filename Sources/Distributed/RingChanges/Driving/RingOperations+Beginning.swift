@@ -86,10 +86,10 @@ extension RingOperations {
                     }
                 }
             } catch RingChangeRefused.superseded {
-                guard time.monotonicNanoseconds < deadline else { throw RingFailure.timedOut }
+                guard request != nil || time.monotonicNanoseconds < deadline else { throw RingFailure.timedOut }
             } catch let refusal as RingChangeRefused where refusal.isConflict {
-                // The changes of dead nodes unblock each other, so the conflicting change will end.
-                let mayWait: Bool = waitsForTurn || dead(present).map(present.lostNodes.contains) == true
+                let mayWait: Bool = waitsForTurn || request != nil && present.isAboutToMakeWay(forLossOf: dead(present))
+                if mayWait, request != nil { deadline = time.monotonicNanoseconds &+ limit }
                 guard mayWait || !hasAsked, time.monotonicNanoseconds < deadline else { throw refusal }
                 if !mayWait {
                     // The conflicting change may have just ended.
@@ -214,5 +214,13 @@ extension RingChangeRefused {
         case .busy, .changingReplication: true
         default: false
         }
+    }
+}
+
+extension ClusterMetadata {
+    /// Whether a conflict will end by itself. The changes of dead nodes unblock each other, and a plan that has stopped
+    /// streaming ends or opens again soon.
+    fileprivate func isAboutToMakeWay(forLossOf dead: NodeID?) -> Bool {
+        dead.map(lostNodes.contains) == true || changes.contains { $0.isPlanned && $0.phase != .streaming }
     }
 }

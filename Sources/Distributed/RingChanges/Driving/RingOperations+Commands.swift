@@ -34,6 +34,8 @@ package enum RingFailure: Error, Equatable, Sendable, CustomStringConvertible {
     case withdrawn
     /// The node died during its decommission.
     case isDecommissioning(NodeID)
+    case needsUpgrade
+    case outdatedRebalance
 
     package var description: String {
         switch self {
@@ -62,6 +64,8 @@ package enum RingFailure: Error, Equatable, Sendable, CustomStringConvertible {
         case .withdrawn: "The topology change was aborted before it began"
         case .noNodes: "The datacenters of the new replication have no nodes. Add one, or alter the keyspace again"
         case .isSelf: "Cannot remove self"
+        case .needsUpgrade: "A rebalance needs formats 15. Finish the upgrade of all nodes first"
+        case .outdatedRebalance: "The ring has changed since the rebalance was planned. Run it again"
         case .notMember: "This node is not a member of the ring"
         case .timedOut: "The topology change did not start in time, because others were in progress"
         }
@@ -78,7 +82,7 @@ extension RingOperations {
     ///   - entry: this node's future member entry.
     ///   - tokens: called for every attempt, because another change may come first.
     ///   - isWithoutData: whether to skip streaming.
-    ///   - timeout: how long to wait for conflicting changes.
+    ///   - timeout: how long to wait for nodes that do not respond.
     package func join(
         _ entry: Member, replacing replaced: NodeID? = nil, isWithoutData: Bool = false, within timeout: Duration,
         tokens: @escaping @Sendable (ClusterMetadata) throws -> [Token]
@@ -97,6 +101,7 @@ extension RingOperations {
                 id: id, kind: request.kind, node: local, tokens: try tokens(before), replaced: replaced, driver: local)
             // A replacement takes over a dead node's share of every quorum, so it always streams.
             if isWithoutData, replaced == nil { change.mode = .withoutData }
+            if !isWithoutData, replaced == nil { change = before.planned(change) }
             var member: Member = entry
             // Two members must not have the same token.
             member.tokens = replaced == nil ? change.tokens : []
@@ -124,7 +129,9 @@ extension RingOperations {
             try before.checkDeparture(of: local, isForced: isForced)
             let kept: [String] = before.keyspaces(unstreamedAt: local)
             guard isForced || kept.isEmpty else { throw RingChangeRefused.retainsUnstreamed(keyspaces: kept) }
-            return (request, member)
+            // A node that may leave ranges without a successor goes by itself.
+            let hasSuccessors: Bool = (try? before.checkDeparture(of: local, isForced: false)) != nil
+            return (hasSuccessors ? before.planned(request) : request, member)
         }
         return id
     }
@@ -171,9 +178,10 @@ extension RingOperations {
             guard member.state == .normal else { throw RingChangeRefused.wrongState(local, member.state) }
             guard !sorted.isEmpty, sorted[0] != .minimum else { throw RingChangeRefused.noTokens }
             for other in before.members where other.state != .left && other.id != local {
-                if let taken = sorted.first(where: other.tokens.contains) { throw RingChangeRefused.tokenTaken(taken) }
+                let tokens: [Token] = other.tokens + (before.change(of: other.id)?.tokens ?? [])
+                if let taken = sorted.first(where: tokens.contains) { throw RingChangeRefused.tokenTaken(taken) }
             }
-            return (request, member)
+            return (before.planned(request), member)
         }
         return id
     }
@@ -220,7 +228,8 @@ extension RingOperations {
         let isDriven: Bool = services.log.current?.change(id).map { services.liveness.isAlive($0.driver) } ?? false
         _ = try await services.log.change(timeout: settings.changeTimeout, isRequested: isRequested) { before in
             guard let change = before.change(id) else { throw RingChangeRefused.noSuchChange }
-            if mode != .strict, !change.isAborting {
+            for change in change.isAborting ? [] : before.companions(of: change)
+            where mode != .strict && !change.isAborting {
                 // A node that has left keeps nothing, so ranges that it could not hand over would be lost.
                 if change.kind == .leave { throw RingFailure.cannotForceDecommission }
                 if change.memberState == .joining || change.kind == .move, !self.isAlive(change.node) {
@@ -244,7 +253,8 @@ extension RingOperations {
                 let isSure: Bool = confidence.update(before)
                 let plan: ChangePlan = ChangePlan(of: change, in: before) { !isSure || isAlive($0) }
                 let held: [String] = before.keyspacesWithData(
-                    among: plan.keyspacesHeldBySuccessors + plan.keyspacesHeldByJoiner)
+                    among: plan.keyspacesHeldBySuccessors
+                        + (plan.isAlive(change.node) ? plan.keyspacesHeldByJoiner(isGone: plan.lost.contains) : []))
                 guard held.isEmpty else { throw RingChangeRefused.successorsAreOnlyReplicas(keyspaces: held) }
             }
             return try before.aborting(id, by: isDriven ? nil : local)
@@ -294,7 +304,7 @@ extension ClusterMetadata {
     }
     /// Throws if no node would remain or, unless `isForced`, fewer nodes than a replication factor.
     fileprivate func checkDeparture(of node: NodeID, isForced: Bool) throws {
-        let rest: [Member] = members.filter { $0.id != node && $0.state == .normal }
+        let rest: [Member] = members.filter { $0.id != node && $0.state.isStaying }
         guard !rest.isEmpty else { throw RingChangeRefused.lastNode }
         guard !isForced else { return }
         let own: String = member(node)?.datacenter ?? ""

@@ -1,3 +1,4 @@
+import AntiEntropy
 import Cluster
 import DataModel
 import Environment
@@ -22,6 +23,8 @@ extension RingOperations {
                 return
             } catch Waiting.isOver {
                 continue
+            } catch RingChangeRefused.superseded where services.log.current?.change(id) != change {
+                continue
             } catch {
                 note(change, "\(error)")
                 do { try await host.time.sleep(for: settings.retryDelay) } catch { return }
@@ -34,6 +37,12 @@ extension RingOperations {
             // A joining node that was rolled back while it was cut off gets no metadata any more.
             if change.memberState == .joining { await services.log.refresh() }
             return try await pause(change, reason)
+        }
+        if !change.isAborting, let other = metadata.companions(of: change).first(where: \.isAborting) {
+            return try await pause(change, "Waiting for the abort of \(other.nounPhrase)")
+        }
+        if case let leader = metadata.leader(of: change), leader.id != change.id {
+            return try await accompany(leader, with: change)
         }
         let remaining: TokenRanges = metadata.remaining(of: change)
         switch driver.next(change, remaining: remaining) {
@@ -50,7 +59,7 @@ extension RingOperations {
             {
                 return try await abort(change.id, isRequested: false)
             }
-            guard driver.polled(arrival, remaining: remaining, now: now) else {
+            guard driver.polled(arrival, remaining: remaining, now: now, isPlanned: change.isPlanned) else {
                 return try await host.time.sleep(for: settings.interval)
             }
             try await handOver(arrival, in: change)
@@ -64,7 +73,7 @@ extension RingOperations {
             try await pause(
                 change, "Waiting for pending writes from: " + missing.map(\.description).joined(separator: ", "))
         case .end:
-            if change.kind == .leave, change.node == local, let reason = await services.drainBeforeLeaving() {
+            if let reason = await obstacleToEnd(of: change, in: metadata) {
                 return try await pause(change, reason)
             }
             try await advance(change) { try $0.metadata.ending(change.id, after: change.stepEpoch) }
@@ -83,7 +92,7 @@ extension RingOperations {
         }
     }
 
-    private func pause(_ change: RingChange, _ reason: String) async throws {
+    func pause(_ change: RingChange, _ reason: String) async throws {
         note(change, reason)
         try await host.time.sleep(for: settings.interval)
     }
@@ -92,7 +101,7 @@ extension RingOperations {
         let lagging: String =
             "Waiting for \(missing.map(\.description).joined(separator: ", ")) to apply the change. "
             + "If that lasts, see their logs, or stop them"
-        note(change, missing.allSatisfy(isAlive) ? lagging : change.advice(waitingFor: missing))
+        note(change, missing.allSatisfy(isAlive) ? lagging : plan(change, in: metadata).advice(waitingFor: missing))
         guard !isStopped, let present = services.log.current, present.change(change.id) == change,
             present.lostNodes == metadata.lostNodes, present.members == metadata.members
         else { throw Waiting.isOver }
@@ -104,33 +113,44 @@ extension RingOperations {
     {
         // Liveness is read once: a node that is asked for only some of its ranges would count as having streamed all.
         let down: Set<NodeID> = Set(metadata.members.map(\.id).filter { !isAlive($0) })
-        let gains: [(node: NodeID, ranges: TokenRanges)] = ChangePlan(of: change, in: metadata) { !down.contains($0) }
-            .gains
-        var arrival: ChangeDriver.Arrival = .init(ranges: remaining, streamed: Set(gains.map(\.node)), bypassed: down)
+        let plan: ChangePlan = ChangePlan(of: change, in: metadata) { !down.contains($0) }
+        let gains: [(node: NodeID, ranges: TokenRanges)] = plan.gains
+        var arrival: ChangeDriver.Arrival = .init(ranges: remaining, streamed: Set(gains.map(\.node)))
+        // In a plan, every range has a receiver that reports what it has bypassed.
+        if !change.isPlanned { arrival.bypassed = down }
         var reasons: [String] = []
         var fetching: [NodeID] = []
+        var volume: StreamVolume = StreamVolume()
         for (node, needed) in gains {
-            let reception: RangeFetchStatus? = await reception(of: change.id, at: node)
+            let reception: RangeFetchStatus? = await reception(of: change, at: node)
+            volume.add(reception?.volume ?? StreamVolume())
             arrival.ranges = arrival.ranges.subtracting(needed.subtracting(reception?.held ?? TokenRanges.none))
             arrival.bypassed.formUnion(reception?.bypassed ?? [])
             if reception?.state != .done { fetching.append(node) }
             if reception == nil {
-                reasons.append(isAlive(node) ? "\(node) does not answer" : change.advice(waitingFor: [node]))
+                reasons.append(isAlive(node) ? "\(node) does not answer" : plan.advice(waitingFor: [node]))
             }
             if let reception, !reception.waitReason.isEmpty { reasons.append("\(node): \(reception.waitReason)") }
         }
         let affected: TokenRanges = remaining.union(change.handedOver)
         let share: Double = affected.share > 0 ? 1 - remaining.subtracting(arrival.ranges).share / affected.share : 1
-        report(change, Progress(share: share, waitReason: reasons.joined(separator: "; "), fetching: fetching))
+        // Receivers do not answer for an outdated plan.
+        if services.log.current?.change(change.id)?.planEpoch != change.planEpoch { return .init(ranges: .none) }
+        let secondsLeft: Int? = estimates[change.id, default: TimeEstimate()].secondsLeft(volume, now: now)
+        report(
+            change,
+            Progress(
+                share: volume.share ?? share, waitReason: reasons.joined(separator: "; "), fetching: fetching,
+                volume: volume, secondsLeft: reasons.isEmpty ? secondsLeft : nil))
         return arrival
     }
 
-    private func reception(of id: UUID, at node: NodeID) async -> RangeFetchStatus? {
-        if node == local { return await proceed(with: id) }
+    private func reception(of change: RingChange, at node: NodeID) async -> RangeFetchStatus? {
+        if node == local { return await proceed(with: change.id, planEpoch: change.planEpoch) }
         guard services.liveness.isAlive(node) else { return nil }
         do {
             let answer: [UInt8] = try await services.messenger.request(
-                .ringPull, Array(id.bytes), to: node, timeout: .seconds(5))
+                .ringPull, RingMessages.encode(change), to: node, timeout: .seconds(5))
             return try RingMessages.decodeReception(answer)
         } catch {
             // The node is polled again, and keeps what it has fetched.
@@ -139,8 +159,12 @@ extension RingOperations {
     }
 
     /// Starts or continues this node's fetch for a change that it has applied.
-    func proceed(with id: UUID) async -> RangeFetchStatus? {
-        guard let metadata = services.log.current, followedChanges.contains(id) else { return nil }
+    ///
+    /// - Parameter planEpoch: the version of the plan for which the driver has passed the barrier.
+    func proceed(with id: UUID, planEpoch: UInt64) async -> RangeFetchStatus? {
+        guard let metadata = services.log.current, followedChanges[id] == planEpoch,
+            metadata.change(id)?.planEpoch == planEpoch
+        else { return nil }
         if let reason = confidence.wait(in: metadata) {
             return RangeFetchStatus(state: .waiting, held: .none, waitReason: reason)
         }
@@ -161,12 +185,14 @@ extension RingOperations {
         }
     }
 
-    /// Commits a step to the metadata, unless another node has become the driver.
+    /// Commits a step to the metadata, unless another node has become the driver or the plan has changed.
     private func advance(_ change: RingChange, _ step: @escaping @Sendable (ChangePlan) throws -> ClusterMetadata?)
         async throws
     {
         _ = try await services.log.change(timeout: settings.changeTimeout) { [isAlive] before in
-            guard let present = before.change(change.id), present.driver == change.driver else {
+            guard let present = before.change(change.id), present.driver == change.driver,
+                present.planEpoch == change.planEpoch
+            else {
                 throw RingChangeRefused.superseded
             }
             var after: ClusterMetadata? = try step(ChangePlan(of: present, in: before, isAlive: isAlive))
@@ -176,11 +202,12 @@ extension RingOperations {
     }
 
     func note(_ change: RingChange, _ reason: String) {
-        let known: Progress? = progress[change.id]
-        report(change, Progress(share: known?.share ?? 0, waitReason: reason, fetching: known?.fetching ?? []))
+        var known: Progress = progress[change.id] ?? Progress(share: 0, waitReason: "", fetching: [])
+        (known.waitReason, known.secondsLeft) = (reason, nil)
+        report(change, known)
     }
 
-    private func report(_ change: RingChange, _ present: Progress) {
+    func report(_ change: RingChange, _ present: Progress) {
         let former: String = progress[change.id]?.waitReason ?? ""
         progress[change.id] = present
         if !present.waitReason.isEmpty, present.waitReason != former { services.waits(change, present.waitReason) }

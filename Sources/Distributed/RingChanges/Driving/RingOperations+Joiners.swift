@@ -6,6 +6,8 @@ import Primitives
 extension RingOperations {
     /// How long a joining node must be down before its change gives way to another. A quick restart takes less.
     private static let joinerSilenceSeconds: Int = 10
+    /// A node that has streamed for hours gets the time for a reboot, because a rollback discards its data.
+    private static let longestRollbackDelay: Duration = .seconds(1_800)
 
     func lostJoiners(in metadata: ClusterMetadata) -> [RingChange] {
         #if PLANTS
@@ -18,18 +20,22 @@ extension RingOperations {
     func watchJoiners() async {
         defer { joinerWatch = nil }
         var downSince: [UUID: Duration] = [:]
+        var knownSince: [UUID: Duration] = [:]
         while !isStopped, let metadata = services.log.current,
             metadata.changes.contains(where: { $0.memberState == .joining })
         {
             let lost: [RingChange] = confidence.update(metadata) ? lostJoiners(in: metadata) : []
             downSince = Dictionary(uniqueKeysWithValues: lost.map { ($0.id, downSince[$0.id] ?? now) })
+            for change in metadata.changes where knownSince[change.id] == nil { knownSince[change.id] = now }
             for change in lost where stewardMember(in: metadata)?.id == local {
                 // Before format 15, a node that was rolled back could not join again with its disk.
                 let downTime: Duration =
                     now - downSince[change.id, default: now] + .seconds(RingOperations.joinerSilenceSeconds)
+                let upTime: Duration = downSince[change.id, default: now] - knownSince[change.id, default: now]
                 let isDue: Bool =
                     metadata.formats >= .rangeStates
-                    && (downTime >= settings.rollbackDelay || !metadata.queuedReplications.isEmpty)
+                    && (downTime >= max(settings.rollbackDelay, min(upTime / 2, RingOperations.longestRollbackDelay))
+                        || !metadata.queuedReplications.isEmpty || plan(change, in: metadata).isBlockingWrites)
                 do {
                     if change.isAborting {
                         try await resume(change.id, isRequested: false)
@@ -77,11 +83,12 @@ extension RingOperations {
     }
 
     private func rollBack(_ change: RingChange, replacing dead: NodeID?, isRequested: Bool) async throws -> Bool {
-        // A replacement that has become a sole replica is given up only by an operator, or by the next replacement.
+        // A node that has become a sole replica is given up only by an operator, or by the next replacement.
         @Sendable func isExpendable(in metadata: ClusterMetadata) -> Bool {
             guard let present = metadata.change(change.id) else { return false }
-            let held: [String] = ChangePlan(of: present, in: metadata) { _ in true }.keyspacesHeldBySuccessors
-            return present.dead == dead || metadata.keyspacesWithData(among: held).isEmpty
+            let plan: ChangePlan = ChangePlan(of: present, in: metadata) { _ in true }
+            let held: [String] = plan.keyspacesHeldBySuccessors + plan.keyspacesHeldByJoiner { !isAlive($0) }
+            return dead != nil && present.dead == dead || metadata.keyspacesWithData(among: held).isEmpty
         }
         guard let metadata = services.log.current, isExpendable(in: metadata),
             let driver = stewardMember(in: metadata)?.id

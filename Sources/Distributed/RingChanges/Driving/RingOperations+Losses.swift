@@ -26,7 +26,8 @@ extension RingOperations {
     /// operation.
     ///
     /// A replication change is aborted and starts again afterward. For changes of other nodes, the node is declared
-    /// lost. A join that still needs it, as the only replica of a range, is forced past it. A rollback would delete the
+    /// lost. Moves that would give it ranges are aborted.
+    /// A join that still needs it, as the only replica of a range, is forced past it. A rollback would delete the
     /// ranges that the joining node has already taken over from it.
     ///
     /// - Returns: whether the metadata has changed.
@@ -43,7 +44,14 @@ extension RingOperations {
         let waiting: [RingChange] = blocked.filter { plan($0, in: metadata).blockingNodes.contains(node) }
         if waiting.isEmpty { return false }
         guard metadata.lostNodes.contains(node) else { return try await declareLost(node) }
-        guard let join = waiting.first(where: { $0.kind == .join && $0.mode == .strict }), isAlive(join.node),
+        if waiting.contains(where: {
+            $0.kind == .move && !$0.isAborting && plan($0, in: metadata).gains.contains { $0.node == node }
+        }) {
+            try await abortMoves()
+            return true
+        }
+        guard let join = waiting.first(where: { $0.kind == .join && $0.mode == .strict }),
+            metadata.companions(of: join).allSatisfy({ $0.kind != .leave && isAlive($0.node) }),
             metadata.lostNodes.isSuperset(of: plan(join, in: metadata).blockingNodes)
         else { return false }
         _ = try await services.log.change(timeout: settings.changeTimeout, isRequested: true) { before in

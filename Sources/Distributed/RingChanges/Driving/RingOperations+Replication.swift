@@ -11,10 +11,10 @@ extension RingOperations {
         package let change: RingChange
         /// Whether the change has yet to begin.
         package let isQueued: Bool
-        /// The progress of the change; known only on the node that drives it.
-        package let progress: Progress?
+        /// The progress of the change, if its driver has reported it.
+        package var progress: Progress?
         /// What the change is waiting for, or empty.
-        package let waitReason: String
+        package var waitReason: String
         /// The other node that will begin the change. Only that node knows what delays it.
         var initiator: Member?
 
@@ -72,7 +72,7 @@ extension RingOperations {
     }
 
     func stewardMember(in metadata: ClusterMetadata) -> Member? {
-        metadata.members.first { $0.state == .normal && isAlive($0.id) }
+        metadata.members.first { $0.state.isStaying && isAlive($0.id) }
     }
 
     private func steer(_ keyspace: String) async throws {
@@ -195,11 +195,14 @@ extension RingOperations {
     private func words(for change: RingChange, in metadata: ClusterMetadata) -> String {
         if let message = progress[change.id]?.waitReason, !message.isEmpty { return message }
         let blockingNodes: [NodeID] = plan(change, in: metadata).blockingNodes
-        if !blockingNodes.isEmpty { return change.advice(waitingFor: blockingNodes) }
+        if !blockingNodes.isEmpty { return plan(change, in: metadata).advice(waitingFor: blockingNodes) }
         guard !isAlive(change.driver), change.kind != .replication else { return fetchWaits[change.id] ?? "" }
-        if change.memberState == .joining, !isAlive(change.node) { return change.advice(waitingFor: [change.node]) }
+        if change.memberState == .joining || change.kind == .leave && !change.isAborting, !isAlive(change.node) {
+            return change.advice(waitingFor: [change.node], among: metadata.companions(of: change))
+        }
         return
-            "Its coordinator \(change.driver) is down. Start it, or run 'nodetool bootstrap resume' to coordinate it from this node"
+            "Its coordinator \(change.driver) is down. Start it, or run 'nodetool bootstrap resume \(change.node)' "
+            + "to coordinate it from this node"
     }
 
     /// Lets a running or queued change proceed with the replicas that are up.

@@ -78,12 +78,15 @@ package actor RingOperations {
 
     /// The progress of a change that this node drives, for operators.
     package struct Progress: Sendable, Hashable {
-        /// The fraction of the moving ranges that has been handed over, from 0 to 1.
+        /// The fraction of the moving data that has arrived, from 0 to 1.
         package var share: Double
         /// What the change is waiting for, or empty.
         package var waitReason: String
         /// The nodes that are still fetching.
         package var fetching: [NodeID]
+        /// The bytes of all receivers, as far as they have measured them.
+        package var volume: StreamVolume = StreamVolume()
+        package var secondsLeft: Int?
     }
 
     let services: Services
@@ -104,6 +107,7 @@ package actor RingOperations {
     private(set) var isStopped = false
     private var drives: [UUID: any BackgroundWork] = [:]
     var progress: [UUID: Progress] = [:]
+    var estimates: [UUID: TimeEstimate] = [:]
     /// Why this node's own fetch for a change is waiting, as it last told the driver.
     var fetchWaits: [UUID: String] = [:]
     /// The changes that this node is waiting to begin.
@@ -117,8 +121,8 @@ package actor RingOperations {
     var steward: (any BackgroundWork)?
     /// Why the last attempt to begin a change of replication failed, by keyspace.
     var stewardFailures: [String: String] = [:]
-    /// The changes in the metadata that `follow` last received.
-    private(set) var followedChanges: Set<UUID> = []
+    /// The changes in the metadata that `follow` last received, with their plan epochs.
+    private(set) var followedChanges: [UUID: UInt64] = [:]
     private var hasFollowed: Bool = false
     private var sealing: (any BackgroundWork)?
     private nonisolated let whenGoneBody = Hook<@Sendable () async -> Void>()
@@ -153,6 +157,7 @@ package actor RingOperations {
         barrier.register()
         arrivals.register()
         witness.register()
+        registerPlanVerbs()
         services.messenger.handle(.ringClear) { [weak self] message in
             try await self?.clear(message.body)
             return []
@@ -160,10 +165,8 @@ package actor RingOperations {
         let log: MetadataLog = services.log
         services.liveness.listen { [weak confidence, weak log] _, _ in confidence?.update(log?.current) }
         services.messenger.handle(.ringPull) { [weak self] message in
-            guard message.body.count == 16, let id = UUID(message.body.span.bytes) else {
-                throw Refusal(code: RingMessages.malformedCode, reason: "an invalid change ID")
-            }
-            guard let reception = await self?.proceed(with: id) else {
+            let (id, planEpoch): (UUID, UInt64) = try RingMessages.decodeChange(message.body)
+            guard let reception = await self?.proceed(with: id, planEpoch: planEpoch) else {
                 throw Refusal(code: RingMessages.unknownChangeCode, reason: "The change \(id) is not known here")
             }
             return RingMessages.encode(reception)
@@ -196,15 +199,19 @@ package actor RingOperations {
         if !hasFollowed { witness.assumeLiveSources(in: metadata) }
         hasFollowed = true
         aborted.formUnion(metadata.changes.filter(\.isAborting).map(\.id))
-        if followedChanges.contains(where: { metadata.change($0) == nil }) { sealLater(metadata.placementEpoch) }
-        followedChanges = Set(metadata.changes.map(\.id))
+        if followedChanges.keys.contains(where: { metadata.change($0) == nil }) { sealLater(metadata.placementEpoch) }
+        followedChanges = Dictionary(metadata.changes.map { ($0.id, $0.planEpoch) }) { first, _ in first }
+        estimates = estimates.filter { followedChanges[$0.key] != nil }
         await receptions.keepOnly(metadata.changes)
         progress = progress.filter { id, _ in
             metadata.change(id)?.driver == local || waitingToBegin[id] != nil || requested[id] != nil
         }
         fetchWaits = fetchWaits.filter { metadata.change($0.key)?.phase == .streaming }
         let own: RingChange? = metadata.change(of: local)
-        if own == nil || own?.isAborting == true { await services.cancelLeave() }
+        // Before format 15, the metadata does not keep the phase.
+        if own == nil || own?.isAborting == true || own?.isPlanned == true && own?.phase == .streaming {
+            await services.cancelLeave()
+        }
         for change in metadata.changes where change.driver == local { drive(change.id) }
         if metadata.member(local)?.state == .left, let body = whenGoneBody.take() { return await body() }
         stewardReplications()

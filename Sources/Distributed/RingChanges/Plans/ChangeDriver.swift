@@ -40,7 +40,9 @@ struct ChangeDriver {
     /// - Parameter remaining: the ranges that have yet to be handed over.
     func next(_ change: RingChange, remaining: TokenRanges) -> Step {
         // Each range has only one step while the change streams, so the handovers need no barriers between them.
-        if fencedEpoch < (change.phase == .streaming ? change.beganEpoch : change.stepEpoch) { return .fence }
+        if fencedEpoch < (change.phase == .streaming ? max(change.beganEpoch, change.planEpoch) : change.stepEpoch) {
+            return .fence
+        }
         switch change.phase {
         case .streaming:
             return change.mode == .withoutData || remaining.isEmpty ? .handOver(Arrival(ranges: remaining)) : .poll
@@ -53,9 +55,14 @@ struct ChangeDriver {
     mutating func fenced(_ change: RingChange) { fencedEpoch = change.stepEpoch }
 
     /// Returns whether to hand over now what has arrived. Handovers are paced, because each is a metadata change.
-    mutating func polled(_ arrival: Arrival, remaining: TokenRanges, now: Duration) -> Bool {
-        guard !arrival.ranges.isEmpty, arrival.ranges == remaining || now >= nextHandover else { return false }
+    ///
+    /// - Parameter isPlanned: a plan hands everything over at once, so that changes can enter and leave it until then.
+    mutating func polled(_ arrival: Arrival, remaining: TokenRanges, now: Duration, isPlanned: Bool = false) -> Bool {
+        guard !arrival.ranges.isEmpty, arrival.ranges == remaining || now >= nextHandover && !isPlanned else {
+            return false
+        }
         nextHandover = now + settings.handOverInterval
+        drainDeadline = nil
         return true
     }
 

@@ -13,7 +13,7 @@ extension ChangePlan {
             if move.losers.contains(node) {
                 let isStreamed: Bool =
                     change.mode == .strict && ![move.before, move.after].contains(where: metadata.lostNodes.isSuperset)
-                if node != change.departing {
+                if !companions.contains(where: { $0.departing == node }) {
                     handover.lose(with: !isStreamed ? .missing : arrival.bypassed.contains(node) ? .quorum : .handover)
                 }
             } else if arrival.streamed.contains(node) {
@@ -23,7 +23,7 @@ extension ChangePlan {
                 let hasSource: Bool = move.after.contains {
                     arrival.streamed.contains($0) || move.before.contains($0) && !lost.contains($0)
                 }
-                handover.gain(at: change.beganEpoch, hasSource: hasSource)
+                handover.gain(at: max(change.beganEpoch, handover.staleBefore ?? 0), hasSource: hasSource)
             } else if change.kind != .remove, change.mode != .withoutData, move.after.count > 1,
                 receivers(of: move).contains(node)
             {
@@ -41,7 +41,7 @@ extension ChangePlan {
         let wasOwner: Bool = change.phase == .reverting
         after.editHandovers(in: wasOwner ? change.handedOver : .wholeRing, of: change, metadata) {
             node, move, handover in
-            guard move.gainers.contains(node), change.memberState != .joining || node != change.node,
+            guard move.gainers.contains(node), metadata.member(node)?.state != .joining,
                 wasOwner || isAlive(node) && change.dead == nil && !change.uncleared.contains(node)
             else { return }
             let neighbors: [NodeID] = move.before.filter {

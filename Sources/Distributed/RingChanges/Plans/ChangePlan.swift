@@ -1,10 +1,14 @@
 package import Cluster
 package import DataModel
+import Environment
+import Primitives
 
 /// The work of a ring change, given which nodes are up: which nodes receive which ranges, from which sources, and which
 /// nodes block it. A pure value that every node can compute from the metadata.
 package struct ChangePlan: Sendable {
     package let change: RingChange
+    /// The changes that lead to the same ring, including `change`.
+    let companions: [RingChange]
     let metadata: ClusterMetadata
     package let topology: Topology
     /// The keyspaces that the change moves, grouped by their strategy before it, with the ranges that move.
@@ -28,6 +32,7 @@ package struct ChangePlan: Sendable {
     ) {
         let topology = Topology(metadata, local: .none)
         self.change = change
+        self.companions = metadata.companions(of: change)
         self.metadata = metadata
         self.topology = topology
         self.isAlive = isAlive
@@ -46,8 +51,7 @@ package struct ChangePlan: Sendable {
     func receivers(of move: RangeMove) -> [NodeID] {
         switch change.kind {
         case .replication: move.losers.isEmpty ? move.gainers : move.after
-        case .leave, .remove: move.losers.count > move.gainers.count ? move.after : move.gainers
-        case .join, .replace, .move: move.gainers
+        case .leave, .remove, .join, .replace, .move: move.losers.count > move.gainers.count ? move.after : move.gainers
         }
     }
 
@@ -98,13 +102,28 @@ package struct ChangePlan: Sendable {
         }.flatMap(\.keyspaces)
     }
 
-    /// The keyspaces in which a live joining node has taken over a range whose old replicas are all declared lost.
-    var keyspacesHeldByJoiner: [String] {
-        guard change.kind == .join, isAlive(change.node) else { return [] }
+    /// Returns the keyspaces in which the joining node has taken over a range whose old replicas are all gone.
+    func keyspacesHeldByJoiner(isGone: (NodeID) -> Bool) -> [String] {
+        guard change.kind == .join else { return [] }
         return groups.filter { group in
-            let orphaned: [RangeMove] = group.moves.filter { !$0.before.isEmpty && lost.isSuperset(of: $0.before) }
-            return !change.handedOver.intersection(TokenRanges(orphaned.map(\.range))).isEmpty
+            let orphaned: [RangeMove] = group.moves.filter {
+                !$0.before.isEmpty && $0.before.allSatisfy(isGone) && $0.after.contains(change.node)
+            }
+            // A plan hands nothing over before its end, but the node may have fetched any range.
+            return !TokenRanges(orphaned.map(\.range)).intersection(change.isPlanned ? .all : change.handedOver).isEmpty
         }.flatMap(\.keyspaces)
+    }
+
+    /// Whether the joining node is one of several nodes of a range that are down. A quorum of three tolerates only one.
+    var isBlockingWrites: Bool {
+        change.kind == .join
+            && groups.contains { (group: Group) -> Bool in
+                !metadata.keyspacesWithData(among: group.keyspaces).isEmpty
+                    && group.moves.contains { (move: RangeMove) -> Bool in
+                        move.gainers.contains(change.node)
+                            && (move.before + move.gainers).count(where: { !isAlive($0) }) > 1
+                    }
+            }
     }
 
     /// Returns the old replicas of a range that are not waited for: the lost ones, and those of a dead datacenter that
@@ -148,8 +167,12 @@ package struct ChangePlan: Sendable {
                 assigned += peers
             }
             assigned = assigned.filter(isAlive)
-        } else if change.kind == .leave, !move.gainers.contains(receiver) {
-            return isAlive(change.node) ? ([change.node], []) : ([], [change.node])
+        } else if change.dead == nil, move.losers.count > move.gainers.count {
+            // Some of the leaving nodes have no successor.
+            let down: [NodeID] = move.losers.filter { !isAlive($0) }
+            return down.isEmpty ? (move.losers, []) : ([], down)
+        } else if let leaver = move.losers.first(where: isAwaitedLeaver) {
+            return ([], [leaver])
         } else if let predecessor = predecessor(of: receiver, in: move, group.strategy) {
             return ([predecessor], [])
         }
@@ -163,18 +186,57 @@ package struct ChangePlan: Sendable {
         return isEnough ? (topology.nearestFirst(cover.sources + assigned, to: receiver), []) : ([], missing)
     }
 
+    /// Whether a leaving node is down, and no operator has resumed its change elsewhere. It keeps nothing after the end.
+    private func isAwaitedLeaver(_ node: NodeID) -> Bool {
+        !isAlive(node) && node != change.driver
+            && companions.contains { $0.kind == .leave && $0.node == node && $0.driver == node }
+    }
+
     /// Returns the replica that hands a range over to `receiver`, if it is up.
     private func predecessor(of receiver: NodeID, in move: RangeMove, _ strategy: ReplicationStrategy) -> NodeID? {
         func isInLocalDatacenter(_ node: NodeID) -> Bool {
             guard case .networkTopology = strategy else { return true }
             return topology.member(node)?.datacenter == topology.member(receiver)?.datacenter
         }
-        let losers: [NodeID] = move.losers.filter(isInLocalDatacenter)
-        guard let gainerIndex = move.gainers.filter(isInLocalDatacenter).firstIndex(of: receiver),
-            gainerIndex < losers.count,
+        var (gainers, losers): ([NodeID], [NodeID]) = (
+            move.gainers.filter(isInLocalDatacenter), move.losers.filter(isInLocalDatacenter)
+        )
+        if change.isPlanned { (gainers, losers) = paired(gainers, losers) }
+        #if PLANTS
+        if InjectedBug.isEnabled(.shareOnePredecessor), let first = losers.first { losers = losers.map { _ in first } }
+        #endif
+        guard let gainerIndex = gainers.firstIndex(of: receiver), gainerIndex < losers.count,
             !lost.contains(losers[gainerIndex]), isAlive(losers[gainerIndex])
         else { return nil }
         return losers[gainerIndex]
+    }
+
+    /// Orders the new and the old replicas of a range so that those with the same index succeed each other.
+    ///
+    /// Pairs are within a rack if possible, and mostly stay when a later change enters the plan: the first joiner displaces
+    /// the last replica.
+    private func paired(_ gainers: [NodeID], _ losers: [NodeID]) -> (gainers: [NodeID], losers: [NodeID]) {
+        func oldestFirst(_ nodes: [NodeID]) -> [NodeID] {
+            let changing: [NodeID] = companions.map(\.node).filter(nodes.contains)
+            return changing + nodes.filter { !changing.contains($0) }
+        }
+        var open: [NodeID] = oldestFirst(losers.reversed())
+        var (pairs, unpaired): ([(gainer: NodeID, loser: NodeID)], [NodeID]) = ([], [])
+        for gainer in oldestFirst(gainers) {
+            if let index = open.firstIndex(where: { topology.member($0)?.rack == topology.member(gainer)?.rack }) {
+                pairs.append((gainer, open.remove(at: index)))
+            } else {
+                unpaired.append(gainer)
+            }
+        }
+        return (pairs.map(\.gainer) + unpaired, pairs.map(\.loser) + open)
+    }
+
+    /// Tells an operator how to end the wait for nodes that are down, which may have their own changes in the plan.
+    func advice(waitingFor nodes: [NodeID]) -> String {
+        let blocked: RingChange =
+            companions.first { nodes.contains($0.node) } ?? companions.first { $0.kind == .leave } ?? change
+        return blocked.advice(waitingFor: nodes, among: companions)
     }
 
     /// The nodes that are down and block the change, sorted.
@@ -240,7 +302,9 @@ extension ChangePlan {
 
 extension RingChange {
     /// Tells an operator that a change waits for nodes that are down, and how to end the wait.
-    package func advice(waitingFor nodes: [NodeID]) -> String {
+    package func advice(waitingFor nodes: [NodeID], among companions: [RingChange] = []) -> String {
+        let isRebalance: Bool = companions.count { $0.kind == .move } > 1
+        let operand: String = companions.count > 1 ? " \(node)" : ""
         let start: String =
             "Waiting for \(nodes.map(\.description).joined(separator: ", ")). Start the nodes that are down"
         if kind == .replace, nodes.contains(node) {
@@ -250,14 +314,15 @@ extension RingChange {
             return
                 "\(start). The change is rolled back if the joining node stays down; 'nodetool abortbootstrap' ends it now"
         }
-        if kind == .move, !isAborting, nodes.contains(node) {
-            return "\(start), or run 'nodetool abortmove \(node)' and then replace or remove them"
+        if kind == .move, !isAborting, isRebalance || nodes.contains(node) {
+            return
+                "\(start), or run 'nodetool \(isRebalance ? "rebalance --abort" : "abortmove \(node)")' and then replace or remove them"
         }
         let remedy: String =
             kind == .leave && !isAborting
-            ? "run 'nodetool abortdecommission', then replace or remove it"
+            ? "run 'nodetool abortdecommission\(operand)', then replace or remove it"
             : (dead == nil && target == nil ? "" : "replace or remove it, or ")
-                + "run 'nodetool forceringchange' to continue with the replicas that are up"
+                + "run 'nodetool forceringchange\(companions.count > 1 ? " \(id)" : "")' to continue with the replicas that are up"
         return "\(start); if a node is permanently lost, \(remedy)"
     }
 }

@@ -1,3 +1,4 @@
+import AntiEntropy
 package import Cluster
 import DataModel
 package import Environment
@@ -18,7 +19,7 @@ package actor IncomingRangeStreams {
         var retryAtNanoseconds: UInt64 = 0
         /// When the wait for missing sources started.
         var waitingSinceNanoseconds: UInt64?
-        /// The members that were down, in this node's view, at some time while it chose sources.
+        /// The members that were down, in this node's view, when it chose sources.
         var bypassed: Set<NodeID> = []
     }
 
@@ -26,6 +27,7 @@ package actor IncomingRangeStreams {
     private let local: NodeID
     private let receiver: any RangeReceiver
     private let isAlive: @Sendable (NodeID) -> Bool
+    /// By `RingChange.pullID`.
     private var fetches: [UUID: FetchState] = [:]
 
     private static let retryNanoseconds: UInt64 = 2_000_000_000
@@ -52,8 +54,8 @@ package actor IncomingRangeStreams {
         if change.uncleared.contains(local) { return RangeFetchStatus(state: .running, held: .none, waitReason: "") }
         let groups: [ChangePlan.Group] = changePlan.groups
         let now: UInt64 = host.time.monotonicNanoseconds
-        var fetch: FetchState = fetches[id] ?? FetchState()
-        fetch.bypassed.formUnion(down)
+        var fetch: FetchState = fetches[change.pullID] ?? FetchState()
+
         let waited: UInt64 = now &- (fetch.waitingSinceNanoseconds ?? now)
         func sources() -> RangeSources {
             RangeSources(
@@ -62,6 +64,7 @@ package actor IncomingRangeStreams {
         }
         var plan: RangeSources = sources()
         if plan.free.contains(where: { !$0.isEmpty }) {
+            fetch.bypassed.formUnion(down)
             for (group, free) in zip(groups, plan.free) {
                 fetch.held[group.strategy] = (fetch.held[group.strategy] ?? TokenRanges.none).union(free)
             }
@@ -82,19 +85,22 @@ package actor IncomingRangeStreams {
         #endif
         if !plan.missing.isEmpty { fetch.waitingSinceNanoseconds = fetch.waitingSinceNanoseconds ?? now }
         if fetch.work == nil, !plan.parts.isEmpty, now >= fetch.retryAtNanoseconds {
-            fetch.work = begin(RangePull(id: id, title: change.title(at: local), parts: plan.parts))
+            fetch.bypassed.formUnion(down)
+            fetch.work = begin(RangePull(of: change, to: local, parts: plan.parts, in: metadata))
         }
-        fetches[id] = fetch
+        fetches[change.pullID] = fetch
         let unhealed: [String: TokenRanges] = unhealedRanges(changePlan, needed: plan.needed)
         let held: TokenRanges = unhealed.values.reduce(needed.subtracting(missing)) { $0.subtracting($1) }
         var status: RangeFetchStatus = RangeFetchStatus(
             state: fetch.work == nil ? .waiting : .running, held: held, waitReason: fetch.waitReason)
-        if metadata.formats >= .rangeStates { status.bypassed = fetch.bypassed }
+        if metadata.formats >= .rangeStates {
+            (status.bypassed, status.volume) = (fetch.bypassed, receiver.volume(of: change.pullID))
+        }
         if missing.isEmpty {
             (status.state, status.waitReason) =
                 unhealed.isEmpty ? (.done, "") : (.waiting, advice(healing: unhealed.keys.sorted()))
         } else if plan.parts.isEmpty, fetch.work == nil {
-            status.waitReason = change.advice(waitingFor: plan.missing)
+            status.waitReason = changePlan.advice(waitingFor: plan.missing)
         }
         return status
     }
@@ -146,9 +152,9 @@ package actor IncomingRangeStreams {
         fetches[id]?.retryAtNanoseconds = host.time.monotonicNanoseconds &+ IncomingRangeStreams.retryNanoseconds
     }
 
-    /// Cancels and discards the state of changes that have ended or are aborting.
+    /// Cancels and discards the state of changes that have ended, are aborting, or have another plan.
     package func keepOnly(_ changes: [RingChange]) {
-        for (id, fetch) in fetches where !changes.contains(where: { $0.id == id && !$0.isAborting }) {
+        for (id, fetch) in fetches where !changes.contains(where: { $0.pullID == id && !$0.isAborting }) {
             fetch.work?.cancel()
             fetches[id] = nil
         }
@@ -162,7 +168,18 @@ package actor IncomingRangeStreams {
     }
 }
 
+extension RangePull {
+    fileprivate init(of change: RingChange, to receiver: NodeID, parts: [Part], in metadata: ClusterMetadata) {
+        let own: RingChange = metadata.companions(of: change).first { $0.node == receiver } ?? change
+        self.init(id: change.pullID, title: own.title(at: receiver), parts: parts)
+        isResumable = metadata.formats >= .rangeStates
+    }
+}
+
 extension RingChange {
+    /// Differs for each version of a plan, because ranges that an earlier one fetched may have been discarded.
+    fileprivate var pullID: UUID { isPlanned ? UUID(high: id.high, low: id.low &+ (planEpoch &- beganEpoch)) : id }
+
     /// Returns the name that operators see for the streams to a node.
     func title(at receiver: NodeID) -> String {
         switch kind {

@@ -1,3 +1,4 @@
+package import AntiEntropy
 package import Cluster
 package import DataModel
 package import Primitives
@@ -33,6 +34,8 @@ package struct RangePull: Sendable, Hashable {
     /// The keyspaces whose tombstones stay until the pull has ended, because a source may miss their deletions: it is a
     /// former replica, or becomes one before all tables are fetched.
     package var heldKeyspaces: [String] = []
+    /// See `StreamReceiver.Pull.isResumable`.
+    package var isResumable: Bool = false
 
     package init(id: UUID, title: String, parts: [Part], includesPaxos: Bool = true) {
         self.id = id
@@ -55,6 +58,9 @@ package protocol RangeReceiver: Sendable {
 
     /// The ranges of a keyspace in which this node lacks data that self-healing has yet to fetch.
     func incompleteRanges(of keyspace: String) -> TokenRanges
+
+    /// The progress of a resumable pull.
+    func volume(of pull: UUID) -> StreamVolume
 }
 
 /// The range states of a node's tables.
@@ -67,6 +73,9 @@ package protocol RangeStorage: Sendable {
     ///
     /// - Parameter waits: whether to delete them before returning.
     func release(_ tables: [UUID], waits: Bool) async throws
+
+    /// Keeps a safety snapshot of the retained ranges that their new replicas have not streamed from this node.
+    func keepUnconfirmedRanges(of tables: [UUID]) async throws
 }
 
 /// The operations that a ring change needs from a node's coordinators and replicas.

@@ -52,6 +52,7 @@ extension RingOperations {
         _ keyspaces: [String]?, isForced: Bool = false, _ tell: @Sendable (String) throws -> Void = { _ in }
     ) async throws {
         try await waitForReplication(of: keyspaces, tell)
+        try await services.ranges.keepUnconfirmedRanges(of: services.log.current?.tables(of: keyspaces).map(\.id) ?? [])
         // The metadata gives the ranges up first, because a partly deleted one may have rows without their tombstones.
         _ = try await services.log.change(timeout: settings.changeTimeout, isRequested: true) { [local] before in
             if let change = before.changes.first(where: { $0.target == nil }) {
@@ -86,6 +87,7 @@ extension RingOperations {
     func clear(_ request: [UInt8]) async throws {
         var reader: ByteReader = ByteReader(request.span.bytes)
         let ranges: TokenRanges = try reader.readRingRanges(limit: request.count)
+        try await services.ranges.keepUnconfirmedRanges(of: services.log.current?.tables(of: nil).map(\.id) ?? [])
         _ = try await services.log.change(timeout: settings.changeTimeout, isRequested: true) { [local] before in
             var after: ClusterMetadata = before
             for name in before.schema.keyspaces.keys {

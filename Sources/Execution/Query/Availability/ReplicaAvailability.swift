@@ -27,7 +27,7 @@ struct ReplicaAvailability {
         self.demand = demand
         self.view = view
         let neighbors: [Member] = demand.usesBatchLog ? view.topology.members(in: view.topology.localDatacenter) : []
-        self.batchLogNodes = neighbors.filter { $0.id != view.local && $0.state == .normal }.map(\.id)
+        self.batchLogNodes = neighbors.filter { $0.id != view.local && $0.state.isStaying }.map(\.id)
         let replicas: [NodeID] = demand.parts.flatMap { $0.plan.set.natural + $0.plan.set.pending }
         self.peers = Set(replicas + batchLogNodes).subtracting([view.local]).sorted()
     }

@@ -15,6 +15,9 @@ final class IndexedRead: @unchecked Sendable {
     /// The minimum and maximum number of rows per index search.
     private static var matchLimits: ClosedRange<Int> { internalLimit(100, small: 2)...internalLimit(10_000, small: 3) }
 
+    /// The maximum number of rows that each node returns for many ranges.
+    private static let nodeMatchLimit: Int = 2_000
+
     private let reader: ShardReader
     private let read: SelectRead
     private let plan: SelectPlan
@@ -23,6 +26,8 @@ final class IndexedRead: @unchecked Sendable {
     private let namesPartitions: Bool
     /// Whether a search of joined ranges has failed, so that the rest are searched separately.
     private var hasJoinedSearchFailed: Bool = false
+    /// How many ranges a search of each node may span. It falls when one finds too much or fails.
+    private var spanLimit: Int = .max
 
     init(
         _ reader: ShardReader, _ read: SelectRead, _ plan: SelectPlan, _ choice: IndexChoice,
@@ -57,15 +62,41 @@ final class IndexedRead: @unchecked Sendable {
         var window = ReadWindow(readsAllParts: !read.run.endsByCount)
         var remaining: ArraySlice<PlacedRead> = parts[...]
         while let first = remaining.first {
-            let nextParts: ArraySlice<PlacedRead> = remaining.prefix(window.count)
-            if nextParts.count == 1 ? try await readMatches(first) : try await readConcurrently(nextParts) {
-                return true
+            var nextParts: ArraySlice<PlacedRead> = remaining.prefix(min(spanLimit, window.neededCount))
+            if let rowReads = try await searchEachNode(nextParts) {
+                if try await readRows(rowReads, isComplete: true) { return true }
+            } else if nextParts.count > 1, spanLimit > 1 {
+                continue
+            } else {
+                nextParts = remaining.prefix(window.count)
+                if nextParts.count == 1 ? try await readMatches(first) : try await readConcurrently(nextParts) {
+                    return true
+                }
             }
             remaining = remaining.dropFirst(nextParts.count)
             window.record(
                 completedCount: nextParts.count, rows: read.run.rowCount, missingRowCount: read.run.missingRowCount)
         }
         return false
+    }
+
+    /// Returns the reads of all matches in consecutive ranges, or nil. Any search involves all shards of a node, so one
+    /// for each range would cost the number of ranges times that of shards.
+    private func searchEachNode(_ parts: ArraySlice<PlacedRead>) async throws -> [ReadCommand]? {
+        guard parts.count > 1, var command = parts.first?.command, let last = parts.last else {
+            return nil
+        }
+        command.partitions = .range(start: command.partitions.start, end: last.command.partitions.end)
+        let search: IndexCommand = choice.command(
+            command.partitions, placeLimit: min(matchLimit(read.run.rowCountToFetch), IndexedRead.nodeMatchLimit))
+        let plans: [ReplicaPlan] = parts.flatMap { $0.separate.isEmpty ? [$0.plan] : $0.separate.map(\.plan) }
+        let response: IndexResponse? = try await reader.proxy.searchEachNode(search, plans, plan.table, read, context)
+        guard case .places(let rowKeys, true, _)? = response else {
+            spanLimit = response == nil || parts.count < 16 ? 1 : parts.count / 4
+            return nil
+        }
+        context.trace?.add("The index matched \(rowKeys.count) rows")
+        return command.rows(at: rowKeys, namesPartitions: namesPartitions)
     }
 
     /// Searches ranges concurrently and reads their rows together. A range with too many matches is read separately.

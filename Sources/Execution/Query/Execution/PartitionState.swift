@@ -15,8 +15,6 @@ struct PartitionState {
     private(set) var hasRows: Bool = false
     /// Whether the rest of the partition is skipped.
     private(set) var isSkipped: Bool = false
-    /// The token of the last partition that the prefilter rejected, and that was therefore never entered.
-    private(set) var prefilteredToken: Token = .minimum
 
     /// Whether a partition has been entered and not yet left.
     var isOpen: Bool { phase != .outside }
@@ -25,8 +23,6 @@ struct PartitionState {
     mutating func enter(hasRows: Bool) { (phase, self.hasRows, isSkipped) = (.inside, hasRows, false) }
 
     mutating func recordRow() { hasRows = true }
-
-    mutating func recordPrefiltered(upTo token: Token) { prefilteredToken = token }
 
     mutating func skip() { isSkipped = true }
 

@@ -114,6 +114,20 @@ final class ReadProxy: @unchecked Sendable {
         }
     }
 
+    /// Searches many ranges with one request to each node. If it returns nil, half of the time is left for another way.
+    func searchEachNode(
+        _ search: IndexCommand, _ plans: [ReplicaPlan], _ table: CompiledTable, _ read: SelectRead,
+        _ context: RequestContext
+    ) async throws -> IndexResponse? {
+        try read.cancellation?.check()
+        guard plans.count > 1 else { return nil }
+        var search: IndexCommand = search
+        search.deadlineNanoseconds = read.deadline.nanoseconds
+        return await coordination.reads.searchEachNode(
+            IndexSearchRequest(table: table.definition.id, command: search), plans, context.consistency,
+            timeoutMilliseconds: read.deadline.remainingMilliseconds(host.time) / 2, trace: context.trace)
+    }
+
     /// Starts `searchIndex` concurrently.
     func startSearch(
         _ search: IndexCommand, _ replicas: ReplicaPlan?, _ table: CompiledTable, _ read: SelectRead,

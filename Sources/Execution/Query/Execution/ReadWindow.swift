@@ -10,17 +10,19 @@ struct ReadWindow {
     private static let byteLimit = 4 << 20
     private static let minimumByteLimit = 64 << 10
 
-    private(set) var count: Int
+    /// How many more parts will probably fill the page.
+    private(set) var neededCount: Int
+    var count: Int { min(neededCount, ReadWindow.maximumCount) }
     private var requestedCount = 0
 
     /// - Parameter readsAllParts: whether all parts will be needed, however many rows they have.
     init(readsAllParts: Bool) {
-        count = readsAllParts ? ReadWindow.maximumCount : 1
+        neededCount = readsAllParts ? .max : 1
     }
 
     /// Creates a window for reads by partition key, assuming one row per partition.
     init(rows targetRowCount: Int) {
-        count = min(max(1, targetRowCount), ReadWindow.maximumCount)
+        neededCount = max(1, targetRowCount)
     }
 
     /// Updates the window after some parts have been read.
@@ -31,11 +33,11 @@ struct ReadWindow {
     mutating func record(completedCount: Int, rows: Int, missingRowCount: Int) {
         requestedCount += completedCount
         guard rows > 0 else {
-            count = ReadWindow.maximumCount
+            neededCount = .max
             return
         }
         let needed: Double = Double(max(1, missingRowCount)) * Double(requestedCount) / Double(rows)
-        count = needed >= Double(ReadWindow.maximumCount) ? ReadWindow.maximumCount : max(1, Int(needed.rounded(.up)))
+        neededCount = max(1, Int(min(0x1p62, needed.rounded(.up))))
     }
 
     /// Returns the size limit of each page when `count` parts are in flight.

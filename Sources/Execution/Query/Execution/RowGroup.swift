@@ -1,5 +1,6 @@
 import CQL
 import DataModel
+import Primitives
 
 /// The rows that an aggregate query combines into one result row.
 ///
@@ -15,6 +16,8 @@ final class RowGroup {
     private var functionValue: [UInt8]?
     /// The outputs with the values of the group's first row substituted. Empty until there is a row.
     private var firstRowOutputs: [CompiledSelector] = []
+    /// The token of the first row of an aggregate without GROUP BY.
+    private(set) var firstToken: Token = .maximum
     /// Nil while its user-defined aggregates are small.
     private var share: AggregateMemory.Share?
 
@@ -54,6 +57,7 @@ final class RowGroup {
         var budget: ValueBudget = ValueBudget()
         if !isOpen {
             isOpen = true
+            if plan.groupColumnCount == 0 { firstToken = Token(ofKey: position.key.bytes) }
             for output in plan.outputs {
                 if output.selector.containsAggregate {
                     firstRowOutputs.append(try SelectorEvaluation.fixed(output.selector, position, bindings, &budget))

@@ -1,4 +1,5 @@
 import CQL
+import Cluster
 import Coordination
 import DataModel
 import Environment
@@ -208,10 +209,36 @@ final class SelectRead: @unchecked Sendable {
         return !run.isInsidePartition && run.group?.isMergeable ?? false
     }
 
-    /// Returns whether a command is a range whose shards can be scanned independently.
-    func canScanByShard(_ command: ReadCommand) -> Bool {
-        guard case .range = command.partitions else { return false }
-        return commands.count == 1 && !plan.isAggregate && !plan.sortsRows && !endsInside && !run.isInsidePartition
+    /// Describes this read to the shards that gather rows for it.
+    func scanReader(_ trace: RequestTrace?) -> ShardScan.Reader {
+        var reader: ShardScan.Reader = ShardScan.Reader()
+        reader.trace = trace
+        reader.check = { [self] in
+            try cancellation?.check()
+            if deadline.hasPassed(host.time) { throw timeout }
+        }
+        guard !plan.isAggregate, !plan.table.views.isView else { return reader }
+        if plan.restrictions.filters.isEmpty, run.limits.perPartitionLimit < Int32.max || plan.isDistinct {
+            reader.liveRowCount = plan.isDistinct ? 1 : run.limits.perPartitionLimit
+        }
+        // A prefilter is immutable.
+        nonisolated(unsafe) let prefilter: RowPrefilter? = run.batchRowLimit > 0 ? run.prefilter : nil
+        if prefilter != nil { reader.prefilter = { prefilter?.countRejected($0) ?? 0 } }
+        return reader
+    }
+
+    /// Returns the next step of a scan within the deadline.
+    func next(of scan: ShardScan, on loop: any Loop) async throws -> ShardScan.Step? {
+        let wanted: Int = plan.isAggregate || plan.sortsRows ? run.rowCountToFetch : run.missingRowCount
+        do {
+            let step: ShardScan.Step?? = try await host.within(deadline.remaining(host.time), on: loop, "read") {
+                () -> ShardScan.Step? in try await scan.next(rowCount: wanted)
+            }
+            guard let step else { throw timeout }
+            return step
+        } catch ReplicaError.storage(let error) {
+            throw error
+        } catch ReplicaError.unknownTable { throw CQLError.invalid(message: "table \(plan.table.name) does not exist") }
     }
 
     /// Consumes a cursor, waiting for the disk as needed. Returns true if the page is full.
@@ -223,12 +250,9 @@ final class SelectRead: @unchecked Sendable {
 
     /// Consumes a cursor into `run`, which may be a part of the result that is merged later.
     ///
-    /// - Parameters:
-    ///   - endsInside: whether the cursor ends inside a partition that a later cursor continues.
-    ///   - beforeWaiting: called before each yield to the event loop.
+    /// - Parameter endsInside: whether the cursor ends inside a partition that a later cursor continues.
     func drive(
-        _ run: SelectRun, _ cursor: ReadCursor, on loop: any Loop, endsInside: Bool = false,
-        beforeWaiting: () throws -> Void = {}
+        _ run: SelectRun, _ cursor: ReadCursor, on loop: any Loop, endsInside: Bool = false
     ) async throws -> Bool {
         let (rowCount, tombstoneCount): (Int, Int) = (run.rowCount, run.tombstoneCount)
         // Many small partitions can exhaust the timeout without any of them yielding.
@@ -246,11 +270,11 @@ final class SelectRead: @unchecked Sendable {
                 if run.drainWorkSteps() >= SelectRun.stepsPerYield { await Task.yield() }
                 return progress == .pageIsFull
             case .yielding:
-                try beforeWaiting()
+
                 if deadline.hasPassed(host.time) { throw timeout }
                 await Task.yield()
             case .blocked:
-                try beforeWaiting()
+
                 let borrowed = BorrowedCursor(cursor: cursor)
                 let loaded: Bool? = try await host.within(deadline.remaining(host.time), on: loop, "read") {
                     try await borrowed.cursor.load()

@@ -24,9 +24,6 @@ extension SelectRun {
             if let count = prefilter?.countRejected(remainingRows), count > 0 {
                 partition.recordRow()
                 if group != nil { tombstones.countAggregatedRows(count) }
-                if batch.arePartitions {
-                    partition.recordPrefiltered(upTo: Token(ofKey: remainingRows[count - 1].key.bytes))
-                }
                 stepCount += 1 + count / 8
                 remainingRows = UnsafeBufferPointer(rebasing: remainingRows[count...])
                 continue

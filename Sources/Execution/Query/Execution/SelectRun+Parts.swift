@@ -8,12 +8,6 @@ extension SelectRun {
     /// The maximum size of the rows that one partial run buffers.
     static var partByteCount: Int { internalLimit(1 << 20, small: 300) }
 
-    /// The token of the last partition examined.
-    var reachedToken: Token {
-        func token(_ key: UnsafeRawBufferPointer) -> Token { key.isEmpty ? .minimum : Token(ofKey: key.bytes) }
-        return max(token(held.key), token(last.key.unsafeBytes), partition.prefilteredToken)
-    }
-
     /// Returns a partial run, limited to the rows that this run can still use.
     func makePart() -> SelectRun {
         var bindings: Bindings = self.bindings

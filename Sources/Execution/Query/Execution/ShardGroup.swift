@@ -23,7 +23,7 @@ public final class ShardGroup: @unchecked Sendable {
         self.engine = engine
         self.host = host
         self.coordination = coordination
-        self.slices = ShardSlices(count: engine.shards.count)
+        self.slices = engine.slices
         coordination.tables.replaceAll(catalog.replications)
         self.executors = engine.shards.enumerated().map { index, store in
             ShardExecutor(

@@ -3,6 +3,7 @@ import Cluster
 import Coordination
 import DataModel
 import Environment
+import Primitives
 import Storage
 
 /// Executes SELECT statements, on the replicas or, if this node is the only replica, on its own shards.
@@ -158,7 +159,7 @@ final class ShardReader: @unchecked Sendable {
         var next = 0
         while next < read.commands.count {
             if group.executors.count > 1, read.canReadAhead(from: next) {
-                let end: Int = min(read.readAheadEnd, next + ShardReader.partitionWindow)
+                let end: Int = min(read.readAheadEnd, next + window(from: next, of: read, plan))
                 context.trace?.add("Reading \(end - next) partitions")
                 if try await readAhead(read, plan, next..<end, context.trace) { return }
                 next = end
@@ -174,6 +175,18 @@ final class ShardReader: @unchecked Sendable {
             }
         }
         read.isComplete = true
+    }
+
+    /// Returns how many partitions to read at once. Single rows that the page needs come in enough to be worth a visit
+    /// to each shard.
+    private func window(from first: Int, of read: SelectRead, _ plan: SelectPlan) -> Int {
+        guard read.run.rowCount > 0, plan.table.clustering.isEmpty || read.commands[first].isSingleRow else {
+            return ShardReader.partitionWindow
+        }
+        let fitting: Int = SelectRun.partByteCount / (1 + read.run.rows.count / read.run.rowCount)
+        return max(
+            ShardReader.partitionWindow,
+            min(ShardReader.partitionWindow * group.slices.count, read.run.missingRowCount, fitting))
     }
 
     /// Reads the given commands instead of the statement's own, for each group of rows that an index has found.
@@ -192,26 +205,28 @@ final class ShardReader: @unchecked Sendable {
         _ read: SelectRead, _ command: ReadCommand, _ context: RequestContext?,
         endsInside: Bool = false
     ) async throws -> Bool {
-        let (shards, trace): (ClosedRange<Int>, RequestTrace?) = (
-            command.partitions.shards(group.slices), context?.trace
-        )
+        let trace: RequestTrace? = context?.trace
+        func visit(_ shard: Int, _ part: ReadCommand) async throws -> Bool {
+            if shard == index { return try await fill(read.run, of: read, part, trace, endsInside: endsInside) }
+            trace?.add("Reading from shard \(shard)")
+            return try await group.run(on: shard) {
+                try await $0.reader.fill(read.run, of: read, part, trace, endsInside: endsInside)
+            }
+        }
         read.run.beginCommand()
-        let ahead: ScanAhead? =
-            shards.count > 1 && read.canScanByShard(command) ? ScanAhead(read, command, group, trace) : nil
-        defer { ahead?.cancel() }
-        for shard in shards {
-            if shard > shards.lowerBound, let ahead {
-                ahead.startShards(from: shard)
-                if try await ahead.appendRows(shard) { continue }
-            }
-            @Sendable func fill(_ executor: ShardExecutor) async throws -> Bool {
-                try await executor.reader.fill(read.run, of: read, command, trace, endsInside: endsInside) {
-                    ahead?.startShards(from: shard)
-                }
-            }
-            if shard != index { trace?.add("Reading from shard \(shard)") }
+        let tokens: ClosedRange<Token> = command.partitions.tokens
+        if tokens.lowerBound == tokens.upperBound || group.slices.count == 1 {
+            return try await visit(group.slices.shard(of: tokens.lowerBound), command) || read.run.isDone
+        }
+        let scan: ShardScan = ShardScan(
+            command, of: read.run.plan.table.definition.id, on: coordination.reads.node, nowSeconds: read.run.now,
+            for: read.scanReader(trace))
+        while let step = try await read.next(of: scan, on: loop) {
             let isFull: Bool =
-                shard == index ? try await fill(group.executors[index]) : try await group.run(on: shard, fill)
+                switch step {
+                case .shard(let shard, let part): try await visit(shard, part)
+                case .gathered(let cursor): try await read.drive(read.run, cursor, on: loop, endsInside: endsInside)
+                }
             if isFull || read.run.isDone { return true }
         }
         return false
@@ -224,7 +239,7 @@ final class ShardReader: @unchecked Sendable {
     {
         var byShard: [[Int]] = Array(repeating: [], count: group.executors.count)
         for commandIndex in window {
-            byShard[read.commands[commandIndex].partitions.shards(group.slices).lowerBound].append(commandIndex)
+            byShard[group.slices.shard(of: read.commands[commandIndex].partitions.start.token)].append(commandIndex)
         }
         var parts: [PartitionPart] = []
         for shardResults in try await group.run(
@@ -252,14 +267,17 @@ final class ShardReader: @unchecked Sendable {
     private func aggregateByShard(_ read: SelectRead, _ plan: SelectPlan, _ commandIndex: Int, _ trace: RequestTrace?)
         async throws
     {
-        let shards: ClosedRange<Int> = read.commands[commandIndex].partitions.shards(group.slices)
+        let shards: [Int] = group.slices.shards(in: read.commands[commandIndex].partitions.tokens)
         trace?.add("Aggregating on \(shards.count) shards at once")
-        let shardResults: [(shard: Int, parts: [PartitionPart])] = try await group.run(
+        let shardResults: [[PartitionPart]] = try await group.run(
             group.executors.indices.map { shards.contains($0) ? [commandIndex] : [] }, from: index
         ) { executor, commandIndexes in
-            (executor.index, try await executor.reader.readParts(read, plan, commandIndexes, trace))
+            try await executor.reader.readParts(read, plan, commandIndexes, trace)
         }
-        for part in shardResults.sorted(by: { $0.shard < $1.shard }).flatMap(\.parts) {
+        // Columns outside the aggregates show the first row of the range.
+        for part in shardResults.joined().sorted(by: {
+            $0.run.group?.firstToken ?? .maximum < $1.run.group?.firstToken ?? .maximum
+        }) {
             try read.run.mergeAggregates(part.run)
         }
     }
@@ -302,8 +320,7 @@ final class ShardReader: @unchecked Sendable {
 
     /// Reads this shard's part of a command. Returns true if the page is full.
     func fill(
-        _ run: SelectRun, of read: SelectRead, _ command: ReadCommand, _ trace: RequestTrace?, endsInside: Bool = false,
-        beforeWaiting: () throws -> Void
+        _ run: SelectRun, of read: SelectRead, _ command: ReadCommand, _ trace: RequestTrace?, endsInside: Bool = false
     ) async throws -> Bool {
         let plan: SelectPlan = run.plan
         guard let table = store.table(plan.table.definition.id) else {
@@ -312,7 +329,7 @@ final class ShardReader: @unchecked Sendable {
         trace?.addSSTables([command], of: table)
         let cursor: ReadCursor = table.cursor(command)
         let isFull: Bool = try await read.drive(
-            run, cursor, on: loop, endsInside: endsInside, beforeWaiting: beforeWaiting)
+            run, cursor, on: loop, endsInside: endsInside)
         try await waitUntilDurable(read, cursor.lastPosition)
         return isFull
     }

@@ -143,7 +143,7 @@ struct SelectExplainer {
     ) throws {
         guard let parts = try reader.proxy.placedParts(read.commands, plan, level) else {
             let shards: Set<Int> = read.commands.reduce(into: []) {
-                $0.formUnion($1.partitions.shards(reader.group.slices))
+                $0.formUnion(reader.group.slices.shards(in: $1.partitions.tokens))
             }
             let names: String = shards.sorted().map(String.init).joined(separator: ", ")
             return explanation.add(

@@ -25,21 +25,37 @@ struct CandidateSearch: @unchecked Sendable {
         var commands: [ReadCommand] = []
         var count: Int = 0
         var remaining: ArraySlice<Part> = try parts(of: scanCommands)[...]
+        func search(_ command: ReadCommand) -> IndexCommand {
+            choice.command(
+                command.partitions, placeLimit: CandidateSearch.exactSearchRowLimit,
+                entryLimit: 4 * CandidateSearch.exactSearchRowLimit)
+        }
+        func accepts(_ response: IndexResponse, for command: ReadCommand) -> Bool {
+            guard case .places(let rowKeys, isComplete: true, _) = response else { return false }
+            count += rowKeys.count
+            if count > CandidateSearch.exactSearchRowLimit { return false }
+            commands += command.rows(at: rowKeys, namesPartitions: choice.use.index.target.namesPartitions)
+            return true
+        }
         while !remaining.isEmpty {
+            if remaining.startIndex == 1, scanCommands.count == 1 {
+                var rest: ReadCommand = remaining[1].command
+                rest.partitions = .range(start: rest.partitions.start, end: scanCommands[0].partitions.end)
+                if let response = try await reader.proxy.searchEachNode(
+                    search(rest), remaining.compactMap(\.replicas), plan.table, read, context)
+                {
+                    guard accepts(response, for: rest) else { return false }
+                    break
+                }
+            }
             // The first part alone often shows that there are too many.
             let nextParts: ArraySlice<Part> = remaining.prefix(remaining.startIndex == 0 ? 1 : ReadWindow.maximumCount)
             remaining = remaining.dropFirst(nextParts.count)
             let searches: [LoopWork<IndexResponse, any Error>] = nextParts.map { (part: Part) in
-                let search: IndexCommand = choice.command(
-                    part.command.partitions, placeLimit: CandidateSearch.exactSearchRowLimit,
-                    entryLimit: 4 * CandidateSearch.exactSearchRowLimit)
-                return reader.proxy.startSearch(search, part.replicas, plan.table, read, context)
+                reader.proxy.startSearch(search(part.command), part.replicas, plan.table, read, context)
             }
             for (part, search) in zip(nextParts, searches) {
-                guard case .places(let rowKeys, isComplete: true, _) = try await search.value() else { return false }
-                count += rowKeys.count
-                if count > CandidateSearch.exactSearchRowLimit { return false }
-                commands += part.command.rows(at: rowKeys, namesPartitions: choice.use.index.target.namesPartitions)
+                guard accepts(try await search.value(), for: part.command) else { return false }
             }
         }
         context.trace?.add("Index \(choice.use.index.definition.name) matched \(count) rows: \(purpose)")
@@ -53,16 +69,10 @@ struct CandidateSearch: @unchecked Sendable {
 
     /// Searches a command's range in one round, or part by part if a node does not respond. Stops at the first part
     /// that cannot be searched.
-    func responses(to indexCommand: IndexCommand, _ command: ReadCommand) async throws -> [IndexResponse] {
-        var search: IndexCommand = indexCommand
-        search.deadlineNanoseconds = read.deadline.nanoseconds
-        try read.cancellation?.check()
+    func responses(to search: IndexCommand, _ command: ReadCommand) async throws -> [IndexResponse] {
         let parts: [Part] = try parts(of: [command])
-        let plans: [ReplicaPlan] = parts.compactMap(\.replicas)
-        if plans.count > 1,
-            let response = await reader.coordination.reads.searchNearest(
-                IndexSearchRequest(table: plan.table.definition.id, command: search), plans, context.consistency,
-                timeoutMilliseconds: read.deadline.remainingMilliseconds(reader.host.time) / 2, trace: context.trace)
+        if let response = try await reader.proxy.searchEachNode(
+            search, parts.compactMap(\.replicas), plan.table, read, context)
         {
             return [response]
         }

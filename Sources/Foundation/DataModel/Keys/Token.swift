@@ -37,31 +37,3 @@ public struct Token: Hashable, Comparable, Sendable, CustomStringConvertible {
 
     public var description: String { String(value) }
 }
-
-/// Divides the token space into equal, consecutive slices, one for each shard of a node.
-public struct ShardSlices: Sendable, Equatable {
-    public let count: Int
-
-    public init(count: Int) {
-        require(count > 0, "a node has at least one shard")
-        self.count = count
-    }
-
-    /// The shard that owns a token. Hot: once per request.
-    @inlinable
-    public func shard(of token: Token) -> Int {
-        Int(truncatingIfNeeded: token.ordinal.multipliedFullWidth(by: UInt64(count)).high)
-    }
-
-    /// The first and the last token of a shard's slice.
-    public func tokens(of shard: Int) -> ClosedRange<Token> {
-        Token(ordinal: start(of: shard))...Token(ordinal: shard + 1 == count ? .max : start(of: shard + 1) - 1)
-    }
-
-    /// The smallest ordinal whose product with `count` reaches `shard` in the high word.
-    private func start(of shard: Int) -> UInt64 {
-        if shard == 0 { return 0 }
-        let (quotient, remainder) = UInt64(count).dividingFullWidth((UInt64(shard), 0))
-        return remainder == 0 ? quotient : quotient + 1
-    }
-}

@@ -121,6 +121,31 @@ package struct TokenRanges: Sendable, Hashable {
         return result
     }
 
+    /// Returns the first token at or after `token` that is not in the set, or nil if there is none.
+    package func firstMissing(from token: Token) -> Token? {
+        guard let run = run(from: token), run.lowerBound <= token else { return token }
+        return run.upperBound == .maximum ? nil : Token(ordinal: run.upperBound.ordinal + 1)
+    }
+
+    /// Divides the set into at most `count` consecutive parts with about equally many tokens.
+    package func split(into count: Int) -> [TokenRanges] {
+        guard count > 1 else { return isEmpty ? [] : [self] }
+        let width: UInt64 = runs.reduce(1) { $0 + ($1.upperBound.ordinal - $1.lowerBound.ordinal) / UInt64(count) + 1 }
+        var (parts, room): ([[ClosedRange<Token>]], UInt64) = ([], 0)
+        for run in runs {
+            var first: UInt64 = run.lowerBound.ordinal
+            while true {
+                if room == 0 { (parts, room) = (parts + [[]], width) }
+                let last: UInt64 = first + min(room - 1, run.upperBound.ordinal - first)
+                parts[parts.count - 1].append(Token(ordinal: first)...Token(ordinal: last))
+                room -= last - first + 1
+                if last == run.upperBound.ordinal { break }
+                first = last + 1
+            }
+        }
+        return parts.map { TokenRanges($0) }
+    }
+
     /// Returns the fraction of `tokens` that is in the set, from 0 to 1.
     package func share(of tokens: ClosedRange<Token>) -> Double {
         let covered: Double = clamped(to: tokens).runs.reduce(0) { $0 + TokenRanges.width($1) }

@@ -8,6 +8,8 @@ package enum ReplicaState: Hashable, Sendable {
     case notOwned
     /// A ring change is giving the range to the node, which gets all new writes.
     case receiving
+    /// The range is not handed over yet, but is durably fetched from the sources with this fingerprint.
+    case received(sources: UInt64)
     /// The node has every write that it acknowledged or took over.
     case complete
     case incomplete(Reason, sinceSeconds: Int64)
@@ -50,6 +52,8 @@ package enum ReplicaState: Hashable, Sendable {
         case discarded
         case assigned(RangeAssignment.Role, atSeconds: Int64)
         case missedData(Reason, atSeconds: Int64)
+        /// A stream of a ring change has become durable.
+        case fetched(sources: UInt64)
         /// The missing data was fetched, truncated or given up.
         case filled
         /// No request can need a former replica any more.
@@ -59,7 +63,7 @@ package enum ReplicaState: Hashable, Sendable {
     package func permits(_ use: Use) -> Bool {
         switch self {
         case .notOwned: use == .purgeTombstones || use == .deleteRows
-        case .receiving, .incomplete: false
+        case .receiving, .received, .incomplete: false
         case .complete: use != .deleteRows
         case .retained(.missing): use == .stream
         case .retained: use == .purgeTombstones
@@ -74,12 +78,30 @@ package enum ReplicaState: Hashable, Sendable {
         if case .incomplete(let reason, _) = self { reason } else { nil }
     }
 
+    /// Returns the state of a range that two shards divide: the one that promises less.
+    package func merged(with other: ReplicaState) -> ReplicaState {
+        if case .received = self, case .received = other, self != other { return .receiving }
+        return caution >= other.caution ? self : other
+    }
+
+    private var caution: (Int, Int64) {
+        switch self {
+        case .complete: (0, 0)
+        case .notOwned: (1, 0)
+        case .retained(let proof): (2, Int64(proof.rawValue))
+        case .received: (3, 0)
+        case .receiving: (4, 0)
+        case .incomplete(let reason, let since): (5 + Int(reason.rawValue), ~since)
+        }
+    }
+
     /// The transition function. Every event is idempotent.
     package func after(_ event: Event) -> ReplicaState {
         switch (self, event) {
         case (_, .discarded), (.retained(.handover), .released): .notOwned
         case (.incomplete, .filled): .complete
-        case (_, .released), (_, .filled): self
+        case (.receiving, .fetched(let sources)), (.received, .fetched(let sources)): .received(sources: sources)
+        case (_, .released), (_, .filled), (_, .fetched), (.received, .assigned(.pending, _)): self
 
         case (.incomplete(let known, let since), .missedData(let reason, _)):
             .incomplete(max(known, reason), sinceSeconds: since)
@@ -101,7 +123,7 @@ extension ReplicaState: CustomStringConvertible {
     package var name: String {
         switch self {
         case .notOwned: "not owned"
-        case .receiving: "receiving"
+        case .receiving, .received: "receiving"
         case .complete: "complete"
         case .incomplete: "incomplete"
         case .retained: "retained"
@@ -110,6 +132,7 @@ extension ReplicaState: CustomStringConvertible {
 
     /// The reason or the proof, for operators.
     package var detail: String? {
+        if case .received = self { return "fetched" }
         guard case .retained(let proof) = self else { return reason.map { "\($0)" } }
         return proof == .missing ? "no proof" : "\(proof)"
     }

@@ -14,7 +14,7 @@ final class SystemFile: DiskFile {
 
     /// The limit on dirty data before writeback starts. A gigabyte file that is synced only at the end would delay
     /// every other sync.
-    private static let dirtyByteLimit: Int = 4 << 20
+    private static let dirtyByteLimit: Int = 1 << 20
 
     init(path: String, descriptor: Descriptor, byteCount: Int, threads: BlockingThreadPool) {
         self.path = path

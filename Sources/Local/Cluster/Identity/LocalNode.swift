@@ -21,6 +21,8 @@ package struct LocalNode: Hashable, Sendable {
         package var dataCenter: String
         package var rack: String
         package var tokenCount: Int
+        /// The tokens that the operator has chosen, sorted, or none.
+        package var tokens: [Token] = []
 
         package init(clusterName: String, dataCenter: String, rack: String, tokenCount: Int = 16) {
             self.clusterName = clusterName
@@ -37,7 +39,9 @@ package struct LocalNode: Hashable, Sendable {
         self.clusterName = settings.clusterName
         self.dataCenter = settings.dataCenter
         self.rack = settings.rack
-        self.tokens = LocalNode.evenTokens(settings.tokenCount, offset: entropy.next())
+        self.tokens =
+            settings.tokens.isEmpty
+            ? LocalNode.evenTokens(settings.tokenCount, offset: entropy.next()) : settings.tokens
         self.firstStartedAtMicroseconds = nowMicroseconds
         self.generation = Int32(clamping: nowMicroseconds / 1_000_000)
     }
@@ -66,7 +70,7 @@ package struct LocalNode: Hashable, Sendable {
             throw .dataCenterChanged(saved: dataCenter, configured: settings.dataCenter)
         }
         guard rack == settings.rack else { throw .rackChanged(saved: rack, configured: settings.rack) }
-        guard tokens.count == settings.tokenCount else {
+        guard tokens.count == settings.tokenCount || tokens.count == settings.tokens.count else {
             throw .tokenCountChanged(saved: tokens.count, configured: settings.tokenCount)
         }
         var node: LocalNode = self

@@ -13,6 +13,8 @@ package enum MemberState: UInt8, Sendable, CaseIterable {
 
     /// Whether the node owns its tokens.
     package var isOwner: Bool { self == .normal || self == .leaving || self == .moving }
+    /// Whether the node owns tokens and will go on doing so. In a rebalance, all nodes may be moving.
+    package var isStaying: Bool { self == .normal || self == .moving }
 }
 
 /// A node as recorded in the cluster metadata.

@@ -81,7 +81,8 @@ extension Verb {
     package var lane: Lane {
         switch self {
         case .ping, .gossipSyn, .gossipAck, .hello, .goodbye, .clock, .hears, .metadataFetch, .metadataPrepare,
-            .metadataAccept, .metadataCommit, .ringBarrier, .ringPull, .ringArrival, .ringClear, .metricHistory,
+            .metadataAccept, .metadataCommit, .ringBarrier, .ringPull, .ringArrival, .ringClear, .ringProgress,
+            .ringReady, .metricHistory,
             .backupProgress, .viewStatus, .changeStatus, .memberClaim:
             .control
         case .mutation, .readRow, .readRepair, .counterMutation, .forwardedMutation, .truncate, .paxosPrepare,

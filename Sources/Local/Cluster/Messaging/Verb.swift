@@ -60,6 +60,8 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     case ringPull = 97
     case ringArrival = 98
     case ringClear = 99
+    case ringProgress = 100
+    case ringReady = 101
 
     // Repair.
     case repairCut = 128

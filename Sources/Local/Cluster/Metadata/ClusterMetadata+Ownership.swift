@@ -30,7 +30,7 @@ extension ClusterMetadata {
             return map
         }
         let topology: Topology = Topology(self, local: node)
-        for change in changes {
+        for change in leadingChanges {
             var pending: RangeAssignment = RangeAssignment(.pending)
             pending.start = .epoch(
                 change.beganEpoch, isPresumedKnown: change.beganEpoch <= storedEpoch && !change.uncleared.contains(node)
@@ -120,6 +120,8 @@ extension RangeAssignment {
         if handover.proof == .missing { result.start = nil }
         if let epoch = handover.staleBefore, result.start == nil {
             result.start = epoch == 0 ? .undated : .epoch(epoch, isPresumedKnown: false)
+        } else if let epoch = handover.staleBefore, case .epoch(let began, _) = result.start, began < epoch {
+            result.start = .epoch(epoch, isPresumedKnown: false)
         }
         switch role {
         case .pending: break

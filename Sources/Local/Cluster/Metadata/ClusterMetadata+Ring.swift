@@ -149,9 +149,7 @@ extension ClusterMetadata {
                 throw .busy(other.kind, other.node)
             }
         }
-        if let other = changes.last, changes.count >= ClusterMetadata.maximumChangeCount {
-            throw .busy(other.kind, other.node)
-        }
+        if change.isPlanned, let other = planObstacle { throw .busy(with: other) }
         var after: ClusterMetadata = self
         var updatedMember: Member = member
         updatedMember.state = change.memberState
@@ -160,6 +158,7 @@ extension ClusterMetadata {
         started.beganEpoch = epoch &+ 1
         started.stepEpoch = epoch &+ 1
         after.set(started)
+        if change.isPlanned { after.revisePlan(since: self) }
         if let conflict = Topology(after, local: .none).conflict(of: change.id, after.strategies) {
             let other: RingChange? = self.change(conflict)
             throw .busy(other?.kind ?? .join, other?.node ?? change.node)
@@ -181,13 +180,14 @@ extension ClusterMetadata {
     /// Hands ranges over to their new replicas, which now have the data. Returns nil if they are already handed over.
     package func handingOver(_ id: UUID, _ ranges: TokenRanges) throws(RingChangeRefused) -> ClusterMetadata? {
         guard var change = change(id) else { throw .noSuchChange }
-        guard !change.isAborting else { throw .superseded }
+        guard !companions(of: change).contains(where: \.isAborting) else { throw .superseded }
         change.handedOver = change.handedOver.union(ranges)
         if remaining(of: change).isEmpty { change.phase = .finishing }
         if change == self.change(id) { return nil }
-        change.stepEpoch = epoch &+ 1
         var after: ClusterMetadata = self
-        after.set(change)
+        after.updateCompanions(of: change) {
+            ($0.handedOver, $0.phase, $0.stepEpoch) = (change.handedOver, change.phase, epoch &+ 1)
+        }
         return after
     }
 
@@ -197,20 +197,23 @@ extension ClusterMetadata {
     ///
     /// - Parameter step: the epoch of the step that all nodes have been waited for.
     package func ending(_ id: UUID, after step: UInt64) throws(RingChangeRefused) -> ClusterMetadata {
-        guard var change = change(id) else { throw .noSuchChange }
-        guard change.phase == .finishing, change.stepEpoch == step else { throw .superseded }
+        guard let change = change(id) else { throw .noSuchChange }
+        guard companions(of: change).allSatisfy({ $0.phase == .finishing }), change.stepEpoch == step else {
+            throw .superseded
+        }
         var after: ClusterMetadata = self
         guard remaining(of: change).isEmpty else {
-            change.phase = .streaming
-            after.set(change)
+            after.updateCompanions(of: change) { $0.phase = .streaming }
             return after
         }
-        after.removeChange(id)
         if let replacedNode = change.replaced { after.setState(of: replacedNode, .left, tokens: []) }
-        switch change.kind {
-        case .join, .replace, .move: after.setState(of: change.node, .normal, tokens: change.tokens)
-        case .leave, .remove: after.setState(of: change.node, .left, tokens: [])
-        case .replication: break
+        for ended in companions(of: change) {
+            after.removeChange(ended.id)
+            switch ended.kind {
+            case .join, .replace, .move: after.setState(of: ended.node, .normal, tokens: ended.tokens)
+            case .leave, .remove: after.setState(of: ended.node, .left, tokens: [])
+            case .replication: break
+            }
         }
         if let target = change.target { after.setEffectiveReplication(keyspace: target.keyspace, by: target.options) }
         if formats < .rangeStates { after.retainHandedOver(by: change, in: self) }
@@ -236,6 +239,12 @@ extension ClusterMetadata {
         if change == before { return nil }
         var after: ClusterMetadata = self
         after.set(change)
+        after.updateCompanions(of: change) { if $0.driver == before.driver { $0.driver = driver } }
+        if mode != .strict {
+            after.updateCompanions(of: change) {
+                if $0.isAborting == change.isAborting { ($0.mode, $0.absent) = (change.mode, change.absent) }
+            }
+        }
         return after
     }
 
@@ -260,29 +269,33 @@ extension ClusterMetadata {
     /// received every write since, so no streaming is needed. A dead node has not, and fetches the ranges if it comes
     /// back.
     package func revertingHandover(_ id: UUID, after step: UInt64) throws(RingChangeRefused) -> ClusterMetadata {
-        guard var change = change(id) else { throw .noSuchChange }
+        guard let change = change(id) else { throw .noSuchChange }
         guard change.phase == .reverting, change.stepEpoch == step else { throw .superseded }
         var after: ClusterMetadata = self
         after.noteMissedByDeadNode(of: change, in: self)
-        change.phase = .closing
-        change.handedOver = TokenRanges.none
-        change.stepEpoch = epoch &+ 1
-        after.set(change)
+        after.updateCompanions(of: change) {
+            ($0.phase, $0.handedOver, $0.stepEpoch) = (
+                $0.isAborting ? .closing : .streaming, TokenRanges.none, epoch &+ 1
+            )
+        }
         return after
     }
 
-    /// Removes an aborted change. A joining node leaves, and any other node returns to normal.
+    /// Removes an aborted change, with those of its kind in its plan. A joining node leaves, and others return to normal.
     package func dropping(_ id: UUID, after step: UInt64) throws(RingChangeRefused) -> ClusterMetadata {
         guard let change = change(id) else { throw .noSuchChange }
         guard change.phase == .closing, change.stepEpoch == step else { throw .superseded }
         var after: ClusterMetadata = self
-        after.removeChange(id)
-        switch change.kind {
-        case .join, .replace: after.setState(of: change.node, .left, tokens: [])
-        case .leave, .remove, .move: after.setState(of: change.node, .normal, tokens: nil)
-        case .replication: break
+        for dropped in companions(of: change) where dropped.phase == .closing && dropped.kind == change.kind {
+            after.removeChange(dropped.id)
+            switch dropped.kind {
+            case .join, .replace: after.setState(of: dropped.node, .left, tokens: [])
+            case .leave, .remove, .move: after.setState(of: dropped.node, .normal, tokens: nil)
+            case .replication: break
+            }
+            if dropped.isRolledBack { after.removeMember(dropped.node) }
         }
-        if change.isRolledBack { after.removeMember(change.node) }
+        if change.isPlanned { after.revisePlan(since: self) }
         after.settleReplications()
         after.voters = after.chosenVoters
         return after
@@ -300,7 +313,7 @@ extension ClusterMetadata {
         guard members.contains(where: { $0.id != node && $0.state.isOwner }) else { throw .lastNode }
         var after: ClusterMetadata = self
         for change in changes where change.node == node || change.replaced == node {
-            guard change.node == node else { throw .busy(change.kind, change.node) }
+            guard change.node == node, companions(of: change).count == 1 else { throw .busy(change.kind, change.node) }
             if change.kind == .replace { after.noteMissedByDeadNode(of: change, in: self) }
             after.removeChange(change.id)
         }

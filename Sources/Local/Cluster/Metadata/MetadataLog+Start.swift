@@ -254,7 +254,7 @@ extension MetadataLog {
     /// proposes.
     func updateVotersIfNeeded() {
         guard !isUpdatingVoters, let metadata, metadata.chosenVoters != metadata.voters,
-            metadata.member(identity.id)?.state == .normal
+            metadata.member(identity.id)?.state.isStaying == true
         else { return }
         isUpdatingVoters = true
         inBackground("metadata-voters") { log in await log.changeVoters() }

@@ -24,7 +24,7 @@ package enum VoterChoice {
         for member in members where keepsMajority && present.contains(member.id) {
             votersByDatacenter[member.datacenter, default: 0] += 1
         }
-        var candidates: [Member] = members.filter { $0.state == .normal }
+        var candidates: [Member] = members.filter { $0.state.isStaying }
         let voterCount: Int = count(forMembers: candidates.count)
         var chosen: [Member] = []
         while chosen.count < voterCount {

@@ -1,6 +1,6 @@
 import DataModel
 
-/// The ring of one datacenter while the tokens of a new node are inserted.
+/// The ring of one datacenter while the tokens of one node are inserted or placed again.
 ///
 /// Its imbalance is the sum of load² / token count over the nodes, which is lowest when loads are proportional to token
 /// counts. Within one range, loads depend linearly on where a token is inserted, so the best position has a closed form.
@@ -34,7 +34,7 @@ struct AllocationRing {
 
     /// Sorted by token. A range has the index of the entry at which it ends.
     private var entries: [Entry]
-    /// By node. The new node is last.
+    /// By node.
     private var tokenCounts: [Double]
     private let racks: [Int]
     private let rackCount: Int
@@ -43,16 +43,27 @@ struct AllocationRing {
     /// The range at which the last search stopped.
     private var sample: UInt64 = 0
 
-    private var newNode: Int { racks.count - 1 }
+    /// The node whose tokens are placed. It is the last one unless the ring is rebalanced.
+    var newNode: Int
 
-    init(_ owners: [Member], rack: String, replicationFactor: Int) {
-        let names: [String] = owners.map(\.rack) + [rack]
+    private init(_ owners: [Member], racks names: [String]) {
         entries = owners.indices.flatMap { index in
             owners[index].tokens.map { Entry(ordinal: $0.ordinal, owner: index) }
         }.sorted { $0.ordinal < $1.ordinal }
         tokenCounts = owners.map { Double($0.tokens.count) } + [0]
         racks = names.map { names.firstIndex(of: $0) ?? 0 }
         rackCount = Set(names).count
+        newNode = names.count - 1
+    }
+
+    /// Creates a ring without a new node, in which only the loads at one factor matter.
+    init(rebalancing owners: [Member], racks: [String], replicationFactor: Int) {
+        self.init(owners, racks: racks)
+        addObjective(factor: replicationFactor, weight: tokenCounts.max() ?? 1)
+    }
+
+    init(_ owners: [Member], rack: String, replicationFactor: Int) {
+        self.init(owners, racks: owners.map(\.rack) + [rack])
         for factor in 1...max(1, replicationFactor) {
             // Otherwise the node replicates everything, wherever its tokens are.
             guard owners.count >= factor, racks[newNode] != newNode || rackCount > factor else { break }
@@ -60,6 +71,11 @@ struct AllocationRing {
             addObjective(factor: factor, weight: weight / Double(factor * factor))
         }
     }
+
+    /// The fraction of the ring that each node replicates at the highest factor.
+    var loads: [Double] { objectives.last?.loads ?? [] }
+
+    func ordinals(of node: Int) -> [UInt64] { entries.filter { $0.owner == node }.map(\.ordinal) }
 
     /// Inserts a token of the new node at the best position that a search of bounded length finds, and returns it.
     mutating func placeToken(replacing former: UInt64?, visitLimit: Int) -> UInt64 {

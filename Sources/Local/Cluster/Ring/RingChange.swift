@@ -69,6 +69,9 @@ package struct RingChange: Hashable, Sendable {
     /// The epochs of the start and of the latest step.
     package var beganEpoch: UInt64
     package var stepEpoch: UInt64
+    /// The epoch at which the last change entered or left this one's plan, or 0 if it runs by itself. All planned changes
+    /// lead to one ring and take their steps together.
+    package var planEpoch: UInt64 = 0
     package var phase: Phase = .streaming
     package var mode: Mode = .strict
     /// Whether the change was aborted only because its joining node was down, which may therefore join again.
@@ -92,6 +95,7 @@ package struct RingChange: Hashable, Sendable {
         self.stepEpoch = beganEpoch
     }
 
+    package var isPlanned: Bool { planEpoch != 0 }
     package var isAborting: Bool { phase == .reverting || phase == .closing }
 
     /// The node that leaves the ring if the change succeeds.
@@ -126,7 +130,8 @@ package struct RingChange: Hashable, Sendable {
 ///     id 16 │ kind 1 │ flags 1 │ node 16 │ replaced 16, zeros for none │ driver 16 │ began 8 │ step 8
 ///     │ tokens: count, 8 each │ handed over: count, (after 8, through 8) each
 ///     flags: 1 aborting, 2 forced, 4 without data, 8 ends with the uncleared nodes: count, 16 each,
-///            16 the absent nodes follow in the same form; from format 15 on, 32 finishing, 64 rolled back
+///            16 the absent nodes follow in the same form; from format 15 on, 32 finishing, 64 rolled back,
+///            128 the plan epoch 8 comes last
 ///     a change of replication continues: keyspace │ replication options
 enum RingChangeCodec {
     /// Far more ranges than any ring has.
@@ -139,6 +144,7 @@ enum RingChangeCodec {
         var flags: UInt8 =
             (change.isAborting ? 1 : 0) | (change.mode == .forced ? 2 : 0) | (change.mode == .withoutData ? 4 : 0)
         if formats >= .rangeStates { flags |= (change.phase == .finishing ? 32 : 0) | (change.isRolledBack ? 64 : 0) }
+        if change.isPlanned { flags |= 128 }
         writer.write(flags | (change.uncleared.isEmpty ? 0 : 8) | (change.absent == nil ? 0 : 16))
         writer.write(change.node.uuid.bytes)
         writer.write((change.replaced ?? .none).uuid.bytes)
@@ -154,6 +160,7 @@ enum RingChangeCodec {
         }
         if !change.uncleared.isEmpty { write(change.uncleared, to: &writer) }
         if let absent = change.absent { write(absent, to: &writer) }
+        if change.isPlanned { writer.write(change.planEpoch) }
         return writer.array()
     }
 
@@ -164,7 +171,6 @@ enum RingChangeCodec {
             throw .invalid(offset: reader.offset, what: "an unknown kind of ring change")
         }
         let flags: UInt8 = try reader.readUInt8()
-        guard flags & ~127 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a change") }
         let node = NodeID(try reader.readUUID())
         let replaced = NodeID(try reader.readUUID())
         guard (kind == .replace) == (replaced != .none), kind == .replication ? node == .none : node != replaced else {
@@ -197,6 +203,12 @@ enum RingChangeCodec {
         }
         if flags & 8 != 0 { change.uncleared = try readNodes(&reader) }
         if flags & 16 != 0 { change.absent = try readNodes(&reader) }
+        if flags & 128 != 0 {
+            change.planEpoch = try reader.readUInt64()
+            guard change.isPlanned, change.dead == nil, change.target == nil else {
+                throw .invalid(offset: reader.offset, what: "a ring change with an invalid plan")
+            }
+        }
         try reader.end()
         return change
     }

@@ -1,13 +1,12 @@
 import DataModel
 import Primitives
 
-/// The effect of one change on the ring, with nodes given as indexes into a topology's members.
+/// The effect of one change or plan on the ring, with nodes given as indexes into a topology's members.
 struct RingEffect: Sendable {
-    /// The change, or nil for a member that is joining or leaving without one.
-    let change: UUID?
-    /// The index of the node whose tokens change, and its new tokens.
-    let node: Int
-    let tokens: [Token]
+    /// Empty for a member that is joining or leaving without a change.
+    let changes: [UUID]
+    /// The nodes whose tokens change, with their new tokens.
+    let targets: [(node: Int, tokens: [Token])]
     /// The index of the replaced node.
     let replaced: Int?
     /// The index of the permanently dead node.
@@ -18,10 +17,12 @@ struct RingEffect: Sendable {
     ///
     /// - Parameter indexes: the index of each member.
     static func effects(of changes: [RingChange], on members: [Member], _ indexes: [NodeID: Int]) -> [RingEffect] {
-        var effects: [RingEffect] = changes.compactMap { change in
-            guard let node = indexes[change.node] else { return nil }
+        let groups: [[RingChange]] = changes.filter { !$0.isPlanned }.map { [$0] } + [changes.filter(\.isPlanned)]
+        var effects: [RingEffect] = groups.compactMap { (group: [RingChange]) -> RingEffect? in
+            guard let change = group.first, indexes[change.node] != nil else { return nil }
             return RingEffect(
-                change: change.id, node: node, tokens: change.tokens,
+                changes: group.map(\.id),
+                targets: group.compactMap { part in indexes[part.node].map { ($0, part.tokens) } },
                 replaced: change.replaced.flatMap { indexes[$0] }, dead: change.dead.flatMap { indexes[$0] },
                 handedOver: change.handedOver)
         }
@@ -30,7 +31,7 @@ struct RingEffect: Sendable {
             guard state == .joining || state == .leaving else { continue }
             effects.append(
                 RingEffect(
-                    change: nil, node: index, tokens: state == .joining ? members[index].tokens : [], replaced: nil,
+                    changes: [], targets: [(index, state == .joining ? members[index].tokens : [])], replaced: nil,
                     dead: nil, handedOver: TokenRanges.none))
         }
         return effects
@@ -75,7 +76,7 @@ struct PendingRings {
         if let known = cachedRings[mask] { return known }
         var tokens: [[Token]] = members.map { $0.state.isOwner ? $0.tokens : [] }
         for index in effects.indices where mask & 1 << UInt64(index) != 0 {
-            tokens[effects[index].node] = effects[index].tokens
+            for target in effects[index].targets { tokens[target.node] = target.tokens }
             if let replaced = effects[index].replaced { tokens[replaced] = [] }
         }
         var entries: [(token: Token, owner: Int)] = []

@@ -12,7 +12,7 @@ package enum TokenAllocation {
 
     /// - Parameters:
     ///   - count: the number of tokens for the new node.
-    ///   - members: all members. Joining members count as if they had joined.
+    ///   - members: all members. Joining members count as if they had joined, and leaving ones as if they had left.
     ///   - seed: positions the first node of a datacenter on the ring.
     ///   - replicationFactor: the factor for which the load is balanced first.
     /// - Returns: `count` sorted tokens that no member has.
@@ -22,7 +22,8 @@ package enum TokenAllocation {
     ) -> [Token] {
         let taken: Set<Token> = Set(members.lazy.filter { $0.state != .left }.flatMap(\.tokens))
         let owners: [Member] = members.filter {
-            $0.datacenter == datacenter && ($0.state.isOwner || $0.state == .joining) && !$0.tokens.isEmpty
+            $0.datacenter == datacenter && ($0.state.isOwner || $0.state == .joining) && $0.state != .leaving
+                && !$0.tokens.isEmpty
         }.sorted { $0.id < $1.id }
         if owners.isEmpty { return distinct(LocalNode.evenTokens(count, offset: seed), taken) }
         var ring: AllocationRing = AllocationRing(owners, rack: rack, replicationFactor: replicationFactor)
@@ -36,7 +37,7 @@ package enum TokenAllocation {
     }
 
     /// Moves each token that is already taken to the next free value.
-    private static func distinct(_ tokens: [Token], _ taken: Set<Token>) -> [Token] {
+    static func distinct(_ tokens: [Token], _ taken: Set<Token>) -> [Token] {
         var used: Set<Token> = taken
         used.insert(.minimum)
         var distinct: [Token] = []

@@ -234,8 +234,8 @@ package final class Topology: Sendable {
 
     // MARK: Effects of a change
 
-    /// Returns the sorted ranges whose replicas a change alters, with their replicas before and after. The replicas
-    /// before include dead nodes.
+    /// Returns the sorted ranges whose replicas a change or its plan alters, with their replicas before and after.
+    /// The replicas before include dead nodes.
     ///
     /// - Parameter strategy: for a replication change, the strategy that it starts from.
     package func moves(of change: UUID, _ strategy: ReplicationStrategy) -> [RangeMove] {
@@ -244,7 +244,9 @@ package final class Topology: Sendable {
         }
         let rule: PlacementRule = rule(for: strategy)
         return pendingRings.withLock { projectedRings in
-            guard let index = projectedRings.effects.firstIndex(where: { $0.change == change }) else { return [] }
+            guard let index = projectedRings.effects.firstIndex(where: { $0.changes.contains(change) }) else {
+                return []
+            }
             return moves(from: (projectedRings.ring(0), rule), to: (projectedRings.ring(1 << UInt64(index)), rule))
         }
     }
@@ -285,11 +287,13 @@ package final class Topology: Sendable {
     /// Checks the ring for every subset of the changes. The replicas of a token must not depend on two changes.
     package func conflict(of change: UUID, _ strategies: [ReplicationStrategy]) -> UUID? {
         pendingRings.withLock { projectedRings in
-            guard let own = projectedRings.effects.firstIndex(where: { $0.change == change }) else { return nil }
+            guard let own = projectedRings.effects.firstIndex(where: { $0.changes.contains(change) }) else {
+                return nil
+            }
             let others: [Int] = projectedRings.effects.indices.filter { $0 != own }
             guard let first = others.first else { return nil }
             guard projectedRings.effects.count <= ClusterMetadata.maximumChangeCount else {
-                return projectedRings.effects[first].change ?? change
+                return projectedRings.effects[first].changes.first ?? change
             }
             let rings: [TokenRing] = (0...projectedRings.all).map { projectedRings.ring($0) }
             let ends: [Token] = Topology.ends(rings, [])
@@ -298,7 +302,7 @@ package final class Topology: Sendable {
                 for end in ends {
                     let sets: [[Int]] = rings.map { $0.replicas(of: Topology.last(through: end), rule).sorted() }
                     if let other = Topology.conflict(own, others, sets) {
-                        return projectedRings.effects[other].change ?? change
+                        return projectedRings.effects[other].changes.first ?? change
                     }
                 }
             }

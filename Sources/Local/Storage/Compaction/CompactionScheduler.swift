@@ -49,6 +49,7 @@ package final class CompactionScheduler: @unchecked Sendable {
             recheckTimer = nil
             for id in shard.tableIDs {
                 guard let table = shard.table(id), table.changesWithTime else { continue }
+                if table.hasHiddenRows { shard.reconsiderHiddenRows(of: table) }
                 table.compaction.invalidateRequests()
                 requestCompaction(table)
             }

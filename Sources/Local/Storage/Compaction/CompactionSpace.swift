@@ -6,8 +6,9 @@ struct CompactionSpace {
     let table: TableStore
     let shard: ShardStore
 
+    private static let leastPieceByteCount: Int = 4 << 20
     /// The backoff delays while recently replaced SSTables are still being read or removed.
-    private static let backoffDelays: [Duration] = [1, 10, 100, 400, 1_500].map { .milliseconds($0) }
+    static let backoffDelays: [Duration] = [1, 10, 100, 400, 1_500].map { .milliseconds($0) }
 
     /// Returns a compaction that fits in the free disk space, omitting the largest inputs if necessary.
     ///
@@ -15,10 +16,15 @@ struct CompactionSpace {
     func fitting(_ inputs: [LiveSSTable], mustOverlap: Bool) async throws(StorageError) -> IncrementalCompaction {
         var sizes: [UInt64: Int] = [:]
         for file in inputs {
-            sizes[file.generation] = try await file.table.byteCount(in: file.entry.tokens, shard.cache)
+            sizes[file.generation] = file.table.scale(
+                try await file.table.byteCount(in: file.entry.tokens, shard.cache))
         }
+        // Cleanup on a nearly full disk must have room to rewrite any one SSTable.
+        let limit: Int =
+            sizes.values.reduce(0, +) <= Self.leastPieceByteCount
+            ? .max : max(Self.leastPieceByteCount, try await freeByteCount() / 16 + shard.nodeByteCount / 16)
         func makeCompaction(_ files: [LiveSSTable]) -> IncrementalCompaction {
-            IncrementalCompaction(files, sizes: sizes, of: table, in: shard)
+            IncrementalCompaction(files, sizes: sizes, pieceByteLimit: limit, of: table, in: shard)
         }
         let needed: Int = makeCompaction(inputs).neededByteCount
         let free: Int = try await freeByteCount(needing: needed)
@@ -43,7 +49,8 @@ struct CompactionSpace {
         guard compaction.isInPieces else { return }
         var needed: Int = 0
         for file in compaction.inputs where file.entry.tokens.lowerBound <= end {
-            needed += try await file.table.byteCount(in: file.entry.tokens.clamped(to: .minimum...end), shard.cache)
+            needed += file.table.scale(
+                try await file.table.byteCount(in: file.entry.tokens.clamped(to: .minimum...end), shard.cache))
         }
         let free: Int = try await freeByteCount(needing: needed)
         if running.isCancelled { throw .cancelled }

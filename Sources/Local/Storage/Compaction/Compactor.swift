@@ -132,7 +132,7 @@ final class Compactor: @unchecked Sendable {
             try checkIsStillValid(generations, of: table)
             throw error
         }
-        try await shard.keepForeignRows(of: compaction.inputs, in: table)
+        try await shard.willDropForeignRows(of: compaction.inputs, in: table)
         try checkIsStillValid(compaction.inputs.map(\.generation), of: table)
         return compaction
     }
@@ -168,7 +168,15 @@ final class Compactor: @unchecked Sendable {
             await shard.directory.discard(added, of: table)
             throw error
         }
-        let inputs: [LiveSSTable] = compaction.inputs
+        try await replace(compaction.inputs, with: added, keeping: rest, in: table)
+        compaction.inputs = rest
+        compaction.doneEnd = part.end
+    }
+
+    /// - Parameter rest: what stays live of the inputs.
+    private func replace(
+        _ inputs: [LiveSSTable], with added: [LiveSSTable], keeping rest: [LiveSSTable], in table: TableStore
+    ) async throws(StorageError) {
         let removed: [UInt64] = inputs.map(\.generation)
         do throws(StorageError) {
             try await shard.directory.editManifest {
@@ -191,8 +199,58 @@ final class Compactor: @unchecked Sendable {
             inputs.filter { file in
                 remainingGenerations.contains(file.generation) && !rest.contains { $0.table === file.table }
             })
-        compaction.inputs = rest
-        compaction.doneEnd = part.end
+
+    }
+
+    /// Replaces an SSTable with its partitions in `kept`, by copying their blocks if the formats allow it.
+    func trim(_ file: LiveSSTable, to kept: TokenRanges, of table: TableStore) async throws(StorageError) {
+        if kept.isEmpty { return try await drop([file], of: table) }
+        guard shard.directory.copiesBlocks, file.table.isExtractable else {
+            try await compact([file.generation], of: table, .cleanup)
+            return
+        }
+        let owned: TokenRanges? = table.rangeState.owned
+        let share: Double =
+            Double(file.table.scale(try await file.table.byteCount(in: kept, shard.cache))) / Double(file.byteCount)
+        let byteCount: Int = table.byteCountWithIndexes(of: file)
+        let claim: StreamSpace.Claim = try await shard.space.claim(Int(Double(byteCount) * share * 17 / 16), in: shard)
+        { table.compaction.isBlocked }
+        defer { claim.release() }
+        let options: SSTableWriter.Options = try await table.extractOptions()
+        try checkIsStillValid([file.generation], of: table)
+        guard table.rangeState.owned == owned else { throw .cancelled }
+        let running: ActiveCompaction = ActiveCompaction(
+            CompactionRun(inputs: [file.table]), .cleanup, id: makeTaskID())
+        table.compaction.begin(running)
+        defer {
+            table.compaction.end(running)
+            running.resumeWaiters()
+        }
+        let writer: ExtractWriter = ExtractWriter(
+            kept, .all, of: file.table, in: shard.directory.folder, disk: shard.host.disk, options: options)
+        var result: CompactionResult = CompactionResult(of: running.run)
+        result.outputs = try await Extraction(source: file.table, outputs: [writer], host: shard.host, loop: shard.loop)
+            .run { (byteCount) throws(StorageError) in
+                claim.use(byteCount)
+                running.run.note(writtenByteCount: running.run.doneByteCount + byteCount)
+                try await shard.throttle.spend(byteCount)
+                if running.isCancelled { throw .cancelled }
+            }.compactMap(\.self)
+        var added: [LiveSSTable] = []
+        for output in result.outputs {
+            added.append(
+                try await shard.directory.open(
+                    output, tokens: file.entry.tokens, firstWriteSeconds: file.entry.firstWriteSeconds
+                ).succeeding([file]))
+        }
+        await shard.maintenance.indexBuilder.index(added, of: table)
+        if running.isCancelled {
+            await shard.directory.discard(added, of: table)
+            throw .cancelled
+        }
+        try await replace([file], with: added, keeping: [], in: table)
+        table.counters.compactedByteCount += result.outputByteCount
+        onCompacted?(CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
     }
 
     /// Drops SSTables that contain nothing to keep.

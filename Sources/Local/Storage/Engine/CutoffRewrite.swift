@@ -19,7 +19,7 @@ struct CutoffRewrite {
     /// Writes the copy, which no manifest lists yet. Returns nil if it would be empty.
     func run(for table: TableStore, in shard: ShardStore) async throws(StorageError) -> LiveSSTable? {
         let options = SSTableWriter.Options(
-            table: table.definition, format: shard.directory.sstableFormat,
+            table: table.definition, format: shard.directory.sstableFormat, stripe: shard.stripe,
             generation: shard.directory.allocateGeneration(),
             expectedPartitionCount: file.table.statistics.partitionCount, createdSeconds: shard.host.time.wallSeconds)
         let writer: SSTableWriter = try await SSTableWriter.create(

@@ -13,6 +13,7 @@ struct ImportedFiles {
         let path: String
         /// The token range to import from the file.
         let tokens: ClosedRange<Token>
+        var stripe: TokenStripe = .all
     }
 
     /// In the order in which they were given.
@@ -34,7 +35,10 @@ struct ImportedFiles {
             try await disk.createDirectory(gathered.folder)
             for (index, path) in paths.enumerated() {
                 let linkablePath: String = try await gathered.linkable(path, as: gathered.folder + "/\(index).sst")
-                gathered.files.append(File(path: linkablePath, tokens: SnapshotFileName.tokens(of: path)))
+                gathered.files.append(
+                    File(
+                        path: linkablePath, tokens: SnapshotFileName.tokens(of: path),
+                        stripe: SnapshotFileName.stripe(of: path)))
             }
         } catch {
             await gathered.remove()

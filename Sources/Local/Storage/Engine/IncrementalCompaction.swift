@@ -43,7 +43,9 @@ struct IncrementalCompaction {
     private let sharedByteCount: Int
 
     /// - Parameter sizes: the live bytes of each input, by generation. An earlier compaction may have consumed a part.
-    init(_ inputs: [LiveSSTable], sizes: [UInt64: Int], of table: TableStore, in shard: ShardStore) {
+    /// - Parameter pieceByteLimit: overrides larger pieces of the strategy.
+    init(_ inputs: [LiveSSTable], sizes: [UInt64: Int], pieceByteLimit: Int, of table: TableStore, in shard: ShardStore)
+    {
         self.table = table
         self.inputs = inputs
         self.shard = shard
@@ -58,15 +60,23 @@ struct IncrementalCompaction {
             $0.table.toleratedCorruption == nil && table.rangeState.corruptSSTables[$0.generation] == nil
         }
         let count: Int =
-            areInputsIntact ? table.compaction.strategy.pieceCount(density: density, table.compactionContext) : 1
+            areInputsIntact
+            ? max(
+                table.compaction.strategy.pieceCount(density: density, table.compactionContext),
+                PieceCount.nearest(density / Double(pieceByteLimit))) : 1
         let ends: [Token] = IncrementalCompaction.ends(of: count, in: shard.tokens, within: span)
         let starts: [Token] = [first] + ends.dropLast().map { Token(ordinal: $0.ordinal + 1) }
         let shared: [LiveSSTable] = inputs.filter { (file: LiveSSTable) in
-            ![file.table.statistics.firstToken, file.table.statistics.lastToken].allSatisfy(shard.tokens.contains)
+            file.isShared
+                || ![file.table.statistics.firstToken, file.table.statistics.lastToken].allSatisfy(
+                    shard.tokens.contains)
         }
         let generations: Set<UInt64> = Set(shared.map(\.generation))
         self.pieces = zip(starts, ends).map { Piece($0...max($0, $1), of: inputs, sizes, generations) }
-        self.sharedByteCount = shared.reduce(0) { $0 + $1.byteCount - (sizes[$1.generation] ?? $1.byteCount) }
+        // `StripeConversion` knows which shards have already written their parts of a single file.
+        self.sharedByteCount =
+            inputs.map(\.isShared) == [true]
+            ? 0 : shared.reduce(0) { $0 + $1.byteCount - (sizes[$1.generation] ?? $1.byteCount) }
     }
 
     /// Splits `tokens` into `count` equal ranges and returns the last token of each range that overlaps `span`.
@@ -89,7 +99,7 @@ struct IncrementalCompaction {
             time: shard.host.time, throttle: shard.throttle
         ) { [shard, table] in
             SSTableWriter.Options(
-                table: table.definition, format: shard.directory.sstableFormat,
+                table: table.definition, format: shard.directory.sstableFormat, stripe: shard.stripe,
                 generation: shard.directory.allocateGeneration(),
                 expectedPartitionCount: 0)
         }

@@ -18,6 +18,7 @@ struct LiveSSTable: Sendable {
             entry.deletions = DeletionSummary(table.statistics).merged(with: entry.deletions.measured)
         }
         table.hide(entry.discarded)
+        table.restrict(to: entry.stripe)
         self.table = table
         self.entry = entry
         self.maximumTimestamp = table.statistics.maxTimestamp
@@ -25,6 +26,8 @@ struct LiveSSTable: Sendable {
 
     var generation: UInt64 { entry.generation }
     var byteCount: Int { table.byteCount }
+    /// Whether the file also has the stripes of other shards, until `StripeConversion` has rewritten it.
+    var isShared: Bool { table.restriction != nil && table.toleratedCorruption == nil }
     var hasHiddenRows: Bool { !entry.discarded.isEmpty && table.tokens != nil }
 
     /// Returns the same SSTable, recording that none of its data reached this node before `seconds`.
@@ -51,12 +54,13 @@ struct LiveSSTable: Sendable {
     ///
     /// - Parameter tokens: the token range that it covers.
     static func open(
-        _ description: SSTableDescription, tokens: ClosedRange<Token>, firstWriteSeconds: Int64, folder: String,
+        _ description: SSTableDescription, tokens: ClosedRange<Token>, stripe: TokenStripe, firstWriteSeconds: Int64,
+        folder: String,
         disk: any Disk
     ) async throws(StorageError) -> LiveSSTable {
         var entry = ShardManifest.File(
             generation: description.generation, byteCount: UInt64(description.byteCount),
-            tokens: tokens)
+            tokens: tokens, stripe: stripe)
         entry.firstWriteSeconds = firstWriteSeconds
         return try await open(entry, folder: folder, disk: disk)
     }

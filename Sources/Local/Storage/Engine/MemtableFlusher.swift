@@ -195,7 +195,7 @@ final class MemtableFlusher: @unchecked Sendable {
     ) async throws(StorageError) -> LiveSSTable? {
         try await shard.directory.ensureManifest()
         let options = SSTableWriter.Options(
-            table: table.definition, format: shard.directory.sstableFormat,
+            table: table.definition, format: shard.directory.sstableFormat, stripe: shard.stripe,
             generation: shard.directory.allocateGeneration(),
             expectedPartitionCount: frozen.memtable.statistics.partitionCount, logPosition: frozen.flushed.value,
             createdSeconds: shard.host.time.wallSeconds)

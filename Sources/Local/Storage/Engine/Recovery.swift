@@ -22,7 +22,7 @@ final class Recovery: @unchecked Sendable {
 
     init(shards: [ShardStore], layout: ShardLayout, host: Host) {
         self.shards = shards
-        self.slices = ShardSlices(count: shards.count)
+        self.slices = layout.slices
         self.host = host
         for entry in layout.inherited {
             inherited[DirtyTable(shard: entry.shard, table: entry.table)] = entry.flushed
@@ -41,8 +41,7 @@ final class Recovery: @unchecked Sendable {
                 for entry in table.files {
                     do throws(StorageError) {
                         sstables.append(
-                            try await LiveSSTable.open(
-                                entry, folder: shard.directory.folder, disk: host.disk, of: table.id))
+                            try await open(entry, of: table.id, in: shard))
                     } catch {
                         guard case .damaged = error else { throw error }
                         shard.maintenance.corruption.quarantine(entry, of: store, error)
@@ -53,6 +52,21 @@ final class Recovery: @unchecked Sendable {
                 shard.directory.manifest.replace(sstables.map(\.generation), with: sstables.map(\.entry), in: table.id)
             }
         }
+    }
+
+    private func open(_ entry: ShardManifest.File, of table: UUID, in shard: ShardStore) async throws(StorageError)
+        -> LiveSSTable
+    {
+        let folder: String = shard.directory.folder
+        if let known = shard.sharedFiles.view(at: folder + "/" + SSTableName.file(entry.generation), clip: entry.tokens)
+        {
+            if case .file(known.byteCount)? = try? await host.disk.kind(of: known.path) {
+                return LiveSSTable(known, entry: entry)
+            }
+            await known.close()
+        }
+        let file: LiveSSTable = try await LiveSSTable.open(entry, folder: folder, disk: host.disk, of: table)
+        return file.isShared ? LiveSSTable(await shard.sharedFiles.share(file.table), entry: entry) : file
     }
 
     /// The highest position recorded as flushed anywhere. The new commit log must start after it.

@@ -9,6 +9,7 @@ final class ShardDirectory: @unchecked Sendable {
     private let loop: any Loop
     private let cache: BlockCache
     private let tokens: ClosedRange<Token>
+    private let stripe: TokenStripe
     /// The path of the shard's directory.
     let folder: String
     /// The manifest as of the last successful edit.
@@ -32,19 +33,21 @@ final class ShardDirectory: @unchecked Sendable {
     var savedHashes: () -> ShardManifest.HashSave? = { nil }
 
     init(
-        folder: String, manifest: ShardManifest, tokens: ClosedRange<Token>, options: StorageOptions, cache: BlockCache,
+        folder: String, manifest: ShardManifest, tokens: ClosedRange<Token>, stripe: TokenStripe,
+        options: StorageOptions, cache: BlockCache,
         host: Host, loop: any Loop
     ) {
         self.host = host
         self.loop = loop
         self.cache = cache
         self.tokens = tokens
+        self.stripe = stripe
         self.folder = folder
         self.manifest = manifest
         self.manifestFile = ManifestFile(
             path: folder + "/manifest", magic: ShardManifest.magic, disk: host.disk, hasCopy: true)
         self.nextGeneration = manifest.nextGeneration
-        self.manifestFormat = options.manifestFormat
+        self.manifestFormat = stripe == .all ? options.manifestFormat : .rangeStates
         self.sstableFormat = options.sstableFormat
     }
 
@@ -92,8 +95,11 @@ final class ShardDirectory: @unchecked Sendable {
         await manifestGate.enter()
         defer { manifestGate.leave() }
         if format > manifestFormat { try await manifestFile.write(manifest.encoded(format)) }
-        manifestFormat = format
+        manifestFormat = stripe == .all ? format : .rangeStates
     }
+
+    /// Whether SSTables may be made by an `Extraction`. Earlier releases take their estimated counts for corruption.
+    var copiesBlocks: Bool { manifestFormat >= .rangeStates && sstableFormat >= .packed }
 
     func allocateGeneration() -> UInt64 {
         nextGeneration += 1
@@ -108,7 +114,8 @@ final class ShardDirectory: @unchecked Sendable {
     ) async throws(StorageError) -> LiveSSTable {
         do throws(StorageError) {
             return try await LiveSSTable.open(
-                description, tokens: tokens ?? self.tokens, firstWriteSeconds: firstWriteSeconds, folder: folder,
+                description, tokens: tokens ?? self.tokens, stripe: stripe, firstWriteSeconds: firstWriteSeconds,
+                folder: folder,
                 disk: host.disk)
         } catch {
             // Remove it later, because a disk that cannot open it probably cannot remove it now either.

@@ -14,6 +14,7 @@ struct ShardFolders {
     /// Is notified of corrupt files that were restored from their backup copy.
     let health: StorageHealth
     var manifestFormat: ShardManifest.Format = .first
+    var interleavesShards: Bool = false
     /// If non-nil, every shard has had a manifest.
     var origin: DataOrigin?
     /// Corrects the manifest of a shard that has lost its directory.
@@ -22,7 +23,7 @@ struct ShardFolders {
     /// Called before the layout of an empty data directory is created.
     var willCreate: () async throws(StorageError) -> Void = {}
 
-    private var layoutFile: ManifestFile {
+    var layoutFile: ManifestFile {
         ManifestFile(
             path: dataDirectory + "/" + ShardLayout.fileName, magic: ShardLayout.magic, disk: disk, hasCopy: true)
     }
@@ -31,7 +32,7 @@ struct ShardFolders {
         dataDirectory + "/" + layout.shardFolder(shard)
     }
 
-    private func manifestFile(_ folder: String) -> ManifestFile {
+    func manifestFile(_ folder: String) -> ManifestFile {
         ManifestFile(path: folder + "/manifest", magic: ShardManifest.magic, disk: disk, hasCopy: true)
     }
 
@@ -50,8 +51,10 @@ struct ShardFolders {
         for shard in 0..<layout.shardCount {
             manifests.append(try await openFolder(of: shard, in: layout))
         }
-        if layout.shardCount != shardCount {
-            (layout, manifests) = try await reshard(layout, manifests, shardCount: shardCount)
+        let slices: ShardSlices = ShardSlices(
+            count: shardCount, isInterleaved: interleavesShards || layout.isInterleaved)
+        if layout.slices != slices {
+            (layout, manifests) = try await reshard(layout, manifests, to: slices)
             try await removeOtherLayouts(than: layout)
         }
         return (layout, manifests)
@@ -76,13 +79,14 @@ struct ShardFolders {
             try await removeTree(folder)
         }
         try await willCreate()
-        let layout = ShardLayout(number: 1, shardCount: shardCount)
+        var layout = ShardLayout(number: 1, shardCount: shardCount)
+        layout.isInterleaved = interleavesShards && shardCount > 1
         try await makeFolders(of: layout)
         try await layoutFile.write(layout.encoded())
         return layout
     }
 
-    private func makeFolders(of layout: ShardLayout) async throws(StorageError) {
+    func makeFolders(of layout: ShardLayout) async throws(StorageError) {
         do throws(DiskError) {
             for shard in 0..<layout.shardCount { try await disk.createDirectory(folder(of: shard, in: layout)) }
             try await disk.syncDirectory(dataDirectory + "/" + layout.folderName)
@@ -145,9 +149,10 @@ struct ShardFolders {
         if let loss {
             marked = try await loss.mark(
                 marked, in: folder(of: manifest.shard, in: layout),
-                tokens: ShardSlices(count: layout.shardCount).tokens(of: manifest.shard))
+                tokens: layout.slices.tokens(of: manifest.shard))
         }
-        try await manifestFile(folder(of: manifest.shard, in: layout)).write(marked.encoded(manifestFormat))
+        try await manifestFile(folder(of: manifest.shard, in: layout)).write(
+            marked.encoded(layout.isInterleaved ? .rangeStates : manifestFormat))
         return marked
     }
 
@@ -160,96 +165,6 @@ struct ShardFolders {
             return try ShardManifest(decoding: bytes)
         } catch {
             throw .corrupt(manifest: folder + "/manifest", error)
-        }
-    }
-
-    // MARK: Resharding
-
-    /// Hard-links the SSTables of the old layout into the directories of a new one, and makes it current.
-    ///
-    /// An SSTable is linked into every shard that owns some of its tokens, and each shard sees only its own. Replacing
-    /// the layout file is the commit point, so a crash before or after it is harmless.
-    private func reshard(
-        _ old: ShardLayout, _ manifests: [ShardManifest], shardCount: Int
-    ) async throws(StorageError) -> (layout: ShardLayout, manifests: [ShardManifest]) {
-        let layout = ShardLayout(
-            number: old.number &+ 1, shardCount: shardCount, inherited: old.inherited(adding: manifests))
-        try await makeFolders(of: layout)
-        let slices = ShardSlices(count: shardCount)
-        var next: [ShardManifest] = (0..<shardCount).map { ShardManifest(shard: $0) }
-        // Incremental backups are named by shard and generation, so generations must not be reused.
-        for shard in next.indices {
-            next[shard].nextGeneration = manifests.map(\.nextGeneration).max() ?? 1
-            next[shard].appliedEpoch = manifests.map(\.appliedEpoch).min() ?? 0
-        }
-        for manifest in manifests {
-            let source: String = folder(of: manifest.shard, in: old)
-            for table in manifest.tables {
-                for shard in next.indices {
-                    next[shard].change(table.id) { entry in
-                        entry.isDropped = entry.isDropped || table.isDropped
-                        for run in table.states.runs where run.value != .complete {
-                            entry.states.update(TokenRanges([run.tokens]).clamped(to: slices.tokens(of: shard))) {
-                                $0 = run.value
-                            }
-                        }
-                        // A shard that has not recorded the incarnation yet may hold the rows of a predecessor.
-                        entry.incarnation = manifests.map { $0.table(table.id)?.incarnation ?? 0 }.min() ?? 0
-                        // Each old counter ID has stale counts for some of the new shard's tokens.
-                        if table.counterSalt != 0 {
-                            entry.counterSalt = max(entry.counterSalt, table.counterSalt &+ 1)
-                        }
-                    }
-                }
-                for file in table.files {
-                    try await link(file, of: table.id, from: source, into: &next, layout, slices)
-                }
-            }
-        }
-        for shard in next.indices {
-            // Writing the manifest syncs its directory, which also makes the links durable.
-            try await manifestFile(folder(of: shard, in: layout)).write(next[shard].encoded(manifestFormat))
-        }
-        try await layoutFile.write(layout.encoded())
-        return (layout, next)
-    }
-
-    private func link(
-        _ file: ShardManifest.File, of table: UUID, from source: String, into manifests: inout [ShardManifest],
-        _ layout: ShardLayout, _ slices: ShardSlices
-    ) async throws(StorageError) {
-        guard let tokens = try await tokens(of: file, of: table, in: source) else { return }
-        for shard in slices.shard(of: tokens.lowerBound)...slices.shard(of: tokens.upperBound) {
-            let slice: ClosedRange<Token> = slices.tokens(of: shard)
-            guard slice.overlaps(tokens) else { continue }
-            let generation: UInt64 = manifests[shard].nextGeneration
-            manifests[shard].nextGeneration += 1
-            var entry: ShardManifest.File = file
-            entry.generation = generation
-            entry.tokens = slice.clamped(to: file.tokens)
-            do throws(DiskError) {
-                try await disk.link(
-                    source + "/" + SSTableName.file(file.generation),
-                    to: folder(of: shard, in: layout) + "/" + SSTableName.file(generation))
-            } catch .notFound {
-                // Keep the manifest entry, so that the new shards know that the file is missing.
-            } catch {
-                throw StorageError(error)
-            }
-            manifests[shard].change(table) { $0.files.append(entry) }
-        }
-    }
-
-    /// Returns the token range of an SSTable's data, nil if it has none, or the manifest's if it cannot be opened.
-    private func tokens(
-        of file: ShardManifest.File, of table: UUID, in folder: String
-    ) async throws(StorageError) -> ClosedRange<Token>? {
-        do throws(StorageError) {
-            let opened: LiveSSTable = try await LiveSSTable.open(file, folder: folder, disk: disk, of: table)
-            await opened.table.close()
-            return opened.table.tokens
-        } catch .damaged {
-            return file.tokens
         }
     }
 

@@ -38,12 +38,15 @@ struct ShardLoss {
         let isPredecessor: Bool = entry.incarnation < table.incarnation
         let truncatedSeconds: Int64? = options.truncationTimes[table.id].map { $0 / 1_000_000 }
         guard isPredecessor || truncatedSeconds != nil else { return }
-        var copies: [(path: String, name: String)] = []
+        var copies: [SafetySnapshots.File] = []
         var newestSeconds: Int64 = .min
         for file in entry.files {
             do throws(StorageError) {
                 let opened = try await LiveSSTable.open(file, folder: folder, disk: host.disk, of: table.id)
-                copies.append((opened.table.path, SnapshotFileName.of(opened, shard: manifest.shard)))
+                copies.append(
+                    SafetySnapshots.File(
+                        path: opened.table.path, name: SnapshotFileName.of(opened, shard: manifest.shard),
+                        stale: file.discarded))
                 newestSeconds = max(newestSeconds, opened.table.statistics.createdSeconds, file.firstWriteSeconds)
                 await opened.table.close()
             } catch {
@@ -61,7 +64,7 @@ struct ShardLoss {
     }
 
     private func keepRecoverable(
-        _ copies: [(path: String, name: String)], of table: TableDefinition, shard: Int
+        _ copies: [SafetySnapshots.File], of table: TableDefinition, shard: Int
     ) async throws(StorageError) {
         do throws(DiskError) {
             try await SafetySnapshots(disk: host.disk, dataDirectory: options.dataDirectory).keep(

@@ -37,11 +37,13 @@ public final class ShardStore: @unchecked Sendable {
     var lastFileCount = 0
     /// The highest commit log position of the data that the last single-row read found.
     public internal(set) var lastReadPosition: LogPosition = .start
-    /// The tokens of this shard's partitions.
+    /// The shard has the partitions that are in both this range and this stripe.
     let tokens: ClosedRange<Token>
-    /// The number of shards of the node.
-    let shardCount: Int
-
+    package let stripe: TokenStripe
+    package let slices: ShardSlices
+    /// The disk space that the streams and rewrites of all shards have claimed.
+    let space: StreamSpace
+    let sharedFiles: SharedSSTables
     private(set) var tables: [UUID: TableStore] = [:]
     /// Caches the last table lookup, because hashing an ID costs about 5% of a replica write.
     private var lastTableID: UUID?
@@ -67,10 +69,12 @@ public final class ShardStore: @unchecked Sendable {
     let backups: ShardBackups
     private(set) lazy var maintenance: ShardMaintenance = ShardMaintenance(self)
 
-    /// The rate limiters shared by all shards.
+    /// The limits and files shared by all shards.
     struct Throttles {
         let compaction: ByteThrottle
         let hashes: ByteThrottle
+        let space: StreamSpace = StreamSpace()
+        let sharedFiles: SharedSSTables = SharedSSTables()
 
         init(_ options: StorageOptions, _ time: any TimeSource) {
             compaction = ByteThrottle(bytesPerSecond: options.compactionByteCountPerSecond, pacing: .steady, time: time)
@@ -79,7 +83,7 @@ public final class ShardStore: @unchecked Sendable {
     }
 
     init(
-        index: Int, host: Host, options: StorageOptions, folder: String, manifest: ShardManifest, shardCount: Int,
+        index: Int, host: Host, options: StorageOptions, folder: String, manifest: ShardManifest, slices: ShardSlices,
         throttles: Throttles, health: StorageHealth
     ) {
         self.health = health
@@ -90,15 +94,19 @@ public final class ShardStore: @unchecked Sendable {
         self.options = options
         self.throttle = throttles.compaction
         self.hashThrottle = throttles.hashes
-        self.shardCount = shardCount
-        self.tokens = ShardSlices(count: shardCount).tokens(of: index)
-        self.cache = BlockCache(byteLimit: options.blockCacheByteCount / shardCount)
+        self.space = throttles.space
+        self.sharedFiles = throttles.sharedFiles
+        self.slices = slices
+        self.tokens = slices.tokens(of: index)
+        self.stripe = slices.stripe(of: index)
+        self.cache = BlockCache(byteLimit: options.blockCacheByteCount / slices.count)
         self.budget = WriteBudget(
             MemtableBackpressure(
-                limitByteCount: max(1 << 20, options.memtableByteCount / shardCount),
+                limitByteCount: max(1 << 20, options.memtableByteCount / slices.count),
                 flushThreshold: options.flushThreshold))
         self.directory = ShardDirectory(
-            folder: folder, manifest: manifest, tokens: tokens, options: options, cache: cache, host: host, loop: loop)
+            folder: folder, manifest: manifest, tokens: tokens, stripe: stripe, options: options, cache: cache,
+            host: host, loop: loop)
         self.backups = ShardBackups(shard: index, host: host, options: options, health: health)
         directory.savedHashes = { [unowned self] in
             mustBeOnLoop()
@@ -154,6 +162,10 @@ public final class ShardStore: @unchecked Sendable {
     /// Notifies the commit log that a table is flushed up to `position`.
     func logFlushed(_ table: UUID, upTo position: LogPosition) {
         attachedLog?.markFlushed(table, upTo: position)
+    }
+
+    package func hasTokens(in ranges: TokenRanges) -> Bool {
+        ranges.clamped(to: tokens).runs.contains(where: stripe.intersects)
     }
 
     /// Returns the store of a table, or nil if the table is unknown.

@@ -195,7 +195,8 @@ extension StorageEngine {
     /// - Throws: `.damaged` if a file is corrupt or belongs to another table. Nothing is imported in that case.
     @discardableResult
     package func importFiles(
-        _ paths: [String], tokens: [ClosedRange<Token>]? = nil, into id: UUID, verifies: Bool
+        _ paths: [String], tokens: [ClosedRange<Token>]? = nil, stripes: [TokenStripe]? = nil, into id: UUID,
+        verifies: Bool
     ) async throws(StorageError) -> TableIngest.Outcome {
         let ingest: TableIngest? = try await TableIngest.begin(id, in: self, origin: .import)
         for path in paths { try await check(path, of: id, verifies) }
@@ -203,10 +204,12 @@ extension StorageEngine {
         let name = "\(id)-\(host.time.monotonicNanoseconds)"
         let files: ImportedFiles = try await .gather(paths, for: name, in: options.dataDirectory, on: host.disk)
         do throws(StorageError) {
-            try await ingest.link(
-                zip(files.files, tokens ?? files.files.map(\.tokens)).map {
-                    ImportedFiles.File(path: $0.path, tokens: $1)
-                })
+            try await space.leaveReserve(from: ingest)
+            for (index, file) in files.files.enumerated() {
+                try await ingest.add(
+                    ImportedFiles.File(
+                        path: file.path, tokens: tokens?[index] ?? file.tokens, stripe: stripes?[index] ?? file.stripe))
+            }
             let outcome: TableIngest.Outcome = try await ingest.commit()
             await files.remove()
             return outcome

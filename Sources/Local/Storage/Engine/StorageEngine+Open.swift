@@ -1,6 +1,7 @@
 package import DataModel
 package import Environment
 package import Primitives
+import Synchronization
 
 extension StorageEngine {
     /// Opens the directories, replays the commit log, and starts the engine.
@@ -56,7 +57,7 @@ extension StorageEngine {
         let anchors: [ShardAnchor] = manifests.map { manifest in
             let shard = ShardStore(
                 index: manifest.shard, host: host, options: options,
-                folder: folders.folder(of: manifest.shard, in: layout), manifest: manifest, shardCount: manifests.count,
+                folder: folders.folder(of: manifest.shard, in: layout), manifest: manifest, slices: layout.slices,
                 throttles: throttles, health: health)
             shard.maintenance.compactor.purgeRule = purgeRule
             shard.addStores(for: tables)
@@ -101,6 +102,7 @@ extension StorageEngine {
         var message: String?
         var folders = ShardFolders(disk: host.disk, dataDirectory: options.dataDirectory, health: health)
         folders.manifestFormat = options.manifestFormat
+        folders.interleavesShards = options.interleavesShards
         folders.origin = origin
         folders.willCreate = { () throws(StorageError) in message = try await orphans.moveAside() }
         folders.loss = ShardLoss(options: options, host: host, tables: tables, origin: origin, logLoss: logLoss)
@@ -243,6 +245,11 @@ extension StorageEngine {
             }
             shard.maintenance.scheduler.restartIdleTimer()
         }
+        guard options.isCompactionEnabled, layoutNumber > 1 else { return }
+        let work: any BackgroundWork = host.background.run("convert shards", on: host.loops[0]) {
+            await StripeConversion(engine: self).run()
+        }
+        conversion.withLock { $0 = work }
     }
 }
 

@@ -28,6 +28,7 @@ public final class StorageEngine: Sendable {
     let origin: Mutex<DataOrigin?>
     let openedSeconds: Int64
     let layoutNumber: UInt32
+    let conversion: Mutex<(any BackgroundWork)?> = Mutex(nil)
     /// Whether the previous process exited without flushing, so that unlogged writes are lost.
     package let wasInterrupted: Bool
 
@@ -41,7 +42,7 @@ public final class StorageEngine: Sendable {
         self.wasInterrupted = wasInterrupted
         self.anchors = anchors
         self.shards = anchors.map(\.shard)
-        self.slices = ShardSlices(count: shards.count)
+        self.slices = anchors[0].shard.slices
         self.options = options
         self.host = host
         self.commitLog = commitLog
@@ -54,6 +55,14 @@ public final class StorageEngine: Sendable {
     public func shard(of token: Token) -> ShardStore {
         shards[slices.shard(of: token)]
     }
+
+    /// Returns the shards with tokens in both `ranges` and `stripe`, or all if there are no such tokens.
+    func shards(with ranges: TokenRanges, in stripe: TokenStripe) -> [ShardStore] {
+        let chosen: [ShardStore] = shards.filter { $0.stripe.intersection(stripe) != nil && $0.hasTokens(in: ranges) }
+        return chosen.isEmpty ? shards : chosen
+    }
+
+    package var space: StreamSpace { shards[0].space }
 
     /// The disk space reserved for recovering from a full disk.
     package var reserve: SpaceReserve { SpaceReserve(in: options.dataDirectory, disk: host.disk) }
@@ -205,6 +214,8 @@ public final class StorageEngine: Sendable {
 
     /// Flushes all tables and shuts down. Later writes and background work fail with `.closed`.
     package func close() async {
+        let converting: (any BackgroundWork)? = conversion.withLock { $0.take() }
+        converting?.cancel()
         for shard in shards {
             let call = LoopCall<Void>("close a shard", on: shard.loop, of: host) { () throws(StorageError) in
                 await shard.maintenance.corruption.scrubber?.stop()
@@ -213,6 +224,7 @@ public final class StorageEngine: Sendable {
             // If this fails, the unflushed data is still in the commit log.
             try? await call.value()
         }
+        await converting?.wait()
         do throws(StorageError) {
             try await commitLog.close()
             if commitLog.isFullyFlushed {

@@ -30,6 +30,8 @@ package enum StorageEvent: Sendable, Equatable {
     case corruptionResolved
     /// Snapshots from cleanup or self-healing were removed early because disk space is low.
     case snapshotsEvicted([String])
+    /// The rewrite of the SSTables that shards share has begun or, with 0 bytes, ended.
+    case convertingShards(byteCount: Int)
     case spaceIsLow(path: String, freeByteCount: Int)
     /// Writes are rejected from now on, for the given reason.
     case writesRejected(StorageError)
@@ -58,7 +60,7 @@ package enum StorageEvent: Sendable, Equatable {
         case .writesThrottled: .slowdown
         case .scrubberFailed: .patrol
         case .writesAccepted, .writesUnthrottled, .tokensLost, .sstableRewritten, .corruptionResolved,
-            .snapshotsEvicted:
+            .snapshotsEvicted, .convertingShards:
             nil
         }
     }
@@ -101,13 +103,13 @@ package final class StorageHealth: Sendable {
     /// Returns the range states of a table.
     package func states(of table: UUID) -> RangeMap<ReplicaState> {
         state.withLock { $0.ranges[table] ?? [:] }.values.reduce(RangeMap(.complete)) { all, shard in
-            all.combined(with: shard) { $1 == .complete ? $0 : $1 }
+            all.combined(with: shard) { $0.merged(with: $1) }
         }
     }
 
     /// Returns the state of some of `tokens` that does not permit a use, or nil if all do.
     package func state(denying use: ReplicaState.Use, of table: UUID, in tokens: ClosedRange<Token>) -> ReplicaState? {
-        state.withLock { $0.ranges[table] ?? [:] }.values.lazy.flatMap(\.runs)
+        state.withLock { $0.ranges[table] ?? [:] }.sorted { $0.key < $1.key }.lazy.flatMap(\.value.runs)
             .filter { $0.tokens.overlaps(tokens) && !$0.value.permits(use) }.min {
                 $0.tokens.lowerBound < $1.tokens.lowerBound
             }?.value

@@ -46,6 +46,8 @@ public struct StorageOptions: Sendable, Hashable {
     public var sstableFormat: SSTableFormat = .newest
 
     package var manifestFormat: ShardManifest.Format = .first
+    /// Whether the shards get interleaved stripes of the ring. That cannot be undone.
+    package var interleavesShards: Bool = false
     /// Whether manifests may include the fields added in format 5.
     public var writesRecords: Bool {
         get { manifestFormat >= .records }

@@ -16,14 +16,14 @@ extension TableStore {
 
     /// Whether a compaction may become worthwhile without any writes.
     var changesWithTime: Bool {
-        compaction.failure != nil || sstables.contains { $0.table.statistics.tombstoneCount > 0 }
+        compaction.failure != nil || hasHiddenRows || sstables.contains { $0.table.statistics.tombstoneCount > 0 }
     }
 
     var compactionContext: CompactionContext {
         var context = CompactionContext()
         context.nowSeconds = shard.maintenance.compactor.expirySeconds
         context.grace = GracePeriod(seconds: Int64(definition.options.gcGraceSeconds))
-        context.shardCount = shard.shardCount
+        context.shardCount = shard.slices.count
         context.isQuiet = shard.maintenance.scheduler.isQuiet
         if let mean = counters.meanFlushByteCount { context.flushByteCount = max(context.flushByteCount, mean) }
         return context
@@ -33,14 +33,22 @@ extension TableStore {
     var compactionRequests: [CompactionRequest] {
         if let cached = compaction.cachedRequests { return cached }
         var requests: [CompactionRequest] = []
-        let unclaimed: [LiveSSTable] = compactable.filter { !compaction.claimed.contains($0.generation) }
+        let idle: [LiveSSTable] = compactable.filter { !compaction.claimed.contains($0.generation) }
+        // Shards rewrite the files that they share together (`StripeConversion`).
+        let unclaimed: [LiveSSTable] = idle.filter { !$0.isShared }
         func addRequest(_ kind: CompactionRequest.Kind, _ files: [LiveSSTable]) {
             let byteCount: Int = kind == .findDuplicateTexts ? 0 : files.reduce(0) { $0 + $1.byteCount }
             requests.append(
                 CompactionRequest(table: self, kind: kind, generations: files.map(\.generation), byteCount: byteCount))
         }
+        // Cleanup comes first, and the smallest SSTable first, because the others may need the space that it frees.
+        for file in unclaimed.filter({ rangeState.cleanupCandidates.contains($0.generation) || hasStaleRows($0) })
+            .sorted(by: { $0.byteCount < $1.byteCount })
+        {
+            addRequest(.clean, [file])
+        }
         if compaction.strategy.common.isEnabled {
-            let expired: [LiveSSTable] = expiredFiles(among: unclaimed)
+            let expired: [LiveSSTable] = expiredFiles(among: idle)
             // The size is 0 because dropping them needs no I/O, however large they are.
             if !expired.isEmpty {
                 requests.append(
@@ -55,18 +63,12 @@ extension TableStore {
             }
             if requests.isEmpty, let (kind, files) = duplicateTextRequest(among: rest) { addRequest(kind, files) }
         }
-        if requests.isEmpty {
-            for file in unclaimed where rangeState.cleanupCandidates.contains(file.generation) || file.hasHiddenRows {
-                addRequest(.clean, [file])
-            }
-        }
         compaction.cachedRequests = requests
         return requests
     }
 
     /// Returns the work that deduplicates indexed texts, once streams and other compactions have finished. Time-window
-    /// tables are skipped: a streamed SSTable spans all windows, and merging them would keep old windows from being
-    /// dropped in full.
+    /// tables are skipped: merging their SSTables would keep old windows from being dropped in full.
     private func duplicateTextRequest(among files: [LiveSSTable]) -> (CompactionRequest.Kind, [LiveSSTable])? {
         guard shard.maintenance.scheduler.isQuiet, compaction.claimed.isEmpty,
             !(compaction.strategy is TimeWindowStrategy)
@@ -141,7 +143,15 @@ extension TableStore {
         guard sstables.count >= CompactionBackpressure.throttleDepth else { return 0 }
         var pending: Set<UInt64> = compaction.claimed
         for request in compactionRequests where request.kind == .compact { pending.formUnion(request.generations) }
-        return OverlapSet.depth(sstables.filter { pending.contains($0.generation) }.map(\.entry.tokens))
+        // Time windows count by themselves: a stream adds an SSTable to every one, whatever the rate of writes.
+        return Dictionary(grouping: sstables.filter { pending.contains($0.generation) && !$0.isShared }, by: window)
+            .values
+            .map { OverlapSet.depth($0.map(\.entry.tokens)) }.max() ?? 0
+    }
+
+    /// Returns the time window of an SSTable, or 0 if the strategy has none.
+    func window(of file: LiveSSTable) -> Int64 {
+        (compaction.strategy as? TimeWindowStrategy)?.window(of: CompactionCandidate(file, shard: shard.tokens)) ?? 0
     }
 
     /// The maximum number of SSTables that a read of one token has to consult.

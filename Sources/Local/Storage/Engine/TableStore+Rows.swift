@@ -48,7 +48,8 @@ extension TableStore {
         // Load it once, because each access to an unowned reference costs reference counting.
         let shard: ShardStore = self.shard
         shard.mustBeOnLoop()
-        guard frozen.count <= 1, rangeState.refused.isEmpty, !hasHiddenRows else { return .needsCursor }
+        guard frozen.count <= 1, rangeState.refused.isEmpty, !hasHiddenRows || !hiddenTokens.contains(target.token)
+        else { return .needsCursor }
         counters.readCount &+= 1
         if let sampler = shard.sampler { sampler.recordRead(id, target.key) }
         let weight: UInt64 = TableMeters.weight(of: counters.readCount)

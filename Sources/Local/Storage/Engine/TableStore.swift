@@ -44,6 +44,7 @@ public final class TableStore: @unchecked Sendable {
     private(set) var sstables: [LiveSSTable] = []
     /// Whether any of them has hidden rows, which only cursors skip. Hot: once per read.
     private(set) var hasHiddenRows: Bool = false
+    private(set) var hiddenTokens: TokenRanges = .none
     /// Every change invalidates the compaction requests, which depend on it.
     var rangeState = TableRangeState() {
         didSet {
@@ -154,7 +155,8 @@ public final class TableStore: @unchecked Sendable {
         for index in indexes { shard.directory.retire(index.remove(gone)) }
         for file in added { shard.maintenance.corruption.watch(file, of: self) }
         sstables += added
-        hasHiddenRows = sstables.contains(where: \.hasHiddenRows)
+        hiddenTokens = TokenRanges(sstables.filter(\.hasHiddenRows).flatMap(\.entry.discarded.runs))
+        hasHiddenRows = !hiddenTokens.isEmpty
         sstables.sort { left, right in
             left.maximumTimestamp != right.maximumTimestamp
                 ? left.maximumTimestamp > right.maximumTimestamp : left.generation > right.generation
@@ -302,12 +304,12 @@ public final class TableStore: @unchecked Sendable {
         let graceStart: Int64 = definition.options.graceStart(at: seconds)
         for sstable in sstables {
             let sstableStatistics: SSTableStatistics = sstable.table.statistics
-            result.diskByteCount += sstable.byteCount
-            result.estimatedPartitionCount += Int(clamping: sstableStatistics.partitionCount)
-            result.rowCount += Int(clamping: sstableStatistics.rowCount)
-            result.tombstoneCount += Int(clamping: sstableStatistics.tombstoneCount)
-            result.rawByteCount += sstableStatistics.rawByteCount
-            result.cellCount += sstableStatistics.cellCount
+            result.diskByteCount += sstable.table.scale(sstable.byteCount)
+            result.estimatedPartitionCount += sstable.table.scale(sstableStatistics.partitionCount)
+            result.rowCount += sstable.table.scale(sstableStatistics.rowCount)
+            result.tombstoneCount += sstable.table.scale(sstableStatistics.tombstoneCount)
+            result.rawByteCount += sstable.table.scale(sstableStatistics.rawByteCount)
+            result.cellCount += sstable.table.scale(sstableStatistics.cellCount)
             result.largestFileByteCount = max(result.largestFileByteCount, sstable.byteCount)
             result.residentByteCount += sstable.table.residentByteCount
             result.filterByteCount += sstable.table.filterByteCount

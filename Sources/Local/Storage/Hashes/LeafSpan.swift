@@ -16,6 +16,15 @@ package struct LeafSpan: Sendable, Hashable {
         self.hash = hash
     }
 
+    /// Adds up the shards' leaves. Returns, ascending, those that every shard with some of their tokens has.
+    static func summing(_ leaves: [HashTree.Leaf], _ slices: ShardSlices) -> [HashTree.Leaf] {
+        Dictionary(grouping: leaves, by: \.tokens).filter { $0.value.count == slices.shards(in: $0.key).count }.map {
+            tokens, parts in
+            HashTree.Leaf(
+                tokens: tokens, hash: parts.reduce(into: LeafHash.empty) { $0.add($1.hash) }, validity: LeafValidity())
+        }.sorted { $0.tokens.lowerBound < $1.tokens.lowerBound }
+    }
+
     /// - Parameter leaves: ascending and disjoint.
     static func joining(_ leaves: [HashTree.Leaf], unitLimit: UInt64 = LeafSpan.unitCount) -> [LeafSpan] {
         var spans: [LeafSpan] = []
@@ -50,23 +59,22 @@ extension StreamCapture {
     package func matches(
         _ spans: [LeafSpan], watermark: @escaping @Sendable (ClosedRange<Token>) -> Int64
     ) async -> [Bool] {
+        guard let slices = parts.first?.shard.slices else { return spans.map { _ in false } }
         var sums: [[HashTree.Leaf]] = spans.map { _ in [] }
         for part in parts where spans.contains(where: { $0.tokens.overlaps(part.shard.tokens) }) {
-            let found: [LeafSpan?] = await part.shard.loop.value { [self] in
+            let found: [[HashTree.Leaf]] = await part.shard.loop.value { [self] in
                 guard let table = part.shard.table(tableID) else { return [] }
                 let intact: TokenRanges = part.intact(ranges).subtracting(table.incompleteRanges)
                 return spans.map { span in
-                    let leaves: [HashTree.Leaf] = table.hashCache.tree.validLeaves(in: span.tokens).filter { leaf in
+                    table.hashCache.tree.validLeaves(in: span.tokens).filter { leaf in
                         let omitted: Int64 = leaf.validity.newestOmittedTombstone
                         return intact.contains(leaf.tokens) && (omitted == .min || omitted < watermark(leaf.tokens))
                     }
-                    return LeafSpan.joining(leaves, unitLimit: .max).first
+
                 }
             }
-            for case (let index, let span?) in found.enumerated() {
-                sums[index].append(HashTree.Leaf(tokens: span.tokens, hash: span.hash, validity: LeafValidity()))
-            }
+            for (index, leaves) in found.enumerated() { sums[index] += leaves }
         }
-        return zip(spans, sums).map { LeafSpan.joining($1, unitLimit: .max) == [$0] }
+        return zip(spans, sums).map { LeafSpan.joining(LeafSpan.summing($1, slices), unitLimit: .max) == [$0] }
     }
 }

@@ -68,3 +68,18 @@ public struct IndexedRowKey: Hashable, Sendable {
         return position.isAfter ? ClusteringBound.after(writer.array()) : writer.array()
     }
 }
+
+extension IndexedRowKey {
+    /// Reads only the token of an encoded row key. Returns nil if that is too short.
+    static func token(in bytes: UnsafeRawBufferPointer) -> Token? {
+        bytes.count < 9
+            ? nil : Token(ordinal: UInt64(bigEndian: bytes.loadUnaligned(fromByteOffset: 1, as: UInt64.self)))
+    }
+}
+
+extension TokenStripe {
+    /// Whether an encoded row key is in the stripe. Shards that share an SSTable also share its index files.
+    func contains(rowKey: UnsafeRawBufferPointer) -> Bool {
+        IndexedRowKey.token(in: rowKey).map { contains($0) } ?? true
+    }
+}

@@ -27,6 +27,8 @@ struct NearestNeighbors {
 
     var isFull: Bool { kept.count >= limit }
 
+    var stripe: TokenStripe = .all
+
     /// Whether a candidate at this distance would be among the nearest so far.
     @inline(__always)
     mutating func accepts(_ distance: Float) -> Bool {
@@ -38,7 +40,8 @@ struct NearestNeighbors {
     /// Returns whether the row key is within the slice and among the nearest so far.
     @discardableResult
     mutating func add(_ distance: Float, _ rowKey: UnsafeRawBufferPointer) -> Bool {
-        guard accepts(distance), slice.start.withUnsafeBytes({ ByteOrder.compare($0, rowKey) }) <= 0,
+        guard accepts(distance), stripe.contains(rowKey: rowKey),
+            slice.start.withUnsafeBytes({ ByteOrder.compare($0, rowKey) }) <= 0,
             slice.end.withUnsafeBytes({ ByteOrder.compare(rowKey, $0) }) < 0
         else { return false }
         let number: Int = rowKeys.add(rowKey)

@@ -65,6 +65,7 @@ struct NearestSearch {
         let keptCount: Int = resultLimit + (hasDuplicates ? resultLimit / 4 : 0)
         self.neighbors = NearestNeighbors(
             limit: max(NearestSearch.minimumCandidateCount, keptCount), in: slice, hasDuplicates: hasDuplicates)
+        self.neighbors.stripe = view.stripe
         self.entryLimit = command.entryLimit
     }
 

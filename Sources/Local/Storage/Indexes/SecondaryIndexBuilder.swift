@@ -123,7 +123,12 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
                     continue
                 }
                 do throws(StorageError) {
-                    index.add(try await SSTable.open(path: path, disk: shard.host.disk), for: generation)
+                    var file: SSTable = try await SSTable.open(path: path, disk: shard.host.disk)
+                    // An index file that was built after the resharding is this shard's own, and has the new generation.
+                    if table.sstables([generation]).contains(where: \.isShared), file.generation != generation {
+                        file = await shard.sharedFiles.share(file)
+                    }
+                    index.add(file, for: generation)
                 } catch {
                     shard.health.report(.indexFailed(table: table.displayName, index: index.definition.name, error))
                     try await shard.host.disk.remove(path)

@@ -40,7 +40,15 @@ extension TableStore {
             files: sstables.compactMap { file in
                 index.files[file.generation].map { (file.generation, $0, file.entry.tokens) }
             },
-            rows: unindexedSources(index, read))
+            rows: unindexedSources(index, read), stripe: shard.stripe,
+            borrowed: sstables.filter { file in
+                file.table.restriction?.contains(file.table.statistics.firstToken) == false
+                    && index.files[file.generation]?.generation != file.generation
+            }.map(\.generation))
+    }
+
+    func byteCountWithIndexes(of file: LiveSSTable) -> Int {
+        indexes.reduce(file.byteCount) { $0 + ($1.files[file.generation]?.byteCount ?? 0) }
     }
 
     func unindexedSSTables(_ index: TableIndex) -> [LiveSSTable] {
@@ -103,6 +111,10 @@ struct IndexView {
     let texts: [MemorySegment]
     let files: [(generation: UInt64, entries: SSTable, tokens: ClosedRange<Token>)]
     let rows: [any SourceCursor]
+    /// The files may also have entries of other stripes.
+    let stripe: TokenStripe
+    /// The generations of the shared index files whose statistics another shard reports.
+    let borrowed: [UInt64]
 }
 
 /// A term search over the in-memory entries, the index files and the rows that are not indexed yet.
@@ -157,7 +169,7 @@ struct IndexTermSearch {
         }
         let read = ReadCommand(partitions: terms.partitions, slices: [slice])
         var sources: [any SourceCursor] = []
-        for (_, entries, _) in view.files {
+        for (_, entries, tokens) in view.files where command.partitions.intersects(tokens) {
             if case .one(let term) = terms, !entries.mightContain(IndexTerms.token(of: term), cache) { continue }
             sources.append(entries.makeCursor(read, cache: cache))
         }
@@ -172,6 +184,7 @@ struct IndexTermSearch {
             case .blocked: try await cursor.load()
             case .partition: if !terms.matches(cursor.key) { cursor.skipPartition() }
             case .row:
+                guard view.stripe.contains(rowKey: cursor.clustering) else { break }
                 found.add([UInt8](cursor.clustering))
                 rowKeyCount += 1
                 // The row keys of a single term are sorted.

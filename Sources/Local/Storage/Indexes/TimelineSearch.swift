@@ -13,6 +13,7 @@ package struct TimelinePage: Sendable {
 private struct TimelineSearch {
     let start: Int64
     let tokens: TokenRanges
+    let stripe: TokenStripe
     let limit: Int
     var page: TimelinePage
 
@@ -33,8 +34,10 @@ private struct TimelineSearch {
             case .blocked: try await cursor.load()
             case .partition: if cursor.token.value > page.through { return }
             case .row:
-                let rowKey: IndexedRowKey = try IndexedRowKey(unsafe RawSpan(_unsafeBytes: cursor.clustering))
-                if add(rowKey, at: cursor.token.value) { found += 1 }
+                if IndexedRowKey.token(in: cursor.clustering).map({ tokens.contains($0) }) ?? true {
+                    let rowKey: IndexedRowKey = try IndexedRowKey(unsafe RawSpan(_unsafeBytes: cursor.clustering))
+                    if add(rowKey, at: cursor.token.value) { found += 1 }
+                }
                 scanned += 1
                 if found > limit || scanned >= TimelineSearch.scanLimit { end(at: cursor.token.value) }
                 if scanned % TimelineSearch.stepsPerYield == 0 { await Task.yield() }
@@ -86,7 +89,9 @@ private struct TimelineSearch {
     private mutating func end(at time: Int64) { page.through = min(page.through, time) }
 
     private mutating func add(_ rowKey: IndexedRowKey, at time: Int64) -> Bool {
-        guard time >= start, time <= page.through, tokens.contains(rowKey.token) else { return false }
+        guard time >= start, time <= page.through, tokens.contains(rowKey.token), stripe.contains(rowKey.token) else {
+            return false
+        }
         page.entries.append((time, rowKey))
         if page.entries.count > 2 * limit + 1_000 { trim() }
         return true
@@ -115,7 +120,7 @@ extension TableStore {
                 rows.append(file.table.makeCursor(all, cache: shard.cache))
             }
             var search: TimelineSearch = TimelineSearch(
-                start: times.lowerBound, tokens: tokens, limit: max(1, limit),
+                start: times.lowerBound, tokens: tokens, stripe: shard.stripe, limit: max(1, limit),
                 page: TimelinePage(through: times.upperBound))
             do {
                 try await search.search(files: candidates.compactMap { index.files[$0.generation] }, shard.cache)

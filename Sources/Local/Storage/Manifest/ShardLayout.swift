@@ -1,3 +1,4 @@
+package import DataModel
 package import Primitives
 
 /// Records how the node's data is sharded on disk and which directories are current. It is stored in the file `layout`.
@@ -15,6 +16,9 @@ package struct ShardLayout: Equatable, Sendable {
     package var number: UInt32
     package var shardCount: Int
     package var inherited: [Inherited]
+    package var isInterleaved: Bool = false
+
+    package var slices: ShardSlices { ShardSlices(count: shardCount, isInterleaved: isInterleaved) }
 
     package init(number: UInt32, shardCount: Int, inherited: [Inherited] = []) {
         self.number = number
@@ -45,6 +49,7 @@ package struct ShardLayout: Equatable, Sendable {
             writer.write(entry.table.low)
             writer.write(entry.flushed.value)
         }
+        if isInterleaved { writer.write(UInt8(TokenStripe.periodBitCount)) }
         return writer.array()
     }
 
@@ -63,6 +68,12 @@ package struct ShardLayout: Equatable, Sendable {
             let low = try reader.readUInt64()
             let flushed = LogPosition(try reader.readUInt64())
             inherited.append(Inherited(shard: shard, table: UUID(high: high, low: low), flushed: flushed))
+        }
+        if !reader.isAtEnd {
+            guard UInt64(try reader.readUInt8()) == TokenStripe.periodBitCount else {
+                throw .invalid(offset: reader.offset, what: "an unknown division of tokens")
+            }
+            isInterleaved = true
         }
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after the last entry") }
     }

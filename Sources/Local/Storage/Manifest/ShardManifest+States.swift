@@ -16,6 +16,7 @@ extension ShardManifest {
                 switch state {
                 case .complete: (0x00, 0)
                 case .receiving: (0x10, 0)
+                case .received(let sources): (0x11, sources)
                 case .incomplete(let reason, let since): (0x20 | reason.rawValue, UInt64(bitPattern: since))
                 case .retained(let proof): (0x30 | proof.rawValue, 0)
                 // A node deletes nothing after a start until the metadata has confirmed it.
@@ -23,6 +24,9 @@ extension ShardManifest {
                 }
             }
         }
+        let stripes: [TokenStripe] = tables.flatMap(\.files).map(\.stripe)
+        if stripes.allSatisfy({ $0 == .all }) { return }
+        for stripe in stripes { stripe.write(to: &writer) }
     }
 
     mutating func readStates(from reader: inout ByteReader) throws(DecodingError) {
@@ -32,6 +36,7 @@ extension ShardManifest {
                 switch (tag >> 4, tag & 15) {
                 case (0, 0): .complete
                 case (1, 0): .receiving
+                case (1, 1): .received(sources: number)
                 case (2, let code):
                     ReplicaState.Reason(rawValue: code).map { .incomplete($0, sinceSeconds: Int64(bitPattern: number)) }
                 case (3, let code): ReplicaState.Proof(rawValue: code).map { .retained($0) }
@@ -39,6 +44,12 @@ extension ShardManifest {
                 }
             }
             change(id) { $0.states = states }
+        }
+        if reader.isAtEnd { return }
+        for table in tables {
+            var files: [File] = table.files
+            for index in files.indices { files[index].stripe = try TokenStripe(from: &reader) }
+            change(table.id) { $0.files = files }
         }
     }
 

@@ -12,13 +12,16 @@ package struct ShardManifest: Equatable, Sendable {
         package var byteCount: UInt64
         /// The tokens that belong to this shard. An SSTable that predates a change of shard count may contain others.
         package var tokens: ClosedRange<Token>
+        /// The same for interleaved shards.
+        package var stripe: TokenStripe
         package var deletions: DeletionSummary = .unknown
         /// No data in the SSTable reached this node before this second. `.min` if unknown.
         package var firstWriteSeconds: Int64 = .min
         /// The tokens whose rows are from an earlier ownership. They are hidden until the SSTable is rewritten.
         package var discarded: TokenRanges = .none
 
-        package init(generation: UInt64, byteCount: UInt64, tokens: ClosedRange<Token>) {
+        package init(generation: UInt64, byteCount: UInt64, tokens: ClosedRange<Token>, stripe: TokenStripe = .all) {
+            self.stripe = stripe
             self.generation = generation
             self.byteCount = byteCount
             self.tokens = tokens
@@ -37,7 +40,7 @@ package struct ShardManifest: Equatable, Sendable {
         package var incarnation: UInt64 = 0
         /// Distinguishes the node's counter ID from its host ID (`TableStore.counterID`).
         package var counterSalt: UInt64 = 0
-        /// The tokens of other shards are always `complete`.
+        /// They apply to this shard's stripe. The tokens outside its range are always `complete`.
         package var states: RangeMap<ReplicaState> = RangeMap(.complete)
 
         package init(id: UUID, flushed: LogPosition = .start, isDropped: Bool = false, files: [File] = []) {

@@ -18,7 +18,7 @@ struct ShardRanges {
     func markIncomplete(
         _ tokens: TokenRanges, of tables: [TableStore], _ reason: ReplicaState.Reason, cause: StorageError? = nil
     ) async throws(StorageError) {
-        guard tokens.intersects(shard.tokens) else { return }
+        guard shard.hasTokens(in: tokens) else { return }
         try await shard.directory.editManifest { manifest in
             for table in tables {
                 table.rangeState.cause = cause ?? table.rangeState.cause
@@ -150,6 +150,7 @@ struct ShardRanges {
         await table.compactionLock.lockExclusive()
         change.affected = []
         change.affected = try await generations(withRowsIn: stale, of: table)
+        try await shard.keepRecoverable(stale.intersection(table.unconfirmedTokens), of: table)
     }
 
     private func generations(withRowsIn tokens: TokenRanges, of table: TableStore) async throws(StorageError) -> Set<

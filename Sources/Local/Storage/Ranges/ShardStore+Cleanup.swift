@@ -1,7 +1,10 @@
 import DataModel
+import Environment
 
-/// Cleanup: removes data that the node no longer owns. It runs one SSTable at a time between other compactions, subject
-/// to the compaction throttle.
+/// Cleanup: removes data that the node no longer owns, one SSTable at a time.
+///
+/// The manifest hides the rows, and the next compaction frees their space. An SSTable is trimmed at once if that is
+/// cheap for what it frees, the disk is short, or an operator asks for it.
 extension ShardStore {
     /// Follows a change of the tokens that may be deleted. On return, no running compaction uses the previous ones.
     func restartCleanup(of table: TableStore, formerlyOwning before: TokenRanges?) async {
@@ -53,22 +56,23 @@ extension ShardStore {
         let generations: [UInt64] = try await withUnownedRows(table.sstables, owned).map(\.generation)
         for generation in generations {
             try table.checkIsNotHealing(generation)
-            try await clean(table.sstables([generation]), of: table)
-            if !table.sstables([generation]).isEmpty { throw .cancelled }
+            table.rangeState.pinned.remove(generation)
+            try await clean(table.sstables([generation]), of: table, isRequested: true)
+            if !table.sstables([generation]).isEmpty, !table.rangeState.pinned.contains(generation) { throw .cancelled }
         }
         guard table.rangeState.owned ?? .all == owned else { throw .cancelled }
         return table.counters.cleanedCount - before
     }
 
-    /// Rewrites the healthy SSTables that have hidden rows. Snapshots and backups take whole files, so this comes before a
-    /// range is filled.
+    /// Rewrites the healthy SSTables with hidden rows in ranges that the node needs again. That frees their space before
+    /// the range is filled, and keeps them out of the backups of earlier formats.
     func removeHiddenRows(of table: TableStore) async throws(StorageError) {
-        guard table.hasHiddenRows else { return }
-        await table.compactionLock.lockExclusive()
-        defer { table.compactionLock.unlockExclusive() }
-        for generation in table.compactable.filter(\.hasHiddenRows).map(\.generation) {
+        while table.compactable.contains(where: table.hasStaleRows) {
+            await table.compactionLock.lockExclusive()
+            defer { table.compactionLock.unlockExclusive() }
+            guard let generation = table.compactable.first(where: table.hasStaleRows)?.generation else { return }
             try await clean(table.sstables([generation]), of: table)
-            if !table.sstables([generation]).isEmpty { throw .cancelled }
+            if table.sstables([generation]).contains(where: table.hasStaleRows) { throw .cancelled }
         }
     }
 
@@ -86,37 +90,116 @@ extension ShardStore {
     }
 
     /// Removes unowned data from SSTables. The caller ensures that they are not being compacted.
-    func clean(_ files: [LiveSSTable], of table: TableStore) async throws(StorageError) {
+    func clean(_ files: [LiveSSTable], of table: TableStore, isRequested: Bool = false) async throws(StorageError) {
         let owned: TokenRanges = table.rangeState.owned ?? .all
         for file in files {
-            guard let tokens = file.table.tokens else {
-                table.rangeState.cleanupCandidates.remove(file.generation)
-                continue
-            }
-            if try await !withUnownedRows([file], owned).isEmpty {
-                // A compaction does this itself, but a drop does not.
-                if !owned.intersects(tokens) { try await keepForeignRows(of: [file], in: table) }
+            if let tokens = file.table.tokens, try await !withUnownedRows([file], owned).isEmpty {
+                try await willDropForeignRows(of: [file], in: table)
+                let kept: TokenRanges = owned.clamped(to: tokens).subtracting(file.entry.discarded)
+                let method: CleanupMethod = try await method(
+                    for: file, keeping: kept, of: table, isRequested: isRequested)
                 guard !table.compaction.isBlocked, table.rangeState.owned ?? .all == owned else { return }
-                if owned.intersects(tokens) {
-                    try await maintenance.compactor.compact([file.generation], of: table, .cleanup)
+                if method == .trim {
+                    try await maintenance.compactor.trim(file, to: kept, of: table)
+                    guard !table.sstables.contains(where: { $0.table === file.table }) else { return }
+                    table.counters.cleanedCount += 1
                 } else {
-                    try await maintenance.compactor.drop([file], of: table)
+                    try await hideUnownedRows(of: file, outside: owned, in: table)
+                    guard table.rangeState.owned ?? .all == owned else { return }
+                    if method == .hidePinned { table.rangeState.pinned.insert(file.generation) }
                 }
-                guard !table.sstables.contains(where: { $0.table === file.table }) else { return }
-                table.counters.cleanedCount += 1
             }
             table.rangeState.cleanupCandidates.remove(file.generation)
         }
     }
 
-    /// Keeps a recoverable copy of the unowned data that a compaction of `files` is about to remove.
-    func keepForeignRows(of files: [LiveSSTable], in table: TableStore) async throws(StorageError) {
+    /// Copying this much costs about as much as an edit of the manifest.
+    private static var smallByteCount: Int { internalLimit(1 << 20, small: 0) }
+
+    private enum CleanupMethod {
+        case trim, hide
+        /// A snapshot has the SSTable, so a copy would only take more space.
+        case hidePinned
+    }
+
+    private func method(for file: LiveSSTable, keeping kept: TokenRanges, of table: TableStore, isRequested: Bool)
+        async throws(StorageError) -> CleanupMethod
+    {
+        guard directory.copiesBlocks, !kept.isEmpty, file.byteCount > ShardStore.smallByteCount else { return .trim }
+        let isShort: Bool = await isDiskShort()
+        if isShort || !isRequested, await backups.keeps(file, of: table) { return .hidePinned }
+        if isShort || isRequested || table.hasStaleRows(file) { return .trim }
+        return try await file.table.byteCount(in: kept, cache) <= file.byteCount / 4 * 3 ? .trim : .hide
+    }
+
+    /// Whether the node's SSTables take more space than is free.
+    private func isDiskShort() async -> Bool {
+        (try? await host.disk.freeByteCount(options.dataDirectory)) ?? .max < nodeByteCount
+    }
+
+    /// The size of all SSTables of the node, judging by this shard.
+    var nodeByteCount: Int {
+        tables.values.flatMap(\.sstables).reduce(0) { $0 + $1.table.scale($1.byteCount) } * slices.count
+    }
+
+    /// Has SSTables with hidden rows cleaned again, because snapshots may have gone or the disk may have filled up.
+    func reconsiderHiddenRows(of table: TableStore) {
+        table.rangeState.cleanupCandidates.formUnion(
+            table.sstables.map(\.generation).filter(table.rangeState.pinned.contains))
+        table.rangeState.pinned = []
+        host.background.run("check the disk space", on: loop) { [self] in
+            guard await isDiskShort() else { return }
+            table.rangeState.cleanupCandidates.formUnion(table.sstables.filter(\.hasHiddenRows).map(\.generation))
+            maintenance.scheduler.requestCompaction(table)
+        }
+    }
+
+    /// Reopens the SSTable, because open streams must still see the rows.
+    private func hideUnownedRows(of file: LiveSSTable, outside owned: TokenRanges, in table: TableStore)
+        async throws(StorageError)
+    {
+        var runs: [ClosedRange<Token>] = []
+        for run in owned.missing(in: file.entry.tokens) where try await hasPartitions(file, in: [run]) {
+            runs.append(run)
+        }
+        if runs.isEmpty { return }
+        var entry: ShardManifest.File = file.entry
+        entry.discarded = entry.discarded.union(TokenRanges(runs))
+        let narrowed: LiveSSTable = try await LiveSSTable.open(
+            entry, folder: directory.folder, disk: host.disk, of: table.id)
+        var (isRecorded, unused): (Bool, LiveSSTable) = (false, narrowed)
+        defer { directory.release([unused]) }
+        try await directory.editManifest { manifest in
+            guard let stored = manifest.table(table.id),
+                stored.files.contains(where: { $0.generation == file.generation }),
+                stored.states.tokens(denying: .deleteRows).intersection(TokenRanges(runs)).isEmpty
+            else { return }
+            manifest.replace([file.generation], with: [entry], in: table.id)
+            isRecorded = true
+        }
+        guard isRecorded, table.sstables.contains(where: { $0.table === file.table }) else { return }
+        table.replaceSSTables(removing: [file.generation], adding: [narrowed])
+        unused = file
+    }
+
+    /// Keeps a safety snapshot of the rows that are about to be deleted without a confirmed handover.
+    func keepRecoverable(_ tokens: TokenRanges, of table: TableStore) async throws(StorageError) {
+        if tokens.runs.contains(where: { table.hasUnflushed($0) }) { try await maintenance.flusher.flush(table) }
+        var files: [LiveSSTable] = []
+        for file in table.sstables where table.rangeState.corruptSSTables[file.generation] == nil {
+            if try await mayHavePartitions(file, in: tokens) { files.append(file) }
+        }
+        try await backups.keepRecoverable(files, of: table, for: .cleanup)
+    }
+
+    /// Gives up the counter ID and the Paxos receipts if a rewrite of `files` is about to remove unowned rows.
+    func willDropForeignRows(of files: [LiveSSTable], in table: TableStore) async throws(StorageError) {
         var covered: TokenRanges?
         while case let owned = table.rangeState.owned ?? .all, owned != covered {
             // Skip corrupt SSTables, which the caller has already preserved.
             let withUnownedRows: [LiveSSTable] = try await withUnownedRows(
                 files.filter { table.rangeState.corruptSSTables[$0.generation] == nil }, owned)
-            try await backups.keepRecoverable(withUnownedRows, of: table, for: .cleanup)
+
             if !withUnownedRows.isEmpty, !table.hasDroppedForeignRows {
                 try await directory.renewLossSalts(of: [table])
                 table.hasDroppedForeignRows = table.rangeState.owned == owned
@@ -155,6 +238,23 @@ extension ShardStore {
 }
 
 extension TableStore {
+    /// Whether an SSTable should be rewritten for its hidden rows in ranges that the node needs again.
+    func hasStaleRows(_ file: LiveSSTable) -> Bool {
+        file.hasHiddenRows && !rangeState.pinned.contains(file.generation)
+            && !file.entry.discarded.intersection(rangeState.needed).isEmpty
+    }
+
+    /// The tokens whose rows no other node is known to have streamed from this one. Earlier formats do not tell.
+    var unconfirmedTokens: TokenRanges {
+        rangeState.stored.tokens { (state: ReplicaState) -> Bool in
+            switch state {
+            case .notOwned, .receiving, .received: false
+            case .retained(.handover): shard.directory.manifestFormat < .rangeStates
+            case .retained, .complete, .incomplete: true
+            }
+        }
+    }
+
     /// Throws if an SSTable cannot be rewritten now because self-healing needs it unchanged.
     fileprivate func checkIsNotHealing(_ generation: UInt64) throws(StorageError) {
         if let corruptSSTable = rangeState.corruptSSTables[generation] { throw corruptSSTable.reason }

@@ -27,12 +27,41 @@ extension StorageEngine {
         }
     }
 
-    /// Lets compactions and a background cleanup delete the ranges that were handed over. Their data stays in a snapshot
-    /// for a day.
+    /// Lets compactions and a background cleanup delete the ranges that were handed over.
     package func releaseRanges(of tables: [UUID]) async throws(StorageError) {
         try await onEachShard("release ranges") { (shard) throws(StorageError) in
             try await ShardRanges(shard).apply(.released, to: .all, of: tables.compactMap { shard.table($0) })
         }
+    }
+
+    /// Keeps a safety snapshot of the retained ranges that were not handed over by a stream from this node.
+    package func keepUnconfirmedRanges(of tables: [UUID]) async throws(StorageError) {
+        try await onEachShard("keep retained ranges") { (shard) throws(StorageError) in
+            for table in tables.compactMap({ shard.table($0) }) {
+                let retained: TokenRanges = table.rangeState.stored.tokens {
+                    if case .retained = $0 { true } else { false }
+                }
+                try await shard.keepRecoverable(retained.intersection(table.unconfirmedTokens), of: table)
+            }
+        }
+    }
+
+    /// Records durably that tokens which the node is receiving were fetched, so that a restart does not repeat that.
+    package func noteFetched(_ tokens: TokenRanges, of id: UUID, sources: UInt64) async throws(StorageError) {
+        try await onEachShard("record fetched ranges") { (shard) throws(StorageError) in
+            // A crash loses the later writes to an unlogged table.
+            guard let table = shard.table(id), table.isLogged else { return }
+            try await ShardRanges(shard).apply(.fetched(sources: sources), to: tokens, of: [table])
+        }
+    }
+
+    /// Returns the tokens for which `noteFetched` still holds.
+    package func fetchedRanges(of id: UUID, sources: UInt64) async throws(StorageError) -> TokenRanges {
+        let open: [TokenRanges] = try await fromEachShard("find fetched ranges") { shard in
+            (shard.table(id)?.rangeState.states.tokens { $0 != .received(sources: sources) } ?? .all).clamped(
+                to: shard.tokens)
+        }
+        return TokenRanges.wholeRing.subtracting(TokenRanges(open.flatMap(\.runs)))
     }
 
     /// Immediately removes the released ranges from the given tables, or from all tables if nil.

@@ -18,10 +18,14 @@ struct TableRangeState {
     var lossCount: Int = 0
     /// The generations of SSTables that may contain unowned partitions and have not been checked yet.
     var cleanupCandidates: Set<UInt64> = []
+    /// The generations of SSTables that cleanup has not rewritten, because a snapshot would keep the original.
+    var pinned: Set<UInt64> = []
 
     /// `stored`, with the losses of the corrupt SSTables.
     private(set) var states: RangeMap<ReplicaState> = RangeMap(.complete)
     private(set) var incomplete: TokenRanges = .none
+    /// The tokens on whose rows the cluster depends.
+    private(set) var needed: TokenRanges = .wholeRing
     /// The tokens that do not permit `serve`.
     private(set) var unserved: TokenRanges = .none
     /// The tokens in which all reads fail. In other incomplete ones, only those that meet a corrupt block do.
@@ -38,6 +42,7 @@ struct TableRangeState {
         states = stored
         for file in files { states.apply(.missedData(.lost, atSeconds: file.foundSeconds), to: file.missing) }
         incomplete = states.incomplete
+        needed = stored.tokens(where: \.isNeeded)
         unserved = states.tokens(denying: .serve)
         unpurgeable = states.tokens(denying: .purgeTombstones)
         lostFiles = files.filter { !$0.isReadable }

@@ -68,6 +68,9 @@ package struct PartitionLane {
             while block.ordinal(last) < bound { last &+= 1 }
         }
         let count: Int = PartitionLane.collectRows(of: block, index..<last, at: batch.now, batch.end)
+        if let ordinals = batch.ordinals {
+            for offset in 0..<count { unsafe ordinals[batch.count &+ offset] = block.ordinal(index &+ offset) }
+        }
         batch.count &+= count
         index &+= count
         ordinal = index < block.count ? block.ordinal(index) : 0
@@ -99,6 +102,11 @@ package struct PartitionLane {
         let items = unsafe UnsafeBufferPointer(start: first.items + index, count: last &- index)
         let collected: (count: Int, position: LogPosition) = PartitionLane.collectRows(
             of: items, at: batch.now, batch.end)
+        if let ordinals = batch.ordinals {
+            for offset in 0..<collected.count {
+                unsafe ordinals[batch.count &+ offset] = first.prefixes[index &+ offset]
+            }
+        }
         var next = TreePosition(leaf: first.address, index: index &+ collected.count)
         ordinal = ArenaTree.item(at: &next) == nil ? 0 : unsafe TreeNode(next.leaf).prefixes[next.index]
         (leaf, index, lastPosition) = (next.leaf, next.index, max(lastPosition, collected.position))

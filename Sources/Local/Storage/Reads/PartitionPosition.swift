@@ -96,12 +96,6 @@ public enum PartitionRange: Sendable, Hashable {
 }
 
 extension PartitionRange {
-    /// The shards that may contain a selected partition.
-    package func shards(_ slices: ShardSlices) -> ClosedRange<Int> {
-        switch self {
-        case .one(let token, _): slices.shard(of: token)...slices.shard(of: token)
-        case .range(let start, let end):
-            slices.shard(of: start.token)...max(slices.shard(of: start.token), slices.shard(of: end.token))
-        }
-    }
+    /// The tokens that a selected partition may have.
+    package var tokens: ClosedRange<Token> { start.token...max(start.token, end.token) }
 }

@@ -55,6 +55,8 @@ public final class RowBatch {
     /// Storage for clustering keys that their source materializes only one at a time.
     private let keys = UnsafeMutableRawPointer.allocate(byteCount: RowBatch.keyCapacity, alignment: 1)
     var keyByteCount = 0
+    /// If set, receives the token ordinal of each row that is a partition.
+    var ordinals: UnsafeMutablePointer<UInt64>?
     /// Retains the blocks that contain batched rows after cursors have moved past them.
     private var blocks: ContiguousArray<Block> = []
     private var blockByteCount = 0
@@ -65,6 +67,7 @@ public final class RowBatch {
     deinit {
         storage.deallocate()
         keys.deallocate()
+        ordinals?.deallocate()
     }
 
     public var rows: UnsafeBufferPointer<Row> { UnsafeBufferPointer(start: storage, count: count) }
@@ -121,6 +124,7 @@ public final class RowBatch {
     {
         guard count < limit, RowBatch.admits(body, at: now) else { return false }
         unsafe storage[count] = Row(key: key, clustering: clustering, body: body)
+        ordinals?[count] = Token(ofKey: unsafe RawSpan(_unsafeBytes: key)).ordinal
         count &+= 1
         return true
     }

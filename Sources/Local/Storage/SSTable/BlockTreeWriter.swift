@@ -40,6 +40,15 @@ final class BlockOutput {
         BlockEnvelope.append(raw, at: offset, compressor: compressor, to: &pending)
     }
 
+    /// Appends a verified part of another file, with the checksum for its new offset.
+    func appendStored(_ stored: UnsafeRawBufferPointer) -> BlockLocation {
+        let location: BlockLocation = BlockLocation(offset: offset, storedByteCount: stored.count)
+        let checked: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: stored.dropLast(4))
+        pending.write(checked)
+        pending.write(BlockEnvelope.checksum(of: checked, at: location.offset))
+        return location
+    }
+
     /// Appends an uncompressed block.
     func appendPlain(_ raw: UnsafeRawBufferPointer) -> BlockLocation {
         BlockEnvelope.append(raw, at: offset, compressor: plain, to: &pending)
@@ -96,6 +105,7 @@ final class BlockTreeWriter {
     }
 
     var isEmpty: Bool { lastOrdinal == nil }
+    var begunBlockCount: Int { blockCount + (data.isEmpty ? 0 : 1) }
 
     func beginPartition(
         _ ordinal: UInt64, _ key: [UInt8], flags: SegmentFlags, deletion: Deletion, staticRow: UnsafeRawBufferPointer
@@ -128,6 +138,32 @@ final class BlockTreeWriter {
 
     func endPartition() {
         data.endSegment(continuesAfter: false)
+    }
+
+    /// Adds a verified data block of another SSTable without decoding it.
+    func copy(_ stored: UnsafeRawBufferPointer, _ separator: Separator) {
+        if !data.isEmpty { finishDataBlock(continues: false) }
+        lastOrdinal = separator.ordinal
+        blockCount += 1
+        add(separator, output.appendStored(stored), to: 0)
+    }
+
+    /// Adds a segment of another SSTable. The other segments of its partition must be added or copied too.
+    ///
+    /// - Parameter leading: the separator of the segment's block, if the segment is its first.
+    func copy(_ segment: BlockSegment, _ ordinal: UInt64, leading: Separator?) {
+        if data.byteCount >= blockByteCount { finishDataBlock(continues: false) }
+        if data.isEmpty {
+            separator = leading ?? Separator(ordinal: ordinal, key: lastOrdinal == ordinal ? [UInt8](segment.key) : [])
+        }
+        lastOrdinal = ordinal
+        data.beginSegment(
+            ordinal, segment.key, flags: segment.flags.subtracting([.continuesAfter, .deletion, .staticRow]),
+            deletion: segment.deletion, staticRow: segment.staticRow)
+        var rows: SegmentRows = SegmentRows()
+        rows.begin(segment)
+        while rows.next() { data.addRow(rows.clustering, rows.body) }
+        if segment.flags.contains(.continuesAfter) { finishDataBlock(continues: true) } else { endPartition() }
     }
 
     /// Writes the remaining blocks. Returns the root's location and the number of index levels, including the root.

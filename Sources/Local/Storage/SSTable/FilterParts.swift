@@ -25,6 +25,11 @@ struct FilterParts: Sendable {
 
     subscript(index: Int) -> BlockLocation { locations[index] }
 
+    /// The ordinals for which a part answers.
+    func span(_ index: Int) -> ClosedRange<UInt64> {
+        (index == 0 ? 0 : ordinals[index])...(index + 1 < count ? ordinals[index + 1] - 1 : .max)
+    }
+
     /// Returns the index of the only part that can contain a token.
     ///
     /// Hot: once per large SSTable and point read. Tokens are uniformly distributed, so interpolation is nearly exact.
@@ -105,6 +110,8 @@ final class FilterWriter {
     /// Tokens since the last part, ascending.
     private var ordinals: [UInt64] = []
     private var parts = FilterParts()
+    /// The last ordinal for which the written parts answer.
+    private var covered: UInt64?
     private var section = ByteWriter(capacity: 1_024)
 
     /// Returns nil if `chance` disables the filter.
@@ -117,8 +124,21 @@ final class FilterWriter {
     /// Hot: once per flushed or compacted partition.
     func insert(_ ordinal: UInt64, _ output: BlockOutput) {
         if ordinals.last == ordinal { return }
+        if let covered, ordinal <= covered { return }
         if ordinals.count >= limit { writePart(output) }
         ordinals.append(ordinal)
+    }
+
+    /// Takes over a part of another SSTable's filter, for copied blocks whose tokens are not known.
+    func adopt(_ part: PartitionFilter, for span: ClosedRange<UInt64>, _ output: BlockOutput) {
+        if let covered, span.upperBound <= covered { return }
+        ordinals.removeAll { $0 >= span.lowerBound }
+        writePart(output)
+        part.write(to: &section)
+        parts.append(
+            max(span.lowerBound, covered.map { $0 + 1 } ?? 0), section.withUnsafeBytes { output.appendPlain($0) })
+        section.removeAll()
+        covered = span.upperBound
     }
 
     /// Writes the last part and the directory. A filter with a single part has no directory.
@@ -133,6 +153,7 @@ final class FilterWriter {
     private func writePart(_ output: BlockOutput) {
         guard let first = ordinals.first, let location = writeOrdinals(output) else { return }
         parts.append(first, location)
+        covered = ordinals.last
         ordinals.removeAll(keepingCapacity: true)
     }
 

@@ -5,7 +5,7 @@ package import Primitives
 extension SSTable {
     /// How much of a file's tail is fetched in one read. It covers all metadata, except in first-format and very large
     /// files.
-    private static let tailByteCount: Int = 32 * 1_024
+    static let tailByteCount: Int = 32 * 1_024
 
     /// Opens a complete SSTable and reads the parts that stay in memory.
     ///
@@ -30,7 +30,7 @@ extension SSTable {
         }
     }
 
-    private static func open(
+    static func open(
         path: String, file: any DiskFile, clip: ClosedRange<Token>, of table: UUID?
     ) async throws(StorageError) -> SSTable {
         let metadata: SSTableMetadataReader = try await SSTableMetadataReader(
@@ -62,6 +62,15 @@ extension SSTable {
             path: path, file: file, format: footer.format, clip: clip, statistics: statistics, rows: rows,
             deletions: deletions, filter: filter, dictionary: try await metadata.readDictionary(),
             toleratedCorruption: toleratedCorruption)
+    }
+
+    /// Reads the compression dictionary in its original form, or returns nil if there is none.
+    func readDictionary() async throws(StorageError) -> [UInt8]? {
+        if dictionary == nil { return nil }
+        let metadata: SSTableMetadataReader = try await SSTableMetadataReader(
+            path: path, file: file, tailByteCount: SSTable.tailByteCount)
+        guard let location = metadata.footer.dictionary else { return nil }
+        return try await metadata.read(location)
     }
 }
 

@@ -251,6 +251,9 @@ struct SalvageScan {
     /// Whether the counts found match the statistics, which means that the holes contained no data blocks.
     private var isComplete: Bool {
         guard let statistics else { return false }
+        if let count = statistics.extractedBlockCount {
+            return blocks.count { $0.contents == .rows || $0.contents == .deletions } == count
+        }
         var (partitionCount, rowCount, rangeCount): (Int, Int, Int) = (0, 0, 0)
         for block in blocks where block.contents == .rows {
             partitionCount += block.partitionCount

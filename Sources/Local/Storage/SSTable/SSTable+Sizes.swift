@@ -20,6 +20,12 @@ extension SSTable {
         }
     }
 
+    func byteCount(in ranges: TokenRanges, _ cache: BlockCache) async throws(StorageError) -> Int {
+        var sum: Int = 0
+        for run in ranges.runs { sum += try await byteCount(in: run, cache) }
+        return min(sum, byteCount)
+    }
+
     private func offset(after token: Token, _ fetcher: inout BlockFetcher) async throws(StorageError) -> Int {
         try await offset(before: token == .maximum ? .max : token.ordinal + 1, &fetcher)
     }

@@ -16,6 +16,7 @@ extension SSTable {
                 _ = try StoredRange(body, self)
             }
         }
+        if statistics.extractedBlockCount != nil { return }
         guard rowsCheck.partitionCount == statistics.partitionCount, rowsCheck.rowCount == statistics.rowCount,
             deletionsCheck.rowCount == statistics.rangeDeletionCount
         else {

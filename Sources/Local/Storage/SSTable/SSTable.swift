@@ -23,7 +23,7 @@ public final class SSTable: Sendable {
     package let format: SSTableFormat
     /// The zstd compression dictionary, if any.
     let dictionary: BlockDictionary?
-    private let filter: PartitionFilter?
+    let filter: PartitionFilter?
     /// The directory of a Bloom filter that is too large to stay in memory.
     let filterParts: FilterParts?
     /// The range of ordinals of the visible partitions. Low is greater than high if there are none.
@@ -35,7 +35,7 @@ public final class SSTable: Sendable {
     package let toleratedCorruption: StorageError?
     /// The tokens that a salvage found incomplete. The rebuilt trees do not show which partitions lost their deletions.
     let lostInSalvage: TokenRanges
-    private let hidden: Mutex<TokenRanges> = Mutex(.none)
+    private let hidden: Mutex<(tokens: TokenRanges, outside: TokenStripe)> = Mutex((.none, .all))
     /// Spares readers the lock.
     private let hasHidden: Atomic<Bool> = Atomic(false)
 
@@ -76,12 +76,38 @@ public final class SSTable: Sendable {
     package var generation: UInt64 { statistics.generation }
 
     /// The tokens that cursors skip, or nil if there are none.
-    var hiddenTokens: TokenRanges? { hasHidden.load(ordering: .acquiring) ? hidden.withLock { $0 } : nil }
+    var hiddenTokens: TokenRanges? {
+        hasHidden.load(ordering: .acquiring) ? hidden.withLock { $0.tokens.isEmpty ? nil : $0.tokens } : nil
+    }
+
+    /// The stripe to which cursors are limited, or nil if the file has no partitions outside it.
+    package var restriction: TokenStripe? {
+        hasHidden.load(ordering: .acquiring) ? hidden.withLock { $0.outside == .all ? nil : $0.outside } : nil
+    }
+
+    /// Hides the partitions of other shards from all later cursors.
+    package func restrict(to stripe: TokenStripe) {
+        if stripe.contains(statistics.stripe) { return }
+        hidden.withLock { $0.outside = stripe }
+        hasHidden.store(true, ordering: .releasing)
+    }
+
+    /// Returns the part of a stripe in which there may be visible partitions.
+    func visiblePart(of stripe: TokenStripe) -> TokenStripe? {
+        statistics.stripe.intersection(stripe)?.intersection(restriction ?? .all)
+    }
+
+    /// Scales a count of the whole file to the visible partitions of a stripe.
+    func scale(_ count: Int, to stripe: TokenStripe = .all) -> Int {
+        guard let part = visiblePart(of: stripe) else { return 0 }
+        return part == statistics.stripe
+            ? count : Int(min(0x1p62, Double(count) * part.share / statistics.stripe.share))
+    }
 
     /// Hides the partitions of some tokens from all later cursors.
     package func hide(_ tokens: TokenRanges) {
         if tokens.isEmpty { return }
-        hidden.withLock { $0 = $0.union(tokens) }
+        hidden.withLock { $0.tokens = $0.tokens.union(tokens) }
         hasHidden.store(true, ordering: .releasing)
     }
 
@@ -164,9 +190,9 @@ public final class SSTable: Sendable {
     ///
     /// - Parameter avoided: tokens to skip, along with any corruption in them. Only for full scans.
     package func makeCursor(
-        _ command: ReadCommand, cache: BlockCache?, avoiding avoided: TokenRanges? = nil
+        _ command: ReadCommand, cache: BlockCache?, avoiding avoided: TokenRanges? = nil, in stripe: TokenStripe? = nil
     ) -> SSTableCursor {
-        SSTableCursor(self, command, cache: cache, avoiding: avoided)
+        SSTableCursor(self, command, cache: cache, avoiding: avoided, in: stripe)
     }
 
     /// Registers an observer for the first corruption that a read finds. It may be called on any thread.

@@ -19,6 +19,8 @@ package final class SSTableCursor: SourceCursor {
         case scan
         /// Moves to the next block.
         case advance
+        /// Seeks past skipped tokens to the block with this one.
+        case leap(Token)
         /// Seeks to the partition's last block, skipping its remaining rows.
         case skip
         /// Finds the static row, which is in an earlier block of the partition.
@@ -55,7 +57,7 @@ package final class SSTableCursor: SourceCursor {
     /// The tokens to skip, along with any corruption in them.
     private let avoided: TokenRanges?
     /// The avoided tokens and the hidden ones.
-    private let skipped: TokenRanges?
+    private let skipped: SkippedTokens?
     /// The start and the error of a skipped corrupt range, kept until its end is known.
     private var skippedCorruption: (ordinal: UInt64, reason: StorageError)?
 
@@ -80,9 +82,12 @@ package final class SSTableCursor: SourceCursor {
     var deletionsIndexCursor: BlockIndexCursor?
     var deletionsLocation = BlockLocation(offset: 0, storedByteCount: 0)
 
-    init(_ table: SSTable, _ command: ReadCommand, cache: BlockCache?, avoiding avoided: TokenRanges? = nil) {
+    init(
+        _ table: SSTable, _ command: ReadCommand, cache: BlockCache?, avoiding avoided: TokenRanges? = nil,
+        in stripe: TokenStripe? = nil
+    ) {
         self.avoided = avoided
-        self.skipped = table.hiddenTokens?.union(avoided ?? TokenRanges.none) ?? avoided
+        self.skipped = SkippedTokens(in: table, command.partitions, avoided: avoided, wanted: stripe)
         self.table = table
         self.command = command
         self.fullySelectedTokens = command.fullySelectedTokens
@@ -158,7 +163,7 @@ package final class SSTableCursor: SourceCursor {
         switch stage {
         case .seek, .advance: first = indexCursor.skipUnreadableBlock()
         case .fetch: first = indexCursor.ordinal ?? 0
-        case .checkFilter, .scan, .skip, .header, .deletions, .ready, .ended: throw reason
+        case .checkFilter, .scan, .leap, .skip, .header, .deletions, .ready, .ended: throw reason
         }
         skippedCorruption = skippedCorruption ?? (first, reason)
         stage = .advance
@@ -196,6 +201,7 @@ package final class SSTableCursor: SourceCursor {
                 try checkSkippedRange(upTo: next)
                 try enter(next, entry)
             case .scan: scan()
+            case .leap(let token): if try !leap(to: token) { return .blocked }
             case .advance:
                 switch try indexCursor.next(&fetcher) {
                 case .blocked: return .blocked
@@ -346,6 +352,21 @@ package final class SSTableCursor: SourceCursor {
             segmentIndex += 1
         }
         stage = .advance
+        // Corrupt blocks can be avoided only one by one.
+        guard let skipped, avoided == nil, case let last = Token(ordinal: block.ordinal(block.segmentCount - 1)),
+            skipped.contains(last)
+        else { return }
+        let end: Token = min(table.clip.upperBound, command.partitions.end.token)
+        stage = skipped.end(from: last).flatMap { $0 <= end ? .leap($0) : nil } ?? .ended
+    }
+
+    /// Returns false if blocked.
+    private func leap(to token: Token) throws(StorageError) -> Bool {
+        let start: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
+        let movement: BlockIndexCursor.Movement = try indexCursor.seek(token.ordinal, start, start, &fetcher)
+        guard case .moved(let next) = movement, next == location else { return apply(movement, .first) }
+        stage = .advance
+        return true
     }
 
     private func isAfterStart(_ token: Token, _ key: UnsafeRawBufferPointer) -> Bool {

@@ -25,6 +25,9 @@ extension SSTableStatistics {
         for histogram in [partitionByteCounts, partitionCellCounts] {
             SSTableStatistics.write(histogram, to: &writer)
         }
+        if stripe == .all, extractedBlockCount == nil { return }
+        writer.writeLength(extractedBlockCount ?? 0)
+        stripe.write(to: &writer)
     }
 
     init(packed reader: inout ByteReader) throws(DecodingError) {
@@ -46,6 +49,10 @@ extension SSTableStatistics {
         tombstoneDropTimes = try SSTableStatistics.readTimes(&reader)
         partitionByteCounts = try SSTableStatistics.readHistogram(&reader)
         partitionCellCounts = try SSTableStatistics.readHistogram(&reader)
+        if reader.isAtEnd { return }
+        let blockCount: Int = try reader.readLength()
+        extractedBlockCount = blockCount == 0 ? nil : blockCount
+        stripe = try TokenStripe(from: &reader)
     }
 
     private static func readTimes(_ reader: inout ByteReader) throws(DecodingError) -> TombstoneHistogram {

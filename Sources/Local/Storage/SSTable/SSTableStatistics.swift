@@ -25,6 +25,10 @@ package struct SSTableStatistics: Sendable, Equatable {
 
     package var firstToken: Token = .maximum
     package var lastToken: Token = .minimum
+    /// Contains all partitions. It is that of the shard which wrote the SSTable.
+    package var stripe: TokenStripe = .all
+    /// The number of data blocks, if the SSTable was copied from part of another. Its other counts are then estimates.
+    package var extractedBlockCount: Int?
     package var firstKey: [UInt8] = []
     package var lastKey: [UInt8] = []
     /// Bounds on the clustering keys of rows and range tombstones. Min is greater than max if there are none.

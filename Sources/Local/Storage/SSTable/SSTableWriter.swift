@@ -31,6 +31,8 @@ package final class SSTableWriter {
         /// The amount of data after which a zstd dictionary is trained. The first format has no dictionary.
         package var trainingByteCount: Int = DictionaryTraining.startByteCount
         package var format: SSTableFormat
+        /// Contains all partitions.
+        package var stripe: TokenStripe
         package var filterChance: Double
         /// The estimated number of partitions, which sizes the Bloom filter in the first format.
         package var expectedPartitionCount: Int
@@ -40,10 +42,12 @@ package final class SSTableWriter {
         package var repairedAtSeconds: Int64 = 0
 
         package init(
-            table: TableDefinition, format: SSTableFormat = .newest, generation: UInt64, expectedPartitionCount: Int,
+            table: TableDefinition, format: SSTableFormat = .newest, stripe: TokenStripe = .all, generation: UInt64,
+            expectedPartitionCount: Int,
             logPosition: UInt64 = 0, createdSeconds: Int64 = 0
         ) {
             self.format = format
+            self.stripe = stripe
             self.tableID = table.id
             self.generation = generation
             let parsed: CompressionOptions = CompressionOptions(table.options.compression)
@@ -127,6 +131,7 @@ package final class SSTableWriter {
         statistics.logPosition = options.logPosition
         statistics.createdSeconds = options.createdSeconds
         statistics.level = options.level
+        if !isFirstFormat { statistics.stripe = options.stripe }
         statistics.repairedAtSeconds = options.repairedAtSeconds
         statistics.encodingVersion = isFirstFormat ? SSTableStatistics.currentVersion : SSTableStatistics.packedVersion
         self.statistics = statistics

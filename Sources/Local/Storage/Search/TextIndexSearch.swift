@@ -65,6 +65,7 @@ struct TextIndexSearch {
     private func fileSegments() async throws(StorageError) -> [[any TextSegment]] {
         var sources: [[any TextSegment]] = []
         for (generation, file, tokens) in view.files {
+            if case .statistics = search.goal, view.borrowed.contains(generation) { continue }
             let summaries: [SegmentSummary] = try await index.summaries(of: generation, file, cache)
             sources.append(
                 summaries.enumerated().filter { command.partitions.intersects($0.element.tokens) }

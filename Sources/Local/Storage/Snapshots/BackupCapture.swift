@@ -5,10 +5,12 @@ package import Primitives
 /// A point-in-time set of a table's SSTables. They stay readable for the lifetime of this value.
 package struct BackupCapture: Sendable {
     package struct File: Sendable {
-        package let captured: CapturedFile
+        package var captured: CapturedFile
         let shard: ShardStore
         let table: UUID
         let generation: UInt64
+        /// The tokens whose rows in this file a restore must skip.
+        package var hidden: TokenRanges = .none
 
         package var tokens: ClosedRange<Token> { captured.tokens }
     }
@@ -16,6 +18,24 @@ package struct BackupCapture: Sendable {
     package var files: [File] = []
     /// The tokens for which the files may lack rows or tombstones.
     package var incompleteRanges: TokenRanges = .none
+
+    /// Lists an SSTable that neighboring shards share only once.
+    fileprivate static func joining(_ files: [File]) -> [File] {
+        var (joined, shared): ([File], [UInt64: Int]) = ([], [:])
+        for file in files {
+            if let index = shared[file.generation], case let known = joined[index].captured,
+                known.tokens == file.tokens, joined[index].hidden == file.hidden,
+                known.stripe.offsets.upperBound + 1 == file.captured.stripe.offsets.lowerBound,
+                known.table.toleratedCorruption == nil, known.table.statistics == file.captured.table.statistics
+            {
+                joined[index].captured.stripe = known.stripe.spanning(file.captured.stripe)
+                continue
+            }
+            if file.captured.stripe != .all { shared[file.generation] = joined.count }
+            joined.append(file)
+        }
+        return joined
+    }
 }
 
 extension StorageEngine {
@@ -32,18 +52,25 @@ extension StorageEngine {
                     capture.incompleteRanges = capture.incompleteRanges.union(TokenRanges([tokens]))
                     continue
                 }
-                // The file is uploaded whole, with its hidden rows.
-                capture.incompleteRanges = capture.incompleteRanges.union(file.entry.discarded)
+                // Earlier releases would restore the hidden rows.
+                if !shard.directory.copiesBlocks {
+                    capture.incompleteRanges = capture.incompleteRanges.union(file.entry.discarded)
+                }
                 let captured: CapturedFile = CapturedFile(
-                    table: file.table, tokens: tokens, deletions: file.entry.deletions)
-                capture.files.append(.init(captured: captured, shard: shard, table: id, generation: file.generation))
+                    table: file.table, tokens: tokens, deletions: file.entry.deletions,
+                    stripe: file.table.restriction ?? .all)
+                capture.files.append(
+                    .init(
+                        captured: captured, shard: shard, table: id, generation: file.generation,
+                        hidden: file.entry.discarded))
             }
             return capture
         }
         let found: [BackupCapture] = perShard.compactMap(\.self)
         guard found.count == shards.count else { return nil }
         return BackupCapture(
-            files: found.flatMap(\.files), incompleteRanges: TokenRanges(found.flatMap(\.incompleteRanges.runs)))
+            files: BackupCapture.joining(found.flatMap(\.files)),
+            incompleteRanges: TokenRanges(found.flatMap(\.incompleteRanges.runs)))
     }
 }
 

@@ -15,6 +15,14 @@ struct SafetySnapshots: Sendable {
         case corrupt
     }
 
+    struct File {
+        let path: String
+        /// Its name in the snapshot.
+        let name: String
+        /// See `StaleTokensFile`.
+        var stale: TokenRanges = .none
+    }
+
     private static let hourMilliseconds: Int64 = 3_600_000
     /// Counted from the start of the hour, so that each SSTable stays for at least a day.
     private static let retentionMilliseconds: Int64 = 25 * hourMilliseconds
@@ -27,11 +35,10 @@ struct SafetySnapshots: Sendable {
     /// Durably links files into the snapshot for the current hour.
     ///
     /// - Parameters:
-    ///   - files: their paths, and their names in the snapshot.
     ///   - schema: the statement that creates the table.
     ///   - shard: makes temporary file names unique per shard.
     func keep(
-        _ files: [(path: String, name: String)], of table: TableDefinition, schema: String?, for reason: Reason,
+        _ files: [File], of table: TableDefinition, schema: String?, for reason: Reason,
         shard: Int, nowMilliseconds now: Int64
     ) async throws(DiskError) {
         let hour: Int64 = now - now % SafetySnapshots.hourMilliseconds
@@ -45,7 +52,7 @@ struct SafetySnapshots: Sendable {
         // Write the manifest first, so that a crash cannot leave links that never expire.
         try await disk.replace(SnapshotManifest.name, with: manifest.text, in: directory, shard: shard)
         for path in [directory, parent, folder, dataDirectory] { try await disk.syncDirectory(path) }
-        for file in files { try await link(file.path, as: file.name, in: directory) }
+        for file in files { try await link(file, in: directory, shard: shard) }
         if let schema {
             try await disk.replace(SnapshotManifest.schemaName, with: schema + "\n", in: directory, shard: shard)
         }
@@ -95,15 +102,22 @@ struct SafetySnapshots: Sendable {
         return SnapshotManifest(String(decoding: bytes, as: UTF8.self))
     }
 
-    private func link(_ path: String, as name: String, in directory: String) async throws(DiskError) {
+    private func link(_ file: File, in directory: String, shard: Int) async throws(DiskError) {
         // A missing SSTable is still readable while it is open, but cannot be linked.
-        guard let source = try await disk.kind(of: path) else { return }
-        var target: String = "\(directory)/\(name)"
+        guard let source = try await disk.kind(of: file.path) else { return }
+        var name: String = file.name
         // Generations restart when the shard count changes.
-        if case .file(let byteCount)? = try await disk.kind(of: target), source != .file(byteCount: byteCount) {
-            target = "\(directory)/\(byteCount)-\(name)"
+        if case .file(let byteCount)? = try await disk.kind(of: "\(directory)/\(name)"),
+            source != .file(byteCount: byteCount)
+        {
+            name = "\(byteCount)-\(name)"
         }
-        if try await disk.kind(of: target) == nil { try await disk.link(path, to: target) }
+        guard try await disk.kind(of: "\(directory)/\(name)") == nil else { return }
+        if !file.stale.isEmpty {
+            try await disk.replace(
+                name + StaleTokensFile.suffix, with: StaleTokensFile.text(of: file.stale), in: directory, shard: shard)
+        }
+        try await disk.link(file.path, to: "\(directory)/\(name)")
     }
 
     private func names(in directory: String) async throws(DiskError) -> [String] {
@@ -135,10 +149,10 @@ extension Disk {
 
 extension StorageEngine {
     /// Removes the snapshots created by cleanup and self-healing if disk space is low.
-    package func reclaimDiskSpace() async throws(StorageError) {
+    package func reclaimDiskSpace(for byteCount: Int = 0) async throws(StorageError) {
         let shard: ShardStore = shards[0]
         try await LoopCall<Void>("make room", on: shard.loop, of: host) { () throws(StorageError) in
-            await shard.backups.reclaimDiskSpace()
+            await shard.backups.reclaimDiskSpace(for: byteCount)
         }.value()
     }
 }

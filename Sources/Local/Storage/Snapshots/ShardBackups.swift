@@ -117,8 +117,13 @@ final class ShardBackups: @unchecked Sendable {
         }
         for file in table.rangeState.lostFiles {
             do throws(DiskError) {
-                try await host.disk.link(
-                    file.path, to: "\(directory)/\(index)-\(SSTableName.file(file.entry.generation))")
+                let name: String = "\(index)-\(SSTableName.file(file.entry.generation))"
+                if !file.entry.discarded.isEmpty {
+                    try await host.disk.replace(
+                        name + StaleTokensFile.suffix, with: StaleTokensFile.text(of: file.entry.discarded),
+                        in: directory, shard: index)
+                }
+                try await host.disk.link(file.path, to: "\(directory)/\(name)")
             } catch {
                 // A missing file cannot be linked.
             }
@@ -130,6 +135,39 @@ final class ShardBackups: @unchecked Sendable {
             try await host.time.sleep(for: duration)
         } catch {
             throw .cancelled
+        }
+    }
+
+    /// Whether a snapshot or an incremental backup keeps an SSTable on disk.
+    func keeps(_ file: LiveSSTable, of table: TableStore) async -> Bool {
+        for folder in await lastingFolders(of: table) {
+            if (try? await host.disk.kind(of: "\(folder)/\(SnapshotFileName.of(file, shard: index))")) != nil {
+                return true
+            }
+        }
+        return false
+    }
+
+    /// Finds a snapshot or backup by the sizes of its files, whose names do not outlast a change of the shards.
+    func folder(withFileOf byteCounts: [Int], of table: TableStore) async -> String? {
+        for folder in await lastingFolders(of: table) {
+            for name in (try? await host.disk.list(folder)) ?? [] where name.hasSuffix(".sst") {
+                if case .file(let size)? = try? await host.disk.kind(of: "\(folder)/\(name)"), byteCounts.contains(size)
+                {
+                    return folder
+                }
+            }
+        }
+        return nil
+    }
+
+    /// Omits the safety snapshots, which are removed when their space is needed.
+    private func lastingFolders(of table: TableStore) async -> [String] {
+        let snapshots: [String] = ((try? await host.disk.list(options.dataDirectory + "/snapshots")) ?? []).filter {
+            SafetySnapshots.Reason(rawValue: $0.split(separator: "-").dropLast().joined(separator: "-")) == nil
+        }
+        return (["backups"] + snapshots.map { "snapshots/" + $0 }).map {
+            "\(options.dataDirectory)/\($0)/\(Snapshot.folderName(table.definition))"
         }
     }
 
@@ -145,7 +183,10 @@ final class ShardBackups: @unchecked Sendable {
         _ files: [LiveSSTable], of table: TableStore, for reason: SafetySnapshots.Reason
     ) async throws(StorageError) {
         try await keepLinks(
-            files.map { ($0.table.path, SnapshotFileName.of($0, shard: index)) }, of: table, for: reason)
+            files.map {
+                SafetySnapshots.File(
+                    path: $0.table.path, name: SnapshotFileName.of($0, shard: index), stale: $0.entry.discarded)
+            }, of: table, for: reason)
     }
 
     /// Links an SSTable that could not be opened into a safety snapshot, if it exists.
@@ -153,12 +194,13 @@ final class ShardBackups: @unchecked Sendable {
         // A file that the disk cannot even look up must not block self-healing.
         guard case .file? = try? await host.disk.kind(of: file.path) else { return }
         let name: String = SnapshotFileName.of(
-            generation: file.entry.generation, shard: index, tokens: file.entry.tokens)
-        try await keepLinks([(file.path, name)], of: table, for: .corrupt)
+            generation: file.entry.generation, shard: index, tokens: file.entry.tokens, stripe: file.entry.stripe)
+        try await keepLinks(
+            [SafetySnapshots.File(path: file.path, name: name, stale: file.entry.discarded)], of: table, for: .corrupt)
     }
 
     private func keepLinks(
-        _ files: [(path: String, name: String)], of table: TableStore, for reason: SafetySnapshots.Reason
+        _ files: [SafetySnapshots.File], of table: TableStore, for reason: SafetySnapshots.Reason
     ) async throws(StorageError) {
         if files.isEmpty { return }
         await writeGate.enter()

@@ -34,13 +34,14 @@ extension ShardCapture {
         var size: CaptureSize = CaptureSize()
         for file in allFiles {
             guard let tokens = file.tokens else { continue }
-            let runs: [ClosedRange<Token>] = ranges.clamped(to: tokens).subtracting(avoided[file.path] ?? .none).runs
+            let runs: [ClosedRange<Token>] = ranges.clamped(to: tokens).subtracting(avoided[file.path] ?? .none)
+                .subtracting(file.hiddenTokens ?? TokenRanges.none).runs
             let step: Int = 1 + runs.count / ShardCapture.sampleCount
             var byteCount: Int = 1
             for index in stride(from: 0, to: runs.count, by: step) {
                 byteCount += min(step, runs.count - index) * (try await file.byteCount(in: runs[index], shard.cache))
             }
-            byteCount = min(byteCount, file.byteCount)
+            byteCount = max(1, file.scale(min(byteCount, file.byteCount), to: stripe))
             size.storedByteCount += byteCount
             size.partitionCount += Int(
                 Double(file.statistics.partitionCount) * Double(byteCount) / Double(file.byteCount))

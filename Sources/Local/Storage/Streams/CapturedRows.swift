@@ -30,7 +30,7 @@ package struct RowSelection: Sendable, Hashable {
 /// `Sendable` is unchecked because it has one caller at a time, and each cursor is only used on its shard's event loop.
 package final class CapturedRows: @unchecked Sendable {
     private let capture: StreamCapture
-    /// The remaining token ranges, ascending. Each is within one shard.
+    /// The remaining token ranges, ascending. Each is read on one shard.
     private var pieces: ArraySlice<CapturePiece>
     private var position: StreamPosition?
     /// The cursor over the first piece.
@@ -49,13 +49,16 @@ package final class CapturedRows: @unchecked Sendable {
     /// Bounds the seeks, and so the time, of one request.
     private static let piecesPerChunk: Int = 512
 
-    init(_ capture: StreamCapture, _ requested: TokenRanges, from position: StreamPosition?, selection: RowSelection?) {
+    init(
+        _ capture: StreamCapture, _ requested: TokenRanges, _ stripe: TokenStripe, from position: StreamPosition?,
+        selection: RowSelection?
+    ) {
         self.capture = capture
         self.position = position
         self.end = selection?.end
         self.wanted = Set(selection?.hashes ?? [])
         self.units = RowUnits(at: selection?.nowSeconds ?? 0)
-        self.pieces = capture.pieces(in: requested, includesEntireFiles: selection != nil)[...]
+        self.pieces = capture.pieces(in: requested, stripe, includesEntireFiles: selection != nil)[...]
     }
 
     /// Returns the next chunk, of about `byteCount` bytes. Rows are never split, so a large row makes the chunk larger.

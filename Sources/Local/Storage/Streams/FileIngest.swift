@@ -11,6 +11,9 @@ package struct OfferedFile: Sendable, Hashable {
     /// The token range of its visible partitions.
     package var tokens: ClosedRange<Token>
     package var fingerprint: UUID
+    /// From formats 15 on: the stripe of its visible partitions, and the sizes of its costly index files by index ID.
+    package var stripe: TokenStripe = .all
+    package var indexByteCounts: [UInt64: Int] = [:]
 
     package init(number: UInt32, byteCount: Int, rowCount: Int, tokens: ClosedRange<Token>, fingerprint: UUID) {
         self.number = number
@@ -21,7 +24,8 @@ package struct OfferedFile: Sendable, Hashable {
     }
 }
 
-/// Receives an entire SSTable from a peer sequentially, then verifies it against the offer.
+/// Receives an entire SSTable from a peer sequentially, then verifies it against the offer. From formats 15 on, an
+/// `Extraction` takes its place.
 ///
 ///     bytes ─▶ 17.sst.tmp of the first shard that has its tokens ─▶ verified ─▶ 17.sst ─▶ links in the other shards
 ///

@@ -116,7 +116,7 @@ final class RowIngest: @unchecked Sendable {
     }
 
     private func begin(_ head: RowChunk.Partition, _ bytes: [UInt8]) async throws(StorageError) {
-        guard ranges.contains(head.token) else {
+        guard ranges.contains(head.token), shard.stripe.contains(head.token) else {
             throw .decoding(.invalid(offset: 0, what: "a partition that was not asked for"))
         }
         defer { mayResume = false }
@@ -184,7 +184,8 @@ final class RowIngest: @unchecked Sendable {
         try await shard.directory.ensureManifest()
         generation = shard.directory.allocateGeneration()
         let options = SSTableWriter.Options(
-            table: table.definition, format: shard.directory.sstableFormat, generation: generation,
+            table: table.definition, format: shard.directory.sstableFormat, stripe: shard.stripe,
+            generation: generation,
             expectedPartitionCount: expectedPartitionCount, createdSeconds: shard.host.time.wallSeconds)
         last = nil
         return try await SSTableWriter.create(in: shard.directory.folder, disk: shard.host.disk, options: options)

@@ -2,12 +2,16 @@ package import DataModel
 import Environment
 package import Primitives
 
-/// A live SSTable whose visible data is all requested, so that it can be streamed as an entire file.
+/// A live SSTable that is streamed or backed up without decoding its rows.
 package struct CapturedFile: Sendable {
     package let table: SSTable
     /// The token range of the partitions that are visible on this node.
     package let tokens: ClosedRange<Token>
     let deletions: DeletionSummary
+    /// The stripe of the visible partitions, if the file has others.
+    package var stripe: TokenStripe = .all
+    /// Its text and vector index files by index ID. Building them costs far more than copying them.
+    package var indexes: [UInt64: SSTable] = [:]
 
     package var byteCount: Int { table.byteCount }
     package var rowCount: Int { table.statistics.rowCount }
@@ -22,6 +26,7 @@ package struct CapturedFile: Sendable {
         writer.write(UInt64(table.byteCount))
         writer.write(tokens.lowerBound.value)
         writer.write(tokens.upperBound.value)
+        if stripe != .all { stripe.write(to: &writer) }
         let hash: (low: UInt64, high: UInt64) = Murmur3.hash(writer.span)
         return UUID(high: hash.high, low: hash.low)
     }
@@ -64,7 +69,7 @@ package final class StreamCapture: Sendable {
             let all: ClosedRange<Token> =
                 min(statistics.firstToken, tokens.lowerBound)...max(statistics.lastToken, tokens.upperBound)
             let share: Double = requested.clamped(to: tokens).share(of: all)
-            byteCount += share * Double(file.byteCount)
+            byteCount += share * Double(file.scale(file.byteCount))
             partitionCount += share * Double(statistics.partitionCount)
         }
         return (Int(byteCount), Int(partitionCount.rounded(.up)))
@@ -75,29 +80,39 @@ package final class StreamCapture: Sendable {
     /// - Parameter position: where an earlier reader of the same ranges stopped.
     /// - Parameter selection: if given, the reader returns these rows, and from all SSTables.
     package func rows(
-        in requested: TokenRanges, from position: StreamPosition? = nil, selection: RowSelection? = nil
+        in requested: TokenRanges, stripe: TokenStripe = .all, from position: StreamPosition? = nil,
+        selection: RowSelection? = nil
     ) -> CapturedRows {
-        CapturedRows(self, requested, from: position, selection: selection)
+        CapturedRows(self, requested, stripe, from: position, selection: selection)
     }
 
-    /// Returns the captured runs of `requested`, ascending and split at the bounds of shards.
-    func pieces(in requested: TokenRanges, includesEntireFiles: Bool) -> [CapturePiece] {
-        parts.flatMap { (part: ShardCapture) -> [CapturePiece] in
-            let files: [SSTable] = includesEntireFiles ? part.allFiles : part.rowSources
+    /// Returns the captured runs of `requested`, ascending. Consecutive shards follow each other, and interleaved ones are merged.
+    func pieces(in requested: TokenRanges, _ stripe: TokenStripe, includesEntireFiles: Bool) -> [CapturePiece] {
+        let chosen: [ShardCapture] = parts.filter { $0.shard.stripe.intersection(stripe) != nil }
+        let groups: [[ShardCapture]] = chosen.first?.shard.slices.isInterleaved == true ? [chosen] : chosen.map { [$0] }
+        return groups.flatMap { (group: [ShardCapture]) -> [CapturePiece] in
+            let files: [SSTable] = group.flatMap { includesEntireFiles ? $0.allFiles : $0.rowSources }
             if files.isEmpty { return [] }
-            return requested.clamped(to: part.shard.tokens).runs.filter { ranges.contains($0) }.map {
-                CapturePiece(shard: part.shard, files: files, avoided: part.avoided, run: $0)
+            let avoided: [String: TokenRanges] = Dictionary(group.flatMap { $0.avoided.map { ($0.key, $0.value) } }) {
+                $0.union($1)
+            }
+            return requested.clamped(to: group[0].shard.tokens).runs.filter {
+                ranges.contains($0) && stripe.intersects($0)
+            }.map { run in
+                let part: ShardCapture = group.first { $0.shard.stripe.contains(run.lowerBound) } ?? group[0]
+                return CapturePiece(shard: part.shard, files: files, avoided: avoided, run: run, stripe: stripe)
             }
         }
     }
 }
 
-/// A token range of a capture within one shard. Streams and comparisons read rows only through it.
+/// A token range of a capture, and the shard that reads it. Streams and comparisons read rows only through it.
 struct CapturePiece: Sendable {
     let shard: ShardStore
     let files: [SSTable]
     let avoided: [String: TokenRanges]
     let run: ClosedRange<Token>
+    var stripe: TokenStripe = .all
 
     /// Returns nil if nothing remains to be read. Runs on the shard's event loop.
     func makeCursor(after position: StreamPosition?, skipsRows: Bool = false) -> ReadCursor? {
@@ -106,9 +121,11 @@ struct CapturePiece: Sendable {
         // Single tokens come in thousands, and share their index blocks.
         let isPoint: Bool = run.lowerBound == run.upperBound
         let sources: [any SourceCursor] = files.compactMap { file in
-            guard let tokens = file.tokens, tokens.overlaps(run) else { return nil }
+            guard let tokens = file.tokens, tokens.overlaps(run), file.visiblePart(of: stripe)?.intersects(run) == true
+            else { return nil }
             if isPoint, !file.mightContain(run.lowerBound) { return nil }
-            return file.makeCursor(command, cache: isPoint ? shard.cache : nil, avoiding: avoided[file.path])
+            return file.makeCursor(
+                command, cache: isPoint ? shard.cache : nil, avoiding: avoided[file.path], in: stripe)
         }
         return sources.isEmpty ? nil : ReadCursor(sources: sources, isReversed: false)
     }
@@ -124,6 +141,8 @@ struct ShardCapture: Sendable {
     /// The tokens to skip in the SSTables of `rowSources`, by path: those that are unreadable or are being cleaned up.
     var avoided: [String: TokenRanges] = [:]
     var incompleteRanges: TokenRanges = .none
+    /// The stripe that the receiver wants.
+    var stripe: TokenStripe = .all
 
     var allFiles: [SSTable] { rowSources + entireFiles.map(\.table) }
 
@@ -149,8 +168,9 @@ struct ShardCapture: Sendable {
     }
 
     /// Captures what this node streams as a source.
-    init(_ table: TableStore, _ ranges: TokenRanges, entireSSTableByteCount: Int) {
+    init(_ table: TableStore, _ ranges: TokenRanges, _ stripe: TokenStripe?, entireSSTableByteCount: Int) {
         self.init(own: table, ranges)
+        self.stripe = stripe ?? .all
         rowSources = []
         incompleteRanges = table.rangeState.states.tokens(denying: .stream).intersection(ranges)
         // A former replica has missed deletions.
@@ -160,14 +180,24 @@ struct ShardCapture: Sendable {
             if withheld.intersects(tokens) {
                 avoided[file.table.path] = withheld.union(avoided[file.table.path] ?? TokenRanges.none)
             }
-            if ranges.contains(tokens), avoided[file.table.path] == nil, !file.hasHiddenRows,
-                file.byteCount >= entireSSTableByteCount,
+            let isOffered: Bool =
+                stripe == nil
+                ? ranges.contains(tokens) && !file.hasHiddenRows && !file.isShared
+                    && file.byteCount >= entireSSTableByteCount
+                : table.isWorthExtracting(ranges, self.stripe, from: file, minimumByteCount: entireSSTableByteCount)
+            if isOffered, avoided[file.table.path] == nil,
                 // Streaming rows detects unreadable ones on this node. In an entire file, only the receiver would.
                 table.rangeState.corruptSSTables[file.generation] == nil,
                 // An imported SSTable may have a newer format that peers cannot read yet.
                 file.table.format <= shard.directory.sstableFormat
             {
-                entireFiles.append(CapturedFile(table: file.table, tokens: tokens, deletions: file.entry.deletions))
+                var captured: CapturedFile = CapturedFile(
+                    table: file.table, tokens: tokens, deletions: file.entry.deletions,
+                    stripe: file.table.restriction ?? .all)
+                for index in table.indexes where !index.target.hasTermEntries {
+                    captured.indexes[index.id] = index.files[file.generation]
+                }
+                entireFiles.append(captured)
             } else {
                 rowSources.append(file.table)
                 rowDeletions = rowDeletions.merged(with: file.entry.deletions.measured)
@@ -177,6 +207,19 @@ struct ShardCapture: Sendable {
 }
 
 extension TableStore {
+    /// Whether to stream part of an SSTable as blocks. Small parts are merged as rows, unless that would mix time windows.
+    fileprivate func isWorthExtracting(
+        _ ranges: TokenRanges, _ stripe: TokenStripe, from file: LiveSSTable, minimumByteCount: Int
+    ) -> Bool {
+        guard let tokens = file.table.tokens, file.table.isExtractable, minimumByteCount < .max,
+            file.entry.discarded.intersection(ranges).isEmpty
+        else { return false }
+        if compaction.strategy is TimeWindowStrategy { return true }
+        let share: Double = ranges.share(of: tokens) / max(0x1p-64, rangeState.needed.union(ranges).share(of: tokens))
+        return !file.isShared
+            && Double(file.table.scale(file.byteCount, to: stripe)) * share >= Double(minimumByteCount)
+    }
+
     /// Finds the unreadable tokens of all corrupt SSTables, so that a capture can avoid them.
     func examineCorruptSSTables() async throws(StorageError) {
         for generation in rangeState.corruptSSTables.keys.sorted() {
@@ -189,13 +232,14 @@ extension StorageEngine {
     /// Flushes a table and retains all SSTables that intersect `ranges`. They contain at least every write made before
     /// the call.
     ///
+    /// - Parameter stripe: what a receiver that copies blocks wants of the ranges. Nil if it takes only entire files.
     /// - Parameter entireSSTableByteCount: smaller SSTables are never streamed as entire files.
     /// - Returns: nil if the table does not exist. The caller must check `incompleteRanges` before treating the capture as
     ///   complete.
     package func capture(
-        table id: UUID, ranges: TokenRanges, entireSSTableByteCount: Int = 256 << 10
+        table id: UUID, ranges: TokenRanges, stripe: TokenStripe? = nil, entireSSTableByteCount: Int = 256 << 10
     ) async throws(StorageError) -> StreamCapture? {
-        let chosen: [ShardStore] = shards.filter { ranges.isEmpty || ranges.intersects($0.tokens) }
+        let chosen: [ShardStore] = shards(with: ranges, in: stripe ?? .all)
         let perShard: [ShardCapture?] = try await fromEachShardAsync("capture a table", among: chosen) {
             (shard) throws(StorageError) in
             guard let table = shard.table(id) else { return nil }
@@ -204,7 +248,7 @@ extension StorageEngine {
             try await table.examineCorruptSSTables()
             // The table may have been dropped, or even recreated, during the flush.
             guard let current = shard.table(id) else { return nil }
-            return ShardCapture(current, ranges, entireSSTableByteCount: entireSSTableByteCount)
+            return ShardCapture(current, ranges, stripe, entireSSTableByteCount: entireSSTableByteCount)
         }
         let parts: [ShardCapture] = perShard.compactMap(\.self)
         guard parts.count == chosen.count else { return nil }

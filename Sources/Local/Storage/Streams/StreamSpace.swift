@@ -81,7 +81,9 @@ package final class StreamSpace: Sendable {
     }
 
     /// Claims space for a rewrite. If that does not fit, it waits for as long as others have claims.
-    func claim(_ byteCount: Int, in shard: ShardStore) async throws(StorageError) -> Claim {
+    func claim(_ byteCount: Int, in shard: ShardStore, isCancelled: () -> Bool = { false }) async throws(StorageError)
+        -> Claim
+    {
         shard.maintenance.compactor.streamSpace = self
         let claim: Claim = Claim()
         claim.byteCount.withLock { $0 = byteCount }
@@ -96,7 +98,12 @@ package final class StreamSpace: Sendable {
                 return (fits, claims.isEmpty)
             }
             if isGranted { return claim }
-            if isAlone, !shard.directory.hasRetiredFiles { throw .outOfSpace(shard.options.dataDirectory) }
+            if isAlone, !shard.directory.hasRetiredFiles {
+                throw .outOfSpace(
+                    "\(shard.options.dataDirectory): a rewrite needs \(byteCount) bytes of disk space, but only \(free) are free"
+                )
+            }
+            if isCancelled() { throw .cancelled }
             do { try await shard.host.time.sleep(for: .seconds(1)) } catch { throw .cancelled }
         }
         throw .closed
@@ -135,6 +142,12 @@ package final class StreamSpace: Sendable {
             claims.append(ingest.claim)
             return value
         }
+    }
+
+    /// Makes an ingest of unknown size fail before it takes the space that the writes of clients need.
+    func leaveReserve(from ingest: TableIngest) async throws(StorageError) {
+        let free: Int = try await freeByteCount(of: ingest.shards[0].shard, expectedByteCount: 0)
+        ingest.claim.floorByteCount.withLock { $0 = min(free / 16, StreamSpace.largestFloorByteCount) }
     }
 
     private func freeByteCount(of shard: ShardStore, expectedByteCount: Int) async throws(StorageError) -> Int {

@@ -23,12 +23,16 @@ extension TableIngest {
         return CaptureSize(sumOf: sizes)
     }
 
-    /// Returns the cached hashes of one shard's rows.
-    package func ownSpans(in ranges: TokenRanges, on shard: Int) async throws(StorageError) -> [LeafSpan] {
-        try await on(shard) { (part) throws(StorageError) in
-            let own: ShardCapture = try await part.ownRows(in: ranges)
-            return LeafSpan.joining(own.intact(ranges).runs.flatMap { part.table.hashCache.tree.validLeaves(in: $0) })
+    /// Returns the cached hashes of this node's rows.
+    package func ownSpans(in ranges: TokenRanges) async throws(StorageError) -> [LeafSpan] {
+        var leaves: [HashTree.Leaf] = []
+        for index in shardIndices {
+            leaves += try await on(index) { (part) throws(StorageError) in
+                let own: ShardCapture = try await part.ownRows(in: ranges)
+                return own.intact(ranges).runs.flatMap { part.table.hashCache.tree.validLeaves(in: $0) }
+            }
         }
+        return LeafSpan.joining(LeafSpan.summing(leaves, slices))
     }
 
     /// Hashes one shard's readable rows.

@@ -1,27 +1,38 @@
 package import DataModel
 import Environment
 
-/// Restores SSTables from a backup of a table with the same columns but another ID.
+/// Adds local SSTables: imported ones, and those from a backup of a table with the same columns but another ID.
 extension TableIngest {
     private static let chunkByteCount: Int = 256 << 10
 
-    /// Adds an SSTable's partitions within `wanted`. The SSTable is linked if all its visible tokens are wanted, and
-    /// rewritten otherwise. Calls may run concurrently.
+    /// Adds an SSTable's partitions within `wanted`. The SSTable is linked if the shards can use it as it is. Calls may
+    /// run concurrently.
     ///
     /// - Parameters:
     ///   - path: a private copy in `StorageEngine.scratchFolder`, which this method may modify and the caller removes.
-    ///   - visible: the tokens that the backed-up node served from it.
+    ///   - visible, stripe: the tokens that the backed-up node served from it.
     /// - Throws: `.damaged` for `path` if the SSTable is corrupt. The ingest must be aborted after any error.
     package func restore(
-        _ path: String, visible: ClosedRange<Token>, wanted: TokenRanges
+        _ path: String, visible: ClosedRange<Token>, stripe: TokenStripe = .all, wanted: TokenRanges
     ) async throws(StorageError) {
-        let file: SSTable = try await SSTable.open(path: path, disk: host.disk, clip: visible)
+        try await add(ImportedFiles.File(path: path, tokens: visible, stripe: stripe), wanted: wanted, isRestored: true)
+    }
+
+    func add(_ source: ImportedFiles.File, wanted: TokenRanges = .all, isRestored: Bool = false)
+        async throws(StorageError)
+    {
+        let file: SSTable = try await SSTable.open(path: source.path, disk: host.disk, clip: source.tokens)
+        file.restrict(to: source.stripe)
         do throws(StorageError) {
-            // Verify before a rewrite too, so that all replicas reject the same SSTables.
-            try await file.verifyChecksums()
-            if let tokens = file.tokens, wanted.contains(tokens) {
-                try await SSTable.relabel(path, as: tableID, on: host.disk)
-                try await link([ImportedFiles.File(path: path, tokens: tokens)])
+            if isRestored { try await file.verifyChecksums() }
+            let owners: [ShardIngest] = shards.filter { $0.shard.stripe.contains(file.statistics.stripe) }
+            if let tokens = file.tokens, wanted.contains(tokens), file.restriction == nil, !owners.isEmpty {
+                if isRestored { try await SSTable.relabel(source.path, as: tableID, on: host.disk) }
+                for owner in owners {
+                    try await on(owner.shard.index) { (part) throws(StorageError) in try await part.link([source]) }
+                }
+            } else if copiesBlocks, file.isExtractable {
+                try await extract(wanted, from: file)
             } else if let tokens = file.tokens {
                 for part in shards { try await rewrite(file, wanted.clamped(to: tokens), on: part.shard) }
             }
@@ -38,7 +49,7 @@ extension TableIngest {
         var part: ShardCapture = ShardCapture(of: shard)
         part.rowSources = [file]
         let capture: StreamCapture = StreamCapture(tableID, ranges, [part], host: host)
-        let rows: CapturedRows = capture.rows(in: ranges)
+        let rows: CapturedRows = capture.rows(in: ranges, stripe: shard.stripe)
         let count: Int = capture.estimatedRowStreamSize(in: ranges).partitionCount
         let writer: RowIngest = try await on(shard.index) {
             RowIngest(shard, $0.table, ranges, expectedPartitionCount: count, fileByteCountLimit: $0.fileByteCountLimit)

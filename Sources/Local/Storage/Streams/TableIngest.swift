@@ -6,6 +6,7 @@ package import Primitives
 ///
 ///     rows, by shard ─▶ RowIngest ─┐
 ///     imported files ─▶ hard links ┤
+///     blocks ─────────▶ Extraction ┤
 ///     entire files ───▶ FileIngest ┴─▶ files that no manifest lists ─▶ commit: one manifest edit for each shard
 ///
 /// The creator must call `commit` or `abort`. Files left by a crash in between are deleted at the next startup. Data
@@ -27,7 +28,9 @@ package final class TableIngest: Sendable {
     let tokens: TokenRanges
     /// The shards that have some of the tokens.
     let shards: [ShardIngest]
-    var shardIndices: [Int] { shards.map(\.shard.index) }
+    package var shardIndices: [Int] { shards.map(\.shard.index) }
+    /// Whether the formats allow an `Extraction`.
+    package var copiesBlocks: Bool { shards.allSatisfy(\.copiesBlocks) }
     let claim: StreamSpace.Claim = StreamSpace.Claim()
 
     private init(
@@ -46,11 +49,12 @@ package final class TableIngest: Sendable {
     ///
     /// - Parameter fileByteCountLimit: the size limit for SSTables written from rows.
     package static func begin(
-        _ tableID: UUID, in engine: StorageEngine, tokens: TokenRanges = .all, origin: FileOrigin = .stream,
+        _ tableID: UUID, in engine: StorageEngine, tokens: TokenRanges = .all, stripe: TokenStripe = .all,
+        origin: FileOrigin = .stream,
         fileByteCountLimit: Int = 1 << 30
     ) async throws(StorageError) -> TableIngest? {
         var shards: [ShardIngest] = []
-        for shard in engine.shards where tokens.isEmpty || tokens.intersects(shard.tokens) {
+        for shard in engine.shards(with: tokens, in: stripe) {
             let call = LoopCall<ShardIngest?>("begin an ingest", on: shard.loop, of: engine.host) {
                 () throws(StorageError) in
                 guard let table = shard.table(tableID), !table.isOrphan, !table.isDropped else { return nil }
@@ -125,13 +129,6 @@ package final class TableIngest: Sendable {
         }
     }
 
-    /// Links imported files into every shard that has some of their tokens.
-    func link(_ files: [ImportedFiles.File]) async throws(StorageError) {
-        for index in shardIndices {
-            try await on(index) { (part) throws(StorageError) in try await part.link(files) }
-        }
-    }
-
     /// Discards all rows received so far, and all entire SSTables except those with these fingerprints.
     package func discardAll(except fingerprints: Set<UUID>) async throws(StorageError) {
         for index in shardIndices {
@@ -162,10 +159,14 @@ package final class TableIngest: Sendable {
         }
         var failure: StorageError?
         let origin: FileOrigin = origin
-        for index in shardIndices {
+        let calls: [LoopCall<Outcome>] = shards.map { part in
+            LoopCall<Outcome>("commit an ingest", on: part.shard.loop, of: host) { () throws(StorageError) in
+                try await part.commit(origin)
+            }
+        }
+        for call in calls {
             do throws(StorageError) {
-                let found: Outcome = try await on(index) { (part) throws(StorageError) in try await part.commit(origin)
-                }
+                let found: Outcome = try await call.value()
                 if found != .live { outcome = found }
             } catch { failure = failure ?? error }
         }
@@ -203,6 +204,7 @@ final class ShardIngest: @unchecked Sendable {
     let shard: ShardStore
     let table: TableStore
     let fileByteCountLimit: Int
+    let copiesBlocks: Bool
     private let truncationCount: Int
     var rows: RowIngest?
     /// The SSTables that a comparison reads instead of the current ones.
@@ -218,6 +220,7 @@ final class ShardIngest: @unchecked Sendable {
         self.shard = shard
         self.table = table
         self.fileByteCountLimit = fileByteCountLimit
+        self.copiesBlocks = shard.directory.copiesBlocks
         self.truncationCount = table.counters.truncationCount
     }
 
@@ -242,7 +245,7 @@ final class ShardIngest: @unchecked Sendable {
         // Do not discard the SSTables if the manifest edit fails, because it may be on disk anyway.
         files = []
         let outcome: TableIngest.Outcome = try await shard.addFiles(finished, of: self, origin: origin)
-        if outcome != .live { await shard.directory.closeAndRemove(finished) }
+        if outcome != .live { await shard.directory.discard(finished, of: table) }
         return outcome
     }
 
@@ -252,7 +255,7 @@ final class ShardIngest: @unchecked Sendable {
         fingerprints = fingerprints.filter { kept.contains($0.value) }
         let discarded: [LiveSSTable] = files.filter { fingerprints[$0.generation] == nil }
         files.removeAll { fingerprints[$0.generation] == nil }
-        await shard.directory.closeAndRemove(discarded)
+        await shard.directory.discard(discarded, of: table)
     }
 
     /// Links the imported files that overlap this shard's tokens into its directory.
@@ -273,7 +276,7 @@ final class ShardIngest: @unchecked Sendable {
                 continue
             }
             let entry = ShardManifest.File(
-                generation: generation, byteCount: UInt64(file.byteCount), tokens: visibleTokens)
+                generation: generation, byteCount: UInt64(file.byteCount), tokens: visibleTokens, stripe: shard.stripe)
             files.append(LiveSSTable(file, entry: entry))
         }
     }

@@ -7,6 +7,7 @@ package struct UnitPage: Sendable {
     /// What to hash.
     package struct Scope: Sendable, Hashable {
         package var ranges: TokenRanges
+        package var stripe: TokenStripe = .all
         package var after: StreamPosition?
         /// Cells that have expired by then count as the tombstones that compaction makes of them.
         package var nowSeconds: Int64
@@ -62,7 +63,7 @@ final class UnitScan: @unchecked Sendable {
     private var isFull: Bool { page.hashes.count >= unitLimit || page.byteCount >= unitLimit * UnitScan.unitByteCount }
 
     func run(_ capture: StreamCapture) async throws(StorageError) -> UnitPage {
-        for piece in capture.pieces(in: scope.ranges, includesEntireFiles: true) where page.end == nil {
+        for piece in capture.pieces(in: scope.ranges, scope.stripe, includesEntireFiles: true) where page.end == nil {
             try await LoopCall<Void>("hash rows for a stream", on: piece.shard.loop, of: capture.host) {
                 [self] () throws(StorageError) in
                 if let cursor = piece.makeCursor(after: scope.after) { try await scan(cursor) }

@@ -109,7 +109,8 @@ struct ImportRoutes: Sendable {
         try await hold.begin()
         do {
             try await services.engine.importFiles(
-                files.map(\.path), tokens: files.map(\.tokens), into: table.id, verifies: verifies
+                files.map(\.path), tokens: files.map(\.tokens), stripes: files.map(\.stripe), into: table.id,
+                verifies: verifies
             ).requireLive()
         } catch {
             await ImportHold.end([hold])

@@ -20,7 +20,10 @@ struct MembershipRoutes: Sendable {
         self.draining = draining
     }
 
-    var routes: [AdminRoute] { departureRoutes + changeRoutes + recoveryRoutes + dataRoutes }
+    var routes: [AdminRoute] {
+        departureRoutes + changeRoutes + recoveryRoutes + dataRoutes
+            + RebalanceRoutes(source: source, operations: operations, draining: draining).routes
+    }
 
     private var departureRoutes: [AdminRoute] {
         [
@@ -63,7 +66,7 @@ struct MembershipRoutes: Sendable {
                 ])
             },
             .work("/ring/resume") { (request) throws(AdminFailure) in
-                let change: RingChange = try self.chosenChange(request)
+                let change: RingChange = try self.chosenChange(request, standsForItsDriver: true)
                 return try self.change("resume") { ring, _ in
                     try await ring.resume(change.id)
                     return change.id
@@ -120,7 +123,12 @@ struct MembershipRoutes: Sendable {
                     guard let report = matches.first else {
                         throw AdminFailure.invalid("No such ring change is waiting.")
                     }
-                    guard matches.count == 1 else {
+                    guard
+                        matches.count == 1
+                            || matches.allSatisfy({
+                                $0.change.isPlanned && $0.change.isAborting == report.change.isAborting
+                            })
+                    else {
                         throw AdminFailure.invalid(
                             "Several ring changes are waiting: specify one by its host ID or keyspace.")
                     }
@@ -203,7 +211,7 @@ struct MembershipRoutes: Sendable {
 
     func ringChanges() async throws(AdminFailure) -> [JSONValue] {
         let (services, metadata) = try source.current()
-        return await services.ring.reports.map { MembershipRoutes.json($0, metadata) }
+        return await services.ring.reportsWithProgress().map { MembershipRoutes.json($0, metadata) }
     }
 
     func streamReports() async throws(AdminFailure) -> [JSONValue] {
@@ -284,7 +292,9 @@ struct MembershipRoutes: Sendable {
     }
 
     /// Returns the change that a request selects by ID, kind or node, or else the only one in progress.
-    private func chosenChange(_ request: HTTPRequest, orAmong waiting: [RingChange] = []) throws(AdminFailure)
+    private func chosenChange(
+        _ request: HTTPRequest, orAmong waiting: [RingChange] = [], standsForItsDriver: Bool = false
+    ) throws(AdminFailure)
         -> RingChange
     {
         let metadata: ClusterMetadata = try source.current().metadata
@@ -297,6 +307,9 @@ struct MembershipRoutes: Sendable {
             matches = matches.filter { $0.node == node || $0.replaced == node }
         }
         guard let first = matches.first else { throw .invalid("No such ring change is in progress.") }
+        let local: NodeID = try source.current().services.streams.local
+        if request.parameter("kind") != nil, let own = matches.first(where: { $0.node == local }) { return own }
+        if standsForItsDriver, matches.allSatisfy({ $0.isPlanned && $0.driver == first.driver }) { return first }
         guard matches.count == 1 else { throw .invalid("Several ring changes are in progress: specify one.") }
         return first
     }
@@ -337,6 +350,8 @@ struct MembershipRoutes: Sendable {
             "share": .decimal(progress?.share ?? MembershipRoutes.share(of: change, metadata)),
             "waits_for": .optional(
                 progress == nil && report.explanation.isEmpty ? nil : withAddresses(report.explanation, metadata)),
+            "bytes": .optional(progress?.volume.done), "bytes_total": .optional(progress?.volume.total),
+            "seconds_left": .optional(progress?.secondsLeft),
             "fetching": .array((progress?.fetching ?? []).map(address)),
         ])
     }
@@ -348,7 +363,7 @@ struct MembershipRoutes: Sendable {
     }
 
     /// Replaces the host IDs in a message with addresses, which operators recognize.
-    private static func withAddresses(_ message: String, _ metadata: ClusterMetadata?) -> String {
+    static func withAddresses(_ message: String, _ metadata: ClusterMetadata?) -> String {
         // Progress is polled often, and most of its texts name no node.
         guard message.utf8.contains(UInt8(ascii: "-")) else { return message }
         return (metadata?.members ?? []).reduce(message) { message, member in

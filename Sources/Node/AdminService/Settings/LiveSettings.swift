@@ -41,7 +41,8 @@ final class LiveSettings: Sendable {
         let streams: Effect = { configuration, services in
             let settings: StreamSettings = configuration.streams
             await services.streams.source.setThroughput(
-                bytesPerSecond: settings.bytesPerSecond, interDatacenter: settings.interDatacenterBytesPerSecond)
+                bytesPerSecond: settings.bytesPerSecond, interDatacenter: settings.interDatacenterBytesPerSecond,
+                isAdaptive: settings.isAdaptive)
         }
         let views: Effect = { configuration, services in await services.views.configure(configuration.views) }
         let audit: Effect = { configuration, services in try await services.audit.configure(configuration) }

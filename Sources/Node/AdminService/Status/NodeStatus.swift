@@ -45,7 +45,7 @@ struct NodeStatus: NodeReporting {
                     ? "is joining the ring (nodetool ringchanges)" : "is not accepting clients (nodetool enablebinary)"
                 return Readiness(isReady: false, reason: "The node \(condition.isServing ? advice : "\(condition)").")
             }
-            guard metadata.member(NodeID(services.local.hostID))?.state == .normal else {
+            guard metadata.member(NodeID(services.local.hostID))?.state.isStaying == true else {
                 return Readiness(isReady: false, reason: "The node is not a normal member of its cluster.")
             }
             // A node serves without a metadata majority, so a caller waiting to start the next node must not block.

@@ -8,7 +8,8 @@ extension ArchiveEvent: Report {
     package var json: JSONValue {
         .record([
             "kind": .string(kind.rawValue), "microseconds": .time(microseconds), "table": .id(table), "name": name.json,
-            "tokens": .tokens(TokenRanges([tokens])), "stamp": .time(stamp),
+            "tokens": .tokens(TokenRanges([tokens.range])),
+            "ignored_bits": .integer(Int(clamping: tokens.ignoredBitCount)), "stamp": .time(stamp),
         ])
     }
 
@@ -17,6 +18,14 @@ extension ArchiveEvent: Report {
         self.init(
             kind: try record.choice("kind"), microseconds: try record.time("microseconds"),
             table: try record.id("table"), names: (try record.report("name") as BackupScope).names,
-            tokens: try record.run("tokens"), stamp: try record.time("stamp"))
+            tokens: try ShardTokens(record), stamp: try record.time("stamp"))
+    }
+}
+
+extension ShardTokens {
+    init(_ record: JSONRecord) throws(MalformedReport) {
+        self.init(
+            try record.run("tokens"), ignoredBitCount: UInt64(clamping: try record.optionalInteger("ignored_bits") ?? 0)
+        )
     }
 }

@@ -58,7 +58,7 @@ final class ArchiveWriter: @unchecked Sendable {
         self.schedule = schedule
         self.id = schedule.archiveID
         self.buffer = ArchiveBuffer(
-            shardCount: context.engine.shards.count, clock: context.coordination.services.clock.data)
+            context.engine.slices, clock: context.coordination.services.clock.data)
         self.context = context
         self.cluster = cluster
         self.origin = origin

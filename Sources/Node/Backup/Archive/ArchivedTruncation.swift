@@ -9,7 +9,7 @@ struct ArchivedTruncation {
     /// The time before which a node's mutations of some tokens were removed.
     struct Cutoff {
         let node: NodeID
-        let tokens: ClosedRange<Token>
+        let tokens: ShardTokens
         let microseconds: Int64
     }
 
@@ -45,7 +45,7 @@ struct ArchivedTruncation {
     func isComplete(at time: Int64, replicas: Set<NodeID>, _ coverage: ArchiveCoverage) -> Bool {
         guard last <= time else { return false }
         return replicas.allSatisfy { node in
-            if TokenRanges(recorded.filter { $0.node == node }.map(\.tokens)) == .all { return true }
+            if unrecordedTokens(of: node).isEmpty { return true }
             guard let chain = chain(of: node, coverage) else { return true }
             return chain.end < min(time, first + BackupPlan.truncationMicroseconds)
                 || chain.first.keys.start > first - ArchiveBuffer.clockToleranceMicroseconds
@@ -64,10 +64,19 @@ struct ArchivedTruncation {
                 time = max(time, end + 1)
             }
             return nodeCutoffs
-                + TokenRanges(nodeCutoffs.map(\.tokens)).missing(in: Token.minimum...Token.maximum).map {
+                + unrecordedTokens(of: node).map {
                     Cutoff(node: node, tokens: $0, microseconds: time)
                 }
         }
+    }
+
+    /// A node that was converted to interleaved shards during a truncation has repeated it on all of them.
+    private func unrecordedTokens(of node: NodeID) -> [ShardTokens] {
+        let own: [ShardTokens] = recorded.filter { $0.node == node }.map(\.tokens)
+        let bitCount: UInt64 = own.map(\.ignoredBitCount).max() ?? 0
+        return TokenRanges(own.filter { $0.ignoredBitCount == bitCount }.map(\.range)).missing(
+            in: Token.minimum...Token.maximum
+        ).map { ShardTokens($0, ignoredBitCount: bitCount) }
     }
 
     /// Returns the chain of logs that a node was writing when the truncation started.
@@ -78,13 +87,16 @@ struct ArchivedTruncation {
 
 extension ArchivedTruncation.Cutoff: Report {
     var json: JSONValue {
-        .record(["node": .id(node.uuid), "tokens": .tokens(TokenRanges([tokens])), "microseconds": .time(microseconds)])
+        .record([
+            "node": .id(node.uuid), "tokens": .tokens(TokenRanges([tokens.range])),
+            "ignored_bits": .integer(Int(clamping: tokens.ignoredBitCount)), "microseconds": .time(microseconds),
+        ])
     }
 
     init(json: JSONValue) throws(MalformedReport) {
         let record: JSONRecord = try JSONRecord(json)
         node = NodeID(try record.id("node"))
-        tokens = try record.run("tokens")
+        tokens = try ShardTokens(record)
         microseconds = try record.time("microseconds")
     }
 }

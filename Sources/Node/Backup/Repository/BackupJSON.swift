@@ -1,10 +1,13 @@
 import AdminProtocol
+import Cluster
 import DataModel
 import Primitives
 
 /// The JSON encodings of IDs, times and tokens.
 extension JSONValue {
     static func id(_ id: UUID?) -> JSONValue { .optional(id?.description) }
+
+    static func nodes(_ nodes: [NodeID]) -> JSONValue { .array(nodes.map { .id($0.uuid) }) }
 
     static func time(_ microseconds: Int64?) -> JSONValue { .optional(microseconds.map { Int($0) }) }
 
@@ -25,6 +28,15 @@ extension JSONRecord {
     func id(_ name: String) throws(MalformedReport) -> UUID {
         guard let id = UUID(text: try text(name)) else { throw MalformedReport("The field \"\(name)\" is not an ID.") }
         return id
+    }
+
+    func nodes(_ name: String) throws(MalformedReport) -> [NodeID] {
+        try texts(name).map { (text) throws(MalformedReport) -> NodeID in
+            guard let id = UUID(text: text) else {
+                throw MalformedReport("The field \"\(name)\" is not a list of IDs.")
+            }
+            return NodeID(id)
+        }
     }
 
     func optionalID(_ name: String) throws(MalformedReport) -> UUID? { self[name] == nil ? nil : try id(name) }

@@ -12,6 +12,10 @@ struct BackupPart {
         let tokens: ClosedRange<Token>
         /// Identifies the file on its node.
         let fingerprint: UUID
+        /// The stripe that is valid, if interleaved shards shared the file.
+        var stripe: TokenStripe = .all
+        /// The tokens whose rows are from an earlier ownership.
+        var hidden: TokenRanges = .none
     }
 
     struct Table {
@@ -21,6 +25,12 @@ struct BackupPart {
         /// The stamp of the last truncation known to the node; 0 for none.
         let truncation: Int64
         let files: [File]
+
+        /// Estimates the bytes that one of the files has for some of the complete tokens.
+        func byteCount(of file: File, in tokens: TokenRanges) -> Int {
+            let share: Double = tokens.share(of: file.tokens) / max(0x1p-64, complete.share(of: file.tokens))
+            return share >= 1 ? file.object.byteCount : Int(Double(file.object.byteCount) * share)
+        }
 
         /// Returns the tokens for which this replica is still complete if the given objects are lost.
         func complete(without keys: Set<String>) -> TokenRanges {
@@ -46,6 +56,12 @@ extension BackupPart.File: Report {
     var json: JSONValue {
         .record([
             "object": object.json, "tokens": .tokens(TokenRanges([tokens])), "fingerprint": .id(fingerprint),
+            "hidden": hidden.isEmpty ? .null : .tokens(hidden),
+            "stripe": stripe == .all
+                ? .null
+                : .record([
+                    "first": .integer(Int(stripe.offsets.lowerBound)), "last": .integer(Int(stripe.offsets.upperBound)),
+                ]),
         ])
     }
 
@@ -54,6 +70,17 @@ extension BackupPart.File: Report {
         object = try record.report("object")
         tokens = try record.run("tokens")
         fingerprint = try record.id("fingerprint")
+        if record["hidden"] != nil { hidden = try record.tokens("hidden") }
+        guard json["stripe"] != .null else { return }
+        let offsets: JSONRecord = try JSONRecord(json["stripe"])
+        guard
+            let valid = TokenStripe(
+                first: UInt64(clamping: try offsets.integer("first")),
+                last: UInt64(clamping: try offsets.integer("last")))
+        else {
+            throw MalformedReport("stripe: two ascending offsets are expected")
+        }
+        stripe = valid
     }
 }
 

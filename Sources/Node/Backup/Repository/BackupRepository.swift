@@ -127,7 +127,12 @@ struct BackupRepository: Sendable {
     func download(
         _ object: BackupObject, throttle: ByteThrottle? = nil, _ receive: ([UInt8], Int) async throws -> Void
     ) async throws {
-        do { try await retrying { try await transfer(object, throttle, receive) } } catch {
+        try await reading(object) { try await transfer(object, throttle, receive) }
+    }
+
+    /// Retries `body`, and marks the object as corrupt if it keeps saying so.
+    func reading<Value>(_ object: BackupObject, _ body: () async throws -> Value) async throws -> Value {
+        do { return try await retrying(body) } catch {
             guard BackupError(error).kind == .corrupt, let warning = await markCorrupt([object.key]) else {
                 throw error
             }

@@ -1,28 +1,40 @@
 import AdminProtocol
+import AntiEntropy
 import Archiving
 import Cluster
 import Coordination
 import DataModel
 import Environment
+import Logging
 import Primitives
 import Storage
 
 /// One replica's task in a restore: durably loads its tokens from every intact backed-up replica into the staging
 /// tables. Runs on loop 0.
+///
+/// A first task downloads only this node's part of a `DownloadDivision`. The second takes the rest from the nodes that
+/// have finished theirs, and downloads whatever is still missing.
 struct NodeRestore {
+    private typealias Copy = (node: NodeID, copy: BackupPart.Table, tokens: TokenRanges)
+
     private let task: NodeTask
     private let source: RestoreSource
     private let ledger: RestoreStaging.Ledger
+    private let division: DownloadDivision
+    /// The nodes that have all of their parts. Nil in the first task.
+    private let ready: [NodeID]?
     private var tables: [(definition: TableDefinition, source: UUID, tokens: TokenRanges)] = []
     private var context: BackupContext { task.context }
 
-    static func input(_ source: RestoreSource, _ share: RestorePlacement.Share) -> JSONValue {
+    static func input(
+        _ source: RestoreSource, _ share: RestorePlacement.Share, _ division: DownloadDivision, ready: [NodeID]?
+    ) -> JSONValue {
         let tokens: [JSONValue.Member] = share.sorted { $0.key < $1.key }.map {
             JSONValue.Member(name: $0.key, value: .tokens($0.value))
         }
         return .record([
             "backup": .id(source.contents.manifest.id), "archive": source.archive?.json ?? .null,
-            "tokens": .object(tokens),
+            "tokens": .object(tokens), "division": division.json, "ready": ready.map { .nodes($0) } ?? .null,
         ])
     }
 
@@ -33,6 +45,8 @@ struct NodeRestore {
             task.job.request.scope, backup: try input.id("backup"),
             archive: try input["archive"].map { try ArchivePlan(json: $0) }, in: task.repository)
         self.ledger = try task.context.staging.ledger(of: task.job.id)
+        self.division = try DownloadDivision(json: task.input["division"])
+        self.ready = input["division"] == nil ? [] : input["ready"] == nil ? nil : try input.nodes("ready")
         let share: JSONRecord = try JSONRecord(task.input["tokens"])
         for table in ledger.staged.tables where share[table.keyspace] != nil {
             tables.append((table, ledger.staged.source(of: table), try share.tokens(table.keyspace)))
@@ -45,26 +59,66 @@ struct NodeRestore {
             // The backup may have counts under this node's counter ID, in several versions.
             try await context.engine.renewLossSalts(of: tables.map(\.definition).filter(\.isCounter).map(\.id))
         }
-        for (table, id, tokens) in tables {
-            for (part, copy) in source.replicas(of: id) {
-                let neededTokens: TokenRanges = missing(tokens, of: table.id, in: copy, from: part.node)
+        // A node that cannot read every file list would divide the copies differently.
+        for peer in ready ?? [] where peer != context.local && source.contents.problems.isEmpty {
+            try await merge(from: peer)
+        }
+        try await download()
+        if ready != nil, let archive = source.archive { try await replay(archive) }
+        let problems: [String] = source.contents.problems + ledger.corrupt.values.sorted()
+        return .record([
+            "byte_count": .integer(ledger.downloadedByteCount), "is_intact": .boolean(problems.isEmpty),
+            "warnings": .texts(problems.map { "\($0) Other copies were used." } + ledger.archiveWarnings),
+        ])
+    }
+
+    /// Returns the backed-up replicas of a table, each with those of `tokens` that `node` downloads, or all for nil.
+    private func copies(of table: TableDefinition, _ id: UUID, _ tokens: TokenRanges, for node: NodeID?) -> [Copy] {
+        let replicas: [(part: BackupPart, copy: BackupPart.Table)] = source.replicas(of: id)
+        let parts: [TokenRanges]? = node.map {
+            division.tokens(of: $0, in: table.keyspace, among: replicas.map { $0.copy.complete(without: []) })
+        }
+        return replicas.enumerated().map { ($1.part.node, $1.copy, parts?[$0].intersection(tokens) ?? tokens) }
+    }
+
+    private func download() async throws {
+        let all: [[Copy]] = tables.map {
+            copies(of: $0.definition, $0.source, $0.tokens, for: ready == nil ? context.local : nil)
+        }
+        for (table, copies) in zip(tables, all) {
+            for (node, copy, tokens) in copies {
+                let neededTokens: TokenRanges = missing(tokens, of: table.definition.id, in: copy, from: node)
                 for file in copy.files where neededTokens.intersects(file.tokens) {
-                    task.progress.expect(file.object.byteCount)
+                    task.progress.expect(copy.byteCount(of: file, in: neededTokens))
                 }
             }
         }
-        for (table, id, tokens) in tables {
-            try source.requireCoverage(of: id, in: tokens, corrupt: ledger.corrupt)
-            for (part, copy) in source.replicas(of: id) {
-                try await load(tokens, of: table.id, in: copy, from: part.node)
-            }
+        for (table, copies) in zip(tables, all) {
+            try source.requireCoverage(of: table.source, in: table.tokens, corrupt: ledger.corrupt)
+            for (node, copy, tokens) in copies { try await load(tokens, of: table.definition.id, in: copy, from: node) }
         }
-        if let archive = source.archive { try await replay(archive) }
-        let problems: [String] = source.contents.problems + ledger.corrupt.values.sorted()
-        return .record([
-            "byte_count": .integer(ledger.downloadedByteCount),
-            "warnings": .texts(problems.map { "\($0) Other copies were used." } + ledger.archiveWarnings),
-        ])
+    }
+
+    /// Fetches what differs in the copies that a peer has downloaded. If the peer fails, they stay missing.
+    private func merge(from peer: NodeID) async throws {
+        guard division.groups.contains(where: { $0.nodes.contains(peer) }) else { return }
+        for (table, id, tokens) in tables where context.liveness.isAlive(peer) {
+            let wanted: [Copy] = copies(of: table, id, tokens, for: peer).filter { !$0.copy.files.isEmpty }
+            let ranges: TokenRanges = TokenRanges(
+                wanted.flatMap { missing($0.tokens, of: table.id, in: $0.copy, from: $0.node).runs })
+            if ranges.isEmpty { continue }
+            do {
+                let result: SalvagedRanges = try await context.streams.salvage(
+                    table.id, ranges, from: peer, title: "restore", willAcceptIncomplete: nil)
+                guard result.lacking.isEmpty else { continue }
+            } catch let failure as StreamFailure {
+                context.log.warning(
+                    "Cannot compare restored rows with a replica; downloading them instead",
+                    metadata: ["reason": "\(failure)"])
+                return
+            }
+            for (node, _, tokens) in wanted { ledger.noteLoaded(tokens.intersection(ranges), of: table.id, from: node) }
+        }
     }
 
     /// Returns the tokens for which a backed-up replica is complete and has not been loaded yet.
@@ -80,10 +134,10 @@ struct NodeRestore {
         while case let neededTokens = missing(tokens, of: table, in: copy, from: node), !neededTokens.isEmpty {
             let files: [BackupPart.File] = copy.files.filter { neededTokens.intersects($0.tokens) }
             do {
-                try await ReplicaDownload(task: task, table: table, neededTokens: neededTokens).load(files)
-                let before: TokenRanges = ledger.loaded[table]?[node] ?? TokenRanges.none
-                ledger.loaded[table, default: [:]][node] = before.union(neededTokens)
-                for file in files { ledger.downloadedByteCount &+= file.object.byteCount }
+                let startByteCount: Int = task.throttle.acquiredByteCount
+                try await ReplicaDownload(task: task, table: table, copy: copy, neededTokens: neededTokens).load(files)
+                ledger.noteLoaded(neededTokens, of: table, from: node)
+                ledger.downloadedByteCount &+= task.throttle.acquiredByteCount - startByteCount
             } catch let corrupt as ReplicaDownload.CorruptObject {
                 ledger.corrupt[corrupt.key] = corrupt.reason
                 try source.requireCoverage(of: copy.id, in: tokens, corrupt: ledger.corrupt)

@@ -2,6 +2,7 @@ import DataModel
 import Environment
 import Primitives
 import Storage
+import Synchronization
 
 /// Loads some tokens of one backed-up node's SSTables into a staging table.
 ///
@@ -14,6 +15,8 @@ struct ReplicaDownload: Sendable {
 
     let task: NodeTask
     let table: UUID
+    /// The table in the backup.
+    let copy: BackupPart.Table
     let neededTokens: TokenRanges
 
     /// The number of concurrent SSTable downloads.
@@ -42,10 +45,13 @@ struct ReplicaDownload: Sendable {
 
     private func add(_ file: BackupPart.File, to ingest: TableIngest) async throws {
         let (path, key): (String, String) = ("\(folder)/\(task.context.newID()).sst", file.object.key)
-        try await requireSpace(for: file.object)
+        let wanted: TokenRanges = neededTokens.subtracting(file.hidden)
+        guard wanted.intersects(file.tokens) else { return }
+        try await requireSpace(for: copy.byteCount(of: file, in: wanted))
         do {
+            if try await extract(wanted, of: file, into: ingest) { return }
             try await download(file.object, to: path)
-            try await ingest.restore(path, visible: file.tokens, wanted: neededTokens)
+            try await ingest.restore(path, visible: file.tokens, stripe: file.stripe, wanted: wanted)
         } catch {
             // Report the original error. The next startup removes any leftover file.
             try? await disk.remove(path)
@@ -57,16 +63,45 @@ struct ReplicaDownload: Sendable {
         try await disk.remove(path)
     }
 
+    /// Reads only the needed blocks of an SSTable. Returns false if all of it has to be downloaded.
+    private func extract(_ wanted: TokenRanges, of file: BackupPart.File, into ingest: TableIngest) async throws -> Bool
+    {
+        guard ingest.copiesBlocks, !wanted.contains(file.tokens) || file.stripe != .all else { return false }
+        let (key, host): (String, Host) = (file.object.key, task.context.host)
+        return try await task.repository.reading(file.object) {
+            // The reads run in tasks of their own.
+            let isCancelled: Atomic<Bool> = Atomic(false)
+            let source: RangedFile = RangedFile(name: key, byteCount: file.object.byteCount) { count, offset in
+                if isCancelled.load(ordering: .relaxed) { throw CancellationError() }
+                try await task.throttle.acquire(count)
+                return try await LoopWork("read a backup", on: host.loops[0], of: host) {
+                    try await task.repository.get(key, count, at: offset)
+                }.value()
+            }
+            do {
+                return try await withTaskCancellationHandler {
+                    try await ingest.extract(
+                        wanted.clamped(to: file.tokens), file.stripe, from: source, of: copy.id) != nil
+                } onCancel: {
+                    isCancelled.store(true, ordering: .relaxed)
+                }
+            } catch StorageError.damaged(key, _, let reason) {
+                throw BackupError.corrupt("The object \(key) is a corrupt SSTable: \(reason).")
+            }
+        }
+    }
+
     /// Fails the job before a full disk makes the node reject client writes. A rewrite needs twice the space.
-    private func requireSpace(for object: BackupObject) async throws {
+    private func requireSpace(for byteCount: Int) async throws {
         let free: Int = try await disk.freeByteCount(folder)
-        guard free / 2 < object.byteCount else { return }
+        guard free / 2 < byteCount else { return }
         throw BackupError.invalid(
-            "The data directory has \(free) bytes free, and the next SSTable needs \(2 * object.byteCount). Free disk "
+            "The data directory has \(free) bytes free, and the next SSTable needs \(2 * byteCount). Free disk "
                 + "space, and run the restore again.")
     }
 
     private func download(_ object: BackupObject, to path: String) async throws {
+        try await requireSpace(for: object.byteCount)
         let file: any DiskFile = try await disk.open(path, .create)
         do {
             try await task.repository.download(object, throttle: task.throttle) { try await file.write($0, at: $1) }

@@ -86,14 +86,36 @@ struct RestoreDriver {
 
     private func load(on nodes: [NodeID], _ placement: RestorePlacement, into loads: inout LoadResults) async throws {
         run.note("downloading")
-        let results: [Result<JSONValue, BackupError>] = try await run.perform(on: nodes) {
-            NodeRestore.input(source, placement.shares[$0] ?? [:])
+        let merges: Bool = try context.current().formats >= .rangeStates
+        let finished: Set<NodeID> = Set(placement.shares.keys.filter { merges && context.liveness.isAlive($0) })
+            .subtracting(placement.unloaded(after: loads.shares))
+        var (nodes, ready): ([NodeID], [NodeID]) = (nodes, finished.sorted())
+        let division: DownloadDivision = try placement.division(among: Set(nodes), finished: finished)
+        func input(_ node: NodeID, ready: [NodeID]?) -> JSONValue {
+            let share: RestorePlacement.Share = placement.shares[node] ?? [:]
+            return NodeRestore.input(source, share, division.limited(to: share), ready: ready)
         }
-        for (node, result) in zip(nodes, results) {
+        if merges, division.groups.contains(where: { $0.nodes.count > 1 }) {
+            let records: [NodeID: JSONRecord] = try await perform(on: nodes, &loads) { input($0, ready: nil) }
+            nodes = records.keys.sorted()
+            ready += nodes.filter { records[$0]?["is_intact"]?.isTrue == true }
+            run.note("merging the replicas")
+        }
+        for node in try await perform(on: nodes, &loads, { input($0, ready: ready) }).keys {
+            loads.shares[node] = placement.shares[node]
+        }
+    }
+
+    /// Returns the results of the nodes that stayed up.
+    private func perform(on nodes: [NodeID], _ loads: inout LoadResults, _ input: (NodeID) -> JSONValue) async throws
+        -> [NodeID: JSONRecord]
+    {
+        var records: [NodeID: JSONRecord] = [:]
+        for (node, result) in zip(nodes, try await run.perform(on: nodes, input)) {
             switch result {
             case .success(let json):
                 let record: JSONRecord = try JSONRecord(json)
-                loads.shares[node] = placement.shares[node]
+                records[node] = record
                 loads.byteCounts[node] = try record.integer("byte_count")
                 loads.warnings.formUnion(try record.texts("warnings"))
             case .failure(let failure):
@@ -101,6 +123,7 @@ struct RestoreDriver {
                 loads.outageCounts[node, default: 0] += 1
             }
         }
+        return records
     }
 
     private func publish(_ staged: RestoredSchema, _ loads: LoadResults, _ placement: RestorePlacement) async throws {

@@ -33,6 +33,27 @@ struct RestorePlacement {
         }.keys.sorted()
     }
 
+    /// Divides the downloads among some of the replicas. A finished replica stands for all copies of its ranges.
+    func division(among nodes: Set<NodeID>, finished: Set<NodeID>) throws -> DownloadDivision {
+        var division: DownloadDivision = DownloadDivision()
+        for keyspace in keyspaces {
+            let ranges: [PlacedRange] = try topology.placement(
+                forKeyspace: keyspace.name, replication: keyspace.replication
+            ).ranges
+            let grouped: [[NodeID]: [PlacedRange]] = Dictionary(grouping: ranges) {
+                $0.replicas.natural.first(where: finished.contains).map { [$0] }
+                    ?? $0.replicas.natural.filter(nodes.contains).sorted()
+            }
+            for (replicas, ranges) in grouped.sorted(by: { $0.key.lexicographicallyPrecedes($1.key) })
+            where !replicas.isEmpty {
+                division.groups.append(
+                    DownloadDivision.Group(
+                        keyspace: keyspace.name, tokens: TokenRanges(ranges.map(\.range)), nodes: replicas))
+            }
+        }
+        return division
+    }
+
     /// - Throws: if some token has no replica outside `absent`.
     func requireReplicas(without absent: [NodeID], name: (NodeID) -> String) throws {
         for keyspace in keyspaces {

@@ -29,6 +29,11 @@ package final class RestoreStaging: @unchecked Sendable {
         init(_ staged: RestoredSchema) {
             self.staged = staged
         }
+
+        func noteLoaded(_ tokens: TokenRanges, of table: UUID, from node: NodeID) {
+            let before: TokenRanges = loaded[table]?[node] ?? TokenRanges.none
+            loaded[table, default: [:]][node] = before.union(tokens)
+        }
     }
 
     private let engine: StorageEngine

@@ -57,7 +57,9 @@ struct SSTableUploader: Sendable {
     func store(_ file: BackupCapture.File) async throws -> Upload? {
         let (fingerprint, byteCount): (UUID, Int) = (file.captured.fingerprint, file.captured.byteCount)
         func entry(_ object: BackupObject) -> BackupPart.File {
-            BackupPart.File(object: object, tokens: file.tokens, fingerprint: fingerprint)
+            BackupPart.File(
+                object: object, tokens: file.tokens, fingerprint: fingerprint, stripe: file.captured.stripe,
+                hidden: file.hidden)
         }
         if let object = shared[fingerprint] { return Upload(file: entry(object), sentByteCount: 0) }
         var key: String = layout.file(of: task.context.local, generation: generation, fingerprint: fingerprint)

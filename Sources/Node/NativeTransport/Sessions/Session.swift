@@ -5,6 +5,7 @@ import Logging
 package import NodeRuntime
 import Primitives
 import Query
+import Storage
 
 /// One client connection: decodes its requests and encodes the responses.
 ///
@@ -218,7 +219,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         switch header.opcode {
         case .options:
             reply(.supported, header.stream) { output in
-                output.writeSupported(sessions.supportedOptions)
+                output.writeSupported(sessions.supportedOptions(replica.store.slices))
             }
         case .startup: try start(header, unsafe RawSpan(_unsafeBytes: try envelope.requestBody()))
         case .query, .prepare, .batch, .register, .authResponse, .execute:

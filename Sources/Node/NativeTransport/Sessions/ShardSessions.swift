@@ -1,4 +1,5 @@
 package import CQL
+import DataModel
 package import Environment
 package import Logging
 import NodeCore
@@ -88,19 +89,18 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
     var all: [Session] { sessions.keys.sorted().compactMap { sessions[$0] } }
 
     /// The options of the SUPPORTED response.
-    var supportedOptions: [String: [String]] {
+    func supportedOptions(_ slices: ShardSlices) -> [String: [String]] {
         var options: [String: [String]] = SupportedOptions.standard(languageVersion: ServerVersions.cql)
         options["MARTLET_RELEASE"] = [Release.name]
         let methods: [AccessOptions.Method] = authenticator?.options.methods ?? []
         if methods.count > 1 { options["AUTHENTICATORS"] = methods.map(\.rawValue) }
-        // Shard-aware drivers read ScyllaDB's options and send each request to the shard that owns the row. ScyllaDB's
-        // algorithm with no ignored bits matches `ShardSlices`.
+        // Shard-aware drivers read ScyllaDB's options and send each request to the shard that owns the row.
         if shard.count > 1 {
             options["SCYLLA_SHARD"] = ["\(shard.index)"]
             options["SCYLLA_NR_SHARDS"] = ["\(shard.count)"]
             options["SCYLLA_PARTITIONER"] = ["org.apache.cassandra.dht.Murmur3Partitioner"]
             options["SCYLLA_SHARDING_ALGORITHM"] = ["biased-token-round-robin"]
-            options["SCYLLA_SHARDING_IGNORE_MSB"] = ["0"]
+            options["SCYLLA_SHARDING_IGNORE_MSB"] = ["\(slices.ignoredBitCount)"]
         }
         return options
     }

@@ -2,6 +2,7 @@ package import AntiEntropy
 package import CQL
 package import Cluster
 package import Coordination
+import DataModel
 package import Environment
 import NodeRuntime
 
@@ -47,7 +48,8 @@ extension NodeConfiguration {
 
     package var streams: StreamSettings {
         var settings = StreamSettings()
-        settings.bytesPerSecond = self[.streamThroughputOutbound]
+        settings.bytesPerSecond = self[.streamThroughputOutbound] ?? settings.bytesPerSecond
+        settings.isAdaptive = self[.streamThroughputOutbound] == nil
         settings.interDatacenterBytesPerSecond = self[.interDCStreamThroughputOutbound]
         return settings
     }
@@ -115,5 +117,19 @@ package enum NodeAddresses {
 
     package static func endpoint(_ address: SocketAddress) -> InetEndpoint {
         InetEndpoint(address: InetAddress(bytes: address.host) ?? .loopback, port: Int32(address.port))
+    }
+}
+
+extension NodeConfiguration {
+    /// Returns the tokens of `initial_token`, sorted.
+    func initialTokens() throws(ConfigurationError) -> [Token] {
+        let words: [Substring] = self[.initialToken].split { $0 == "," || $0.isWhitespace }
+        let tokens: Set<Token> = Set(words.compactMap { Int64($0) }.map { Token($0) })
+        guard tokens.count == words.count, tokens.count <= LocalNode.maximumTokenCount else {
+            throw ConfigurationError(
+                "initial_token must be at most 1536 different 64-bit integers, separated by commas.")
+        }
+        // The lowest token has no keys, so the highest ends the same range.
+        return Set(tokens.map { $0 == .minimum ? .maximum : $0 }).sorted()
     }
 }

@@ -14,6 +14,8 @@ package enum SettingKind: Sendable {
     case byteCount
     /// A number with B/s, KiB/s or MiB/s.
     case rate
+    /// A rate, or `auto`.
+    case adaptiveRate
 }
 
 /// One setting, regardless of the type of its value. Each is a static constant of type `SettingKey`.
@@ -50,6 +52,7 @@ package class Setting: Hashable, @unchecked Sendable {
         case .size: SettingText.size(text) != nil ? text : nil
         case .byteCount: SettingText.size(text) != nil ? text : SettingText.size(text + "B").map { "\($0)B" }
         case .rate: SettingText.rate(text) != nil ? text : nil
+        case .adaptiveRate: text == "auto" || SettingText.rate(text) != nil ? text : nil
         }
     }
 
@@ -65,6 +68,7 @@ package class Setting: Hashable, @unchecked Sendable {
         case .size: "a size such as 32MiB"
         case .byteCount: "a size such as 32MiB, or a number of bytes"
         case .rate: "a rate such as 64MiB/s"
+        case .adaptiveRate: "a rate such as 64MiB/s, or auto"
         }
     }
 }

@@ -91,3 +91,10 @@ extension SettingKey where Value == Int? {
         }
     }
 }
+
+extension SettingKey where Value == Int? {
+    /// Bytes per second, or nil for `auto`, which is the default.
+    static func adaptiveRate(_ name: String, default standard: String, meaning: String) -> SettingKey {
+        SettingKey(name, .adaptiveRate, standard, meaning) { SettingText.rate($0).map { Int(clamping: $0) } }
+    }
+}

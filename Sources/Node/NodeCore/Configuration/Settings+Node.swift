@@ -2,7 +2,7 @@ import NodeRuntime
 
 extension Settings {
     static let node: [Setting] = [
-        .clusterName, .numTokens, .dataCenter, .dataCenterAlias, .rack, .shards, .dataFileDirectories,
+        .clusterName, .numTokens, .initialToken, .dataCenter, .dataCenterAlias, .rack, .shards, .dataFileDirectories,
         .commitlogDirectory, .seeds, .foundCluster, .upgradeDelay, .nodeName, .bootstrapRollbackDelay, .cloneName,
         .autoBootstrap,
         .replaceAddressFirstBoot,
@@ -39,6 +39,8 @@ extension Setting {
         "cluster_name", default: "Test Cluster", meaning: "The cluster name. It is fixed at the node's first start.")
     package static let numTokens: SettingKey<Int> = .integer(
         "num_tokens", in: 1...1536, default: "16", meaning: "The number of tokens (vnodes) of a new node.")
+    package static let initialToken: SettingKey<String> = .text(
+        "initial_token", default: "", meaning: "The tokens of a new node, separated by commas; empty to choose them.")
     package static let dataCenter: SettingKey<String> = .text(
         "data_center", default: "datacenter1", meaning: "The datacenter that the node is in.")
     package static let dataCenterAlias: SettingKey<String> = .text(
@@ -306,9 +308,9 @@ extension Setting {
     package static let snapshotLinksPerSecond: SettingKey<Int> = .integer(
         "snapshot_links_per_second", in: 0...1_000_000, default: "0",
         meaning: "The hard links per second that a snapshot may create; 0 for no limit.")
-    package static let streamThroughputOutbound: SettingKey<Int> = .rate(
-        "stream_throughput_outbound", default: "24MiB/s",
-        meaning: "The outbound streaming throughput limit; 0 for no limit.")
+    package static let streamThroughputOutbound: SettingKey<Int?> = .adaptiveRate(
+        "stream_throughput_outbound", default: "auto",
+        meaning: "The outbound streaming throughput limit; 0 for no limit, auto for what client requests leave free.")
     package static let interDCStreamThroughputOutbound: SettingKey<Int> = .rate(
         "inter_dc_stream_throughput_outbound", default: "24MiB/s",
         meaning: "The outbound streaming throughput limit to other datacenters; 0 for no limit.")

@@ -31,6 +31,7 @@ actor HealingAttempt {
     private static let confirmationTimeout: Duration = .seconds(5)
 
     private let file: QuarantinedSSTable
+    private var stripe: TokenStripe { services.engine.slices.stripe(of: file.shard) }
     private let mode: Mode
     private let services: RangeHealer.Services
     private let isStopped: @Sendable () -> Bool
@@ -142,7 +143,7 @@ actor HealingAttempt {
             guard services.gossip.liveness.isAlive(node) else { continue }
             do {
                 answers[node] = try await receiver.salvage(
-                    file.table, tokens, from: node, title: HealingAttempt.streamTitle,
+                    file.table, tokens, in: stripe, from: node, title: HealingAttempt.streamTitle,
                     willAcceptIncomplete: acceptsIncomplete ? note : nil)
             } catch {
                 if Task.isCancelled || error as? StreamFailure == .cancelled { throw error }
@@ -168,13 +169,13 @@ actor HealingAttempt {
                     \.tokens))
             if repaired.isEmpty { continue }
             let found: Surplus = try await receiver.surplus(
-                file.table, repaired, over: node, upTo: timestamp, title: HealingAttempt.streamTitle)
+                file.table, repaired, in: stripe, over: node, upTo: timestamp, title: HealingAttempt.streamTitle)
             surplus.formUnion(found)
             do {
                 // With this copy, the valid cells among them outlast the cutoff even if the source is lost.
                 if !found.tokens.isEmpty, found.cells != nil || found.tokens.share < repaired.share / 16 {
                     _ = try await receiver.salvage(
-                        file.table, found.tokens, from: node, title: HealingAttempt.streamTitle,
+                        file.table, found.tokens, in: stripe, from: node, title: HealingAttempt.streamTitle,
                         duplicates: found.cells == nil ? .all : .differing, willAcceptIncomplete: nil)
                 }
             } catch StreamFailure.noSpace {
@@ -189,7 +190,8 @@ actor HealingAttempt {
     private func refill(_ plan: HealingPlan) async throws {
         for (node, tokens) in completeSources(plan) {
             let answer: SalvagedRanges = try await receiver.salvage(
-                file.table, tokens, from: node, title: HealingAttempt.streamTitle, willAcceptIncomplete: nil)
+                file.table, tokens, in: stripe, from: node, title: HealingAttempt.streamTitle, willAcceptIncomplete: nil
+            )
             guard answer.lacking.isEmpty else {
                 throw Interruption(description: "a replica lost data while it was being fetched")
             }

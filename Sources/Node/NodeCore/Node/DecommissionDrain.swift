@@ -102,7 +102,7 @@ actor DecommissionDrain {
     private var successor: NodeID? {
         let members: [Member] = metadata.current?.members ?? []
         let datacenter: String = members.first { $0.id == local }?.datacenter ?? ""
-        let candidates: [Member] = members.filter { $0.id != local && $0.state == .normal && liveness.isAlive($0.id) }
+        let candidates: [Member] = members.filter { $0.id != local && $0.state.isStaying && liveness.isAlive($0.id) }
         return (candidates.first { $0.datacenter == datacenter } ?? candidates.first)?.id
     }
 }

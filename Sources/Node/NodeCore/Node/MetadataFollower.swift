@@ -112,6 +112,11 @@ actor MetadataFollower {
                 try await services.storage.setSSTableFormat(SSTableFormat(metadata.formats))
                 try await services.storage.setManifestFormat(ShardManifest.Format(metadata.formats))
                 formats = metadata.formats
+                if metadata.formats >= .rangeStates, services.storage.slices.count > 1,
+                    !services.storage.slices.isInterleaved
+                {
+                    log.notice("The next start of this node will spread its data evenly over its shards")
+                }
             }
             try await services.ring.assigner.prepare(for: metadata, storedEpoch: storedEpoch)
             services.repair.followPlacement()

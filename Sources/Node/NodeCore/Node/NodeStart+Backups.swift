@@ -6,7 +6,7 @@ import Storage
 extension NodeStart {
     /// Starts archiving, which must happen before the node accepts writes.
     func openBackups(
-        _ membership: ClusterMembership, _ data: DataServices, _ engine: StorageEngine, _ repair: NodeRepair,
+        _ membership: ClusterMembership, _ data: DataServices, _ streams: NodeStreams, _ repair: NodeRepair,
         _ staging: RestoreStaging
     ) async throws -> BackupService {
         let prefix: String = "backup_s3_"
@@ -17,8 +17,8 @@ extension NodeStart {
         let allowed: [BackupURL] = try NodeConfiguration.backupDestinations(configuration[.backupDestinations])
         let service: BackupService = BackupService(
             BackupContext(
-                metadata: membership.metadata, engine: engine, coordination: data.coordination,
-                watermarks: repair.watermarks,
+                metadata: membership.metadata, engine: streams.engine, coordination: data.coordination,
+                watermarks: repair.watermarks, streams: streams.receiver,
                 destinations: BackupDestinations(
                     allowed: allowed, s3Settings: s3, host: host, clusterID: membership.metadata.current?.clusterID),
                 staging: staging, features: configuration.restorableFeatures, log: logs.logger("backup")),

@@ -13,8 +13,8 @@ import Storage
 
 /// Joining and leaving the ring.
 extension NodeStart {
-    /// How long a node waits for its turn while other nodes join.
-    private static let turnTimeout: Duration = .seconds(3_600)
+    /// A joining node waits for as long as it runs: exiting would not bring back the nodes that it needs.
+    private static let turnTimeout: Duration = .seconds(1 << 32)
 
     /// Creates the component that runs ring changes and takes part in those of other nodes.
     func makeRing(
@@ -135,7 +135,7 @@ extension NodeStart {
             releaseVersion: ServerVersions.release,
             name: known.formats >= .nodeNames ? configuration[.nodeName] : "")
         let seed: UInt64 = host.entropy.next()
-        let count: Int = local.tokens.count
+        let (count, chosen): (Int, [Token]) = (local.tokens.count, try configuration.initialTokens())
         let isByName: Bool = configuration[.replaceAddressFirstBoot].isEmpty
         log.info(
             "Joining the ring",
@@ -159,6 +159,11 @@ extension NodeStart {
             }) {
                 throw MetadataFailure.addressTaken(entry.internode, by: other.id)
             }
+            let taken: Set<Token> = Set(before.members.flatMap(\.tokens) + before.changes.flatMap(\.tokens))
+            if before.member(entry.id) == nil, let token = chosen.first(where: taken.contains) {
+                throw ConfigurationError("The token \(token) of initial_token belongs to another node.")
+            }
+            if !chosen.isEmpty { return chosen }
             return TokenAllocation.tokens(
                 count: count, datacenter: entry.datacenter, rack: entry.rack, among: before.members, seed: seed)
         }

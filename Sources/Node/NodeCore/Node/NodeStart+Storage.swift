@@ -49,6 +49,7 @@ extension NodeStart {
         var options: StorageOptions = configuration.storage
         options.sstableFormat = SSTableFormat(formats)
         options.manifestFormat = ShardManifest.Format(formats)
+        options.interleavesShards = formats >= .rangeStates
         options.hasIncrementalBackups = configuration[.incrementalBackups]
         options.truncationTimes = try await openTruncations().all
         // Losing the writes of a dropped table, traces or the repair history is harmless.

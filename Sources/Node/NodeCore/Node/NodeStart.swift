@@ -87,10 +87,11 @@ struct NodeStart {
             limits: configuration.execution)
         let statements: [StatementService] = makeStatements(group, authenticator)
         try await watchLogs(of: group)
+        streams.yield(toClientsOf: group)
         let live = LiveSchema(
             catalog: catalog, localDatacenter: local.dataCenter, group: group,
             notifyClients: schemaChangeBroadcaster(sessions, admin))
-        let backups: BackupService = try await openBackups(membership, data, engine, repair, staging)
+        let backups: BackupService = try await openBackups(membership, data, streams, repair, staging)
         await membership.follower.attach(
             MetadataFollower.Services(
                 coordination: data.coordination, gossip: data.gossip, hints: data.hints, delivery: data.delivery,
@@ -240,9 +241,10 @@ struct NodeStart {
                 "Restored a corrupt file from its redundant copy",
                 metadata: ["path": "\(path)", "reason": "\(reason)"])
         }
-        let settings = LocalNode.Settings(
+        var settings = LocalNode.Settings(
             clusterName: configuration[.clusterName], dataCenter: configuration[.dataCenter],
             rack: configuration[.rack], tokenCount: configuration[.numTokens])
+        settings.tokens = try configuration.initialTokens()
         let hasData: Bool = try await StorageEngine.hasData(configuration.storage, on: host.disk)
         return try await LocalNodeFile(disk: host.disk, directory: folder + "/metadata")
             .start(settings, hasData: hasData, time: host.time, entropy: host.entropy)

@@ -50,9 +50,12 @@ package struct NodeStreams: RangeReceiver, RangeStorage {
         try await engine.removeHiddenRows(of: parts.flatMap(\.tables))
         try await receiver.pull(
             StreamReceiver.Pull(
-                id: pull.id, title: pull.title, parts: parts, includesPaxos: pull.includesPaxos),
+                id: pull.id, title: pull.title, parts: parts, includesPaxos: pull.includesPaxos,
+                isResumable: pull.isResumable),
             held: held)
     }
+
+    package func volume(of pull: UUID) -> StreamVolume { receiver.volume(of: pull) }
 
     package func incompleteRanges(of keyspace: String) -> TokenRanges {
         guard let current = metadata.current else { return TokenRanges.none }
@@ -103,8 +106,25 @@ package struct NodeStreams: RangeReceiver, RangeStorage {
         if waits { try await engine.cleanup(tables: tables) }
     }
 
+    package func keepUnconfirmedRanges(of tables: [UUID]) async throws {
+        try await engine.keepUnconfirmedRanges(of: tables)
+    }
+
     private func tables(of keyspace: String, _ schema: Schema) -> [UUID] {
         schema.keyspace(keyspace)?.sortedTables.map(\.id) ?? []
+    }
+
+    /// Lets outgoing streams adapt to the latency of client requests.
+    func yield(toClientsOf group: ShardGroup) {
+        source.watchClients { [weak group, host] in
+            var all: LogHistogram = LogHistogram()
+            for (executor, loop) in zip(group?.executors ?? [], host.loops) {
+                for part in await loop.value({
+                    RequestKind.allCases.map { executor.requests[$0].nanoseconds }
+                }) { all.add(part) }
+            }
+            return all
+        }
     }
 
     package func stop() async { await source.stop() }

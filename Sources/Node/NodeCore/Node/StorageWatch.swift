@@ -114,6 +114,7 @@ final class StorageWatch: Sendable {
         case .tokensLost(let file): lost(file)
         case .corruptionResolved: break
         case .snapshotsEvicted(let names): snapshotsEvicted(names)
+        case .convertingShards(let byteCount): convertingShards(byteCount)
         case .scrubberFailed(let shard, let error):
             logLimited(
                 .error, "Background verification cannot read SSTables; retrying every minute",
@@ -143,6 +144,11 @@ final class StorageWatch: Sendable {
                 "sstable.path": "\(file.path)", "table.name": "\(file.name)",
                 "reason": "\(StorageFailure.message(file.reason))",
             ])
+    }
+
+    private func convertingShards(_ byteCount: Int) {
+        guard byteCount > 0 else { return log.info("All SSTables are converted to the layout of the shards") }
+        log.info("Converting SSTables to the layout of the shards", metadata: ["bytes": "\(byteCount)"])
     }
 
     private func snapshotsEvicted(_ names: [String]) {

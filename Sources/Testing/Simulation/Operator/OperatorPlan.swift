@@ -17,6 +17,7 @@ package enum OperatorAction: String, Sendable, CaseIterable {
     case loseJoiner = "lose-joiner"
     case replaceFull = "replace-full"
     case clusterImages = "cluster-images"
+    case resize, rebalance
 
     /// Whether the action may destroy the data of one node in a datacenter.
     var destroysData: Bool {
@@ -114,8 +115,11 @@ struct OperatorPlan: Sendable {
     /// The datacenter of each initial node.
     var nodeDatacenters: [String] { layout.datacenters.flatMap { Array(repeating: $0.name, count: $0.nodeCount) } }
 
-    /// The number of initial nodes plus spare machines. A step adds at most two nodes.
-    var machineCount: Int { nodeDatacenters.count + 2 * actions.count }
+    /// The number of initial nodes plus spare machines. A resize adds at most four nodes, and other steps two.
+    var machineCount: Int { nodeDatacenters.count + 2 * (actions.count + actions.count { $0 == .resize }) }
+
+    /// Whether the nodes differ in their shard counts and, in most runs, in their racks.
+    var hasMixedNodes: Bool { actions.contains(.resize) || actions.contains(.rebalance) }
 }
 
 extension SeededGenerator {

@@ -225,7 +225,7 @@ struct RingActions {
     /// Retries the command until it succeeds, because it is rejected while a conflicting change is running.
     ///
     /// - Parameter firstID: the host ID of the first node, if it may have left already and therefore does not restart.
-    private func decommission(_ nodes: [Int], firstID: UUID? = nil) async throws {
+    func decommission(_ nodes: [Int], firstID: UUID? = nil) async throws {
         console.note("decommission \(OperatorConsole.names(nodes))")
         site.hasMovedRanges = true
         var leaving: [(node: Int, id: UUID)] = []

@@ -24,7 +24,8 @@ package final class OperatorRun: @unchecked Sendable {
         settings["hinted_handoff_enabled"] = "\(plan.storesHints)"
         settings.merge(options.settings) { $1 }
         let cluster = try SimulatedCluster(
-            seed: seed, nodeCount: plan.machineCount, shardCount: plan.shardCount, settings: settings)
+            seed: seed, nodeCount: plan.machineCount, shardCount: plan.shardCount, hasMixedNodes: plan.hasMixedNodes,
+            settings: settings)
         let clock = HistoryClock(cluster.world, keepsLines: options.keepsLines)
         let supervisor = SimulatedNodeSupervisor(cluster, clock)
         let driver = FaultDriver(cluster, supervisor, clock)
@@ -150,6 +151,8 @@ package final class OperatorRun: @unchecked Sendable {
         case .oldImage: try await MachineActions(site: site).restoreOldImage()
         case .clusterImages: try await MachineActions(site: site).restoreCluster()
         case .loseJoiner: try await MachineActions(site: site).loseJoiner()
+        case .resize: try await PlanActions(site: site).resize()
+        case .rebalance: try await PlanActions(site: site).rebalance()
         case .replaceFull: try await MachineActions(site: site).replaceOnEqualDisk()
         case .truncate: try await schema.truncate()
         case .recreate: try await schema.recreate()

@@ -40,9 +40,10 @@ package final class SimulatedCluster: @unchecked Sendable {
 
     /// - Parameters:
     ///   - shape: the topology. If nil, all nodes are in one datacenter.
+    ///   - hasMixedNodes: whether the nodes have up to two shards more, and are in as many as three racks.
     ///   - settings: keys of `conf/martlet.yaml`, for all nodes.
     package init(
-        seed: UInt64, nodeCount: Int = 1, shape: ClusterShape? = nil, shardCount: Int = 2,
+        seed: UInt64, nodeCount: Int = 1, shape: ClusterShape? = nil, shardCount: Int = 2, hasMixedNodes: Bool = false,
         settings: [String: String] = [:]
     ) throws {
         let nodeCount: Int = shape?.nodeCount ?? nodeCount
@@ -54,8 +55,10 @@ package final class SimulatedCluster: @unchecked Sendable {
         for number in 1...max(1, nodeCount) {
             nodes.append(
                 try SimulatedNode(
-                    in: world, name: "node\(number)", shardCount: shardCount, unreliability: unreliability,
+                    in: world, name: "node\(number)", shardCount: shardCount + (hasMixedNodes ? number / 2 % 3 : 0),
+                    unreliability: unreliability,
                     settings: settings))
+            if hasMixedNodes { try nodes[number - 1].configuration.set("rack", "rack\(number % (1 + Int(seed % 3)))") }
         }
         for (node, location) in zip(nodes, shape?.locations ?? []) {
             try node.configuration.set("data_center", location.datacenter)

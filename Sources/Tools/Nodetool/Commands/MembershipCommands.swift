@@ -107,6 +107,22 @@ enum MembershipCommands {
             }
             return try await operate("/ring/abort", node(nodeName), call)
         },
+        NodetoolCommand(
+            "rebalance", "Move tokens so that the nodes of each datacenter own even shares",
+            options: [
+                .init(["-n", "--dry-run"], "Only show the plan."), .init(["--abort"], "Abort all moves in progress."),
+            ] + NodetoolCall.operationOptions
+        ) { (call) throws(AdminClientError) in
+            if call.has("--abort") {
+                return NodetoolOutput(try await call.operate("/ring/rebalance", .given(["abort": "true"])), "")
+            }
+            let plan: JSONValue = try await call.get("/ring/rebalance")
+            let isEven: Bool = plan["nodes"].elements.allSatisfy { $0["moved_tokens"].integerValue == 0 }
+            let text: String = MembershipText.rebalance(plan) + (isEven ? "No token needs to move.\n" : "")
+            if isEven || call.has("-n") { return NodetoolOutput(plan, text) }
+            call.writeError(text)
+            return NodetoolOutput(try await call.operate("/ring/rebalance", []), "")
+        },
         NodetoolCommand("ringchanges", "List the ring changes in progress") {
             (call) throws(AdminClientError) in
             let json: JSONValue = try await call.get("/ring/changes")
@@ -184,6 +200,19 @@ enum MembershipText {
         }.joined()
     }
 
+    static func rebalance(_ json: JSONValue) -> String {
+        var table: TextTable = TextTable(separator: "  ")
+        table.add("Datacenter", "Rack", "Address", "Owns", "Will own", "Tokens to move")
+        let rows: [[String]] = json["nodes"].elements.map { (node: JSONValue) -> [String] in
+            ["datacenter", "rack", "address"].map { node[$0].plainText }
+                + ["share_before", "share_after"].map { NumberText.percent(node[$0].decimalValue, places: 1) } + [
+                    node["moved_tokens"].plainText
+                ]
+        }
+        for row in rows.sorted(by: { $0.lexicographicallyPrecedes($1) }) { table.add(cells: row) }
+        return table.text()
+    }
+
     static func changes(_ json: JSONValue) -> String {
         let changes: [JSONValue] = json["changes"].elements
         if changes.isEmpty { return "No ring changes are in progress.\n" }
@@ -194,6 +223,12 @@ enum MembershipText {
             line += change["is_queued"].isTrue ? ", queued" : ", coordinated by \(change["driver"].plainText)"
             if change["share"] != .null, !change["is_queued"].isTrue {
                 line += ", \(NumberText.percent(change["share"].decimalValue, places: 1)) streamed"
+            }
+            if case let total = change["bytes_total"].integerValue, total > 0 {
+                line += " (\(NumberText.byteCount(change["bytes"].integerValue)) of \(NumberText.byteCount(total)))"
+            }
+            if case let seconds = change["seconds_left"].integerValue, seconds > 0 {
+                line += ", about \(RepairText.duration(seconds &* 1_000)) left"
             }
             let waitReason: String = change["waits_for"].plainText
             return line + (waitReason.isEmpty ? "" : ": \(waitReason)") + "\n"

@@ -112,7 +112,8 @@ enum SettingCommands {
                 let valueText: String = SettingValue.inUnit(
                     setting["value"].plainText, rate.unit, isPrecise: call.has("-d"))
                 let unit: String = rate.unit.isEmpty ? "links/s" : rate.unit
-                let text: String = valueText == "0" ? "unlimited" : "\(valueText) \(unit)"
+                let limit: String = valueText == "0" ? "unlimited" : "\(valueText) \(unit)"
+                let text: String = setting["value"].plainText == "auto" ? "24 MiB/s or more (auto)" : limit
                 return NodetoolOutput(setting, "\(rate.title): \(text)\n")
             },
             NodetoolCommand(
@@ -124,7 +125,9 @@ enum SettingCommands {
                     .init(["-e", "--entire-sstable-throughput"], "Ignored: there is only one limit."),
                 ]
             ) { (call) throws(AdminClientError) in
-                try await set(rate.setting, try SettingValue.number(call.operands[0]) + rate.unit, call)
+                let text: String = call.operands[0]
+                return try await set(
+                    rate.setting, text == "auto" ? text : try SettingValue.number(text) + rate.unit, call)
             },
         ]
     }

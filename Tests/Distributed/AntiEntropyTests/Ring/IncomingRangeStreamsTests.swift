@@ -17,6 +17,7 @@ import Testing
 
         let keyspace: String
 
+        func volume(of pull: UUID) -> StreamVolume { StreamVolume() }
         func incompleteRanges(of keyspace: String) -> TokenRanges { TokenRanges.none }
 
         func pull(

@@ -341,6 +341,8 @@ final class RingNodeUnderTest: PlacementControl, RangeReceiver, RangeStorage, @u
 
     func seal(_ epoch: UInt64) async { requiredEpoch = max(requiredEpoch, epoch) }
 
+    func volume(of pull: UUID) -> StreamVolume { StreamVolume() }
+    func keepUnconfirmedRanges(of tables: [UUID]) {}
     func incompleteRanges(of keyspace: String) -> TokenRanges { TokenRanges.none }
 
     func pull(

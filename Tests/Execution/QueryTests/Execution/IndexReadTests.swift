@@ -277,6 +277,20 @@ import Testing
         #expect(try cluster.rows("SELECT count(*) FROM t WHERE v = 1") == ["260"])
     }
 
+    @Test func aSelectiveQueryAsksEachNodeAboutOnce() throws {
+        let cluster = try ClusterUnderTest(
+            nodes: 6, replication: ClusterUnderTest.simple(2), "CREATE TABLE ks.t (k int PRIMARY KEY, v int)")
+        try cluster.change("CREATE INDEX ON ks.t (v)")
+        for key in 0..<60 { try cluster.run("INSERT INTO t (k, v) VALUES (\(key), \(key % 20))", .all) }
+        let text = "SELECT k FROM t WHERE v = 7"
+        #expect(try cluster.rows(text, .all).sorted() == ["27", "47", "7"])
+        #expect(
+            (5...7).contains(
+                try cluster.rows("EXPLAIN ANALYZE " + text, .all).count { $0.contains("searching the index") }))
+        cluster.kill(3)
+        #expect(try cluster.rows(text, .one).sorted() == ["27", "47", "7"])
+    }
+
     /// Every node has a third of the ring in many pieces, and is asked once.
     @Test func theNearestOfAllPartsOfTheRing() throws {
         let cluster = try ClusterUnderTest(

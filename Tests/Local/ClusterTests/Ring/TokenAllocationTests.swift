@@ -96,4 +96,40 @@ import Testing
         #expect(Set(beside).isDisjoint(with: members.flatMap(\.tokens)))
         #expect(beside != alone)
     }
+
+    @Test(arguments: [(6, 3), (24, 3), (100, 3), (100, 1)])
+    func theBusiestOf64ShardsHasLittleMoreThanTheMean(nodeCount: Int, factor: Int) {
+        let members = grown(to: nodeCount, tokens: 16, racks: 3, seed: 7)
+        let placement = Topology(members: members, local: .none).placement(
+            for: .networkTopology([.init(datacenter: "dc1", factor: factor)]))
+        let slices = ShardSlices(count: 64, isInterleaved: true)
+        for member in members {
+            var widths = [Double](repeating: 0, count: slices.count)
+            for run in TokenRanges(placement.ranges(of: member.id)).runs {
+                var (first, last) = (run.lowerBound, Token.minimum)
+                while last < run.upperBound {
+                    last = min(run.upperBound, slices.endOfRun(at: first))
+                    widths[slices.shard(of: first)] += Double(last.ordinal - first.ordinal)
+                    first = Token(ordinal: last.ordinal &+ 1)
+                }
+            }
+            #expect(widths.reduce(0, max) <= 1.2 * widths.reduce(0, +) / 64)
+        }
+    }
+
+    @Test(arguments: [(9, 3), (9, 1), (30, 3), (30, 1)])
+    func aRebalanceEvensOutTheRingAfterRemovalsAndThenRests(nodeCount: Int, racks: Int) async {
+        let members = Array(grown(to: nodeCount, tokens: 16, racks: racks, seed: 3).dropFirst(nodeCount / 9 * 3))
+        let plan = await Rebalance(members) { _, _ in 3 }
+        let moved = plan.nodes.map { node in
+            var member = node.member
+            member.tokens = node.tokens
+            return member
+        }
+        #expect(imbalance(members) > 1.11)
+        #expect(imbalance(moved) <= 1.11)
+        #expect(Set(moved.flatMap(\.tokens)).count == 16 * members.count)
+        #expect(plan.nodes.map(\.movedTokenCount).reduce(0, +) <= 3 * members.count)
+        #expect(await Rebalance(moved) { _, _ in 3 }.nodes.allSatisfy { $0.movedTokenCount == 0 })
+    }
 }

@@ -95,7 +95,8 @@ import Testing
             let (layout, manifests) = try await folders.open(shardCount: 1)
             let shard = ShardStore(
                 index: 0, host: host, options: second, folder: folders.folder(of: 0, in: layout),
-                manifest: manifests[0], shardCount: 1, throttles: ShardStore.Throttles(second, host.time),
+                manifest: manifests[0], slices: ShardSlices(count: 1),
+                throttles: ShardStore.Throttles(second, host.time),
                 health: StorageHealth())
             shard.addTable(TableStore(EngineChange.definition, isLogged: true, shard: shard))
             let recovery = Recovery(shards: [shard], layout: layout, host: host)

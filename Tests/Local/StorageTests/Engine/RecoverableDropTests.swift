@@ -20,6 +20,10 @@ import Testing
 
     private static func drop(_ test: EngineUnderTest, _ way: Way) async throws {
         try await test.write(0..<40)
+        try await test.engine.onEachShard("keep") { (shard) throws(StorageError) in
+            guard let table = shard.table(EngineChange.table) else { return }
+            try await shard.keepRecoverable(TokenRanges.all.subtracting(half), of: table)
+        }
         try await test.engine.setOwnedRanges(half, tables: nil)
         switch way {
         case .background: try await test.host.time.sleep(for: .seconds(5))
@@ -29,7 +33,8 @@ import Testing
         try await test.engine.setOwnedRanges(nil, tables: nil)
     }
 
-    @Test(arguments: Way.allCases) func rowsInTheMemtableAreRemovedAndStayImportableForADay(way: Way) throws {
+    @Test(arguments: Way.allCases) func unconfirmedRowsInTheMemtableAreRemovedAndStayImportableForADay(way: Way) throws
+    {
         var node = RestartedEngine()
         node.options.isCompactionEnabled = way == .background
         try node.run { test in
@@ -68,6 +73,7 @@ import Testing
             try await test.engine.flush()
             try await test.host.time.sleep(for: .seconds(5))
             #expect(try await test.liveKeys() == RecoverableDropTests.kept)
+            #expect(try await test.engine.snapshots().isEmpty)
         }
     }
 

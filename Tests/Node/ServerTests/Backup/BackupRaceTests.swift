@@ -36,7 +36,7 @@ private struct StalledObjectService: ObjectService {
                     background: host.background, loops: host.loops, objects: StalledObjectService(time: host.time))
                 let context = BackupContext(
                     metadata: services.metadata, engine: services.engine, coordination: services.coordination,
-                    watermarks: services.repair.watermarks,
+                    watermarks: services.repair.watermarks, streams: services.streams.receiver,
                     destinations: .init(allowed: [try BackupURL("s3://bucket")], s3Settings: [:], host: stalled),
                     staging: services.backups.staging, log: Logger(label: "backup"))
                 let table = try #require(try context.current().schema.table("k", "t")).id

@@ -90,6 +90,22 @@ import Testing
         }
     }
 
+    @Test func aReplicaThatReturnsStreamsFromThoseThatHaveFinished() throws {
+        try RestoringCluster.run(3) { test in
+            try await test.backUp()
+            try await test.nodes.kill(2)
+            let job = try await test.submit(.restore, RestoringCluster.table) {
+                ($0.target, $0.bytesPerSecond) = (RestoringCluster.copy, 100)
+            }
+            try await test.nodes.letTimePass(.seconds(3))
+            try await test.nodes.restart(2)
+            let outcome = try await test.outcome(job)
+            #expect(outcome.failure == nil && outcome.warnings.isEmpty)
+            #expect(outcome.transferredByteCount < outcome.byteCount * 13 / 10)
+            try await test.expectEverywhere("k.copy", test.rows("k.t"))
+        }
+    }
+
     @Test func stagingTablesSurviveAPowerFailure() throws {
         try RestoringCluster.run(3) { test in
             let (job, table) = try await test.beginSlowRestore()
@@ -106,7 +122,11 @@ import Testing
     @Test(arguments: [true, false]) func followsARingChange(joins: Bool) throws {
         try RestoringCluster.run(4, running: 3, factor: 2) { test in
             let rows = try await test.rows("k.t")
-            let (job, _) = try await test.beginSlowRestore()
+            try await test.backUp()
+            let job = try await test.submit(.restore, RestoringCluster.table) {
+                ($0.target, $0.bytesPerSecond) = (RestoringCluster.copy, 100)
+            }
+            try await test.nodes.letTimePass(.seconds(3))
             if joins {
                 try await test.nodes[3].start()
             } else {

@@ -40,6 +40,59 @@ import Testing
         }
     }
 
+    @Test(arguments: [3, 5]) func replicasDivideTheDownloadAndAllGetWhatOnlyOneCopyHas(count: Int) throws {
+        let saved = Mutex<SimulatedBucket?>(nil)
+        try RestoringCluster.run(3) { test in
+            try await test.nodes.fillLarge(rowCount: 240, byteCount: 20_000)
+            for index in 0..<3 {
+                try await test.nodes.kill((index + 1) % 3, (index + 2) % 3)
+                try await test.nodes.query(
+                    "INSERT INTO k.large (id) VALUES (\(1_000 + index))", "DELETE FROM k.large WHERE id = \(index)",
+                    at: index)
+                try await test.nodes.restart((index + 1) % 3, (index + 2) % 3)
+            }
+            try await test.backUp()
+            saved.withLock { $0 = test.bucket }
+        }
+        try RestoringCluster.run(count, seed: 2, from: saved.withLock { $0 }) { test in
+            let outcome = try await test.restore(.cluster)
+            try #require(outcome.failure == nil)
+            #expect(outcome.transferredByteCount < outcome.byteCount * 13 / 10)
+            for index in 0..<count {
+                let ids = try await test.select("SELECT id FROM k.large", at: index).compactMap { Int($0[0]) }
+                #expect(ids.sorted() == Array(3..<240) + [1_000, 1_001, 1_002])
+            }
+        }
+    }
+
+    @Test func rowsThatStayHiddenUnderASnapshotAreNotRestored() throws {
+        try RestoringCluster.run(2, running: 1, factor: 1) { test in
+            let nodes = test.nodes
+            try await nodes.fillLarge()
+            try await nodes.query(
+                "ALTER TABLE k.large WITH gc_grace_seconds = 0",
+                "ALTER TABLE k.large WITH compaction = {'class': 'UnifiedCompactionStrategy', 'enabled': false}")
+            try await nodes[0].command(.work, "/snapshot", [("tag", "kept")], from: nodes.cluster.clients)
+            try await nodes[1].start()
+            try await nodes.letCleanupRun()
+            for id in 0..<30 { try await test.write("DELETE FROM k.large WHERE id = \(id)") }
+            try await nodes.letTimePass(.seconds(120))
+            let table = try #require(try nodes.metadata(0).schema.table("k", "large")).id
+            try await nodes[1].perform { try await $0.services.engine.compact(table: table) }
+            #expect(
+                try await nodes[1].perform { try await $0.services.engine.statistics(of: table).tombstoneCount } == 0)
+            #expect(try await nodes[1].perform { try await $0.decommission() })
+            try await nodes.settle()
+            #expect(
+                try await nodes[0].perform {
+                    try await $0.services.engine.captureForBackup(table: table)?.files.contains { !$0.hidden.isEmpty }
+                } == true)
+            try await test.backUp()
+            try #require(try await test.restore(.keyspace("k")) { $0.target = .keyspace("other") }.failure == nil)
+            for name in ["k.large", "other.large"] { #expect(try await nodes.count(name, .one) == 10) }
+        }
+    }
+
     @Test func restoresBesideTheLiveTableAndOverwritesOnlyWhenTold() throws {
         try RestoringCluster.run(1, factor: 1) { test in
             let rows = try await test.rows("k.t")

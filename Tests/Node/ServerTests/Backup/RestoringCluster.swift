@@ -107,6 +107,7 @@ struct RestoringCluster: Sendable {
     /// Backs up and begins to restore `k.t` as `k.copy`. Returns once the first node has loaded one of several copies.
     func beginSlowRestore() async throws -> (job: UUID, table: UUID) {
         try await backUp()
+        try await nodes.throttle(to: 100)
         let job = try await submit(.restore, Self.table) { ($0.target, $0.bytesPerSecond) = (Self.copy, 200) }
         var table: UUID?
         try await nodes.cluster.waitUntil("a copy is loaded into the staging table", within: 300) {

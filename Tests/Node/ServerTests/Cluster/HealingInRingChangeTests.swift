@@ -40,6 +40,7 @@ import Testing
     }
 
     @Test func aDepartingDatacenterIsWaitedForUnlessItIsCompletelyDown() throws {
+        let slow = ["inter_dc_stream_throughput_outbound": "20KiB/s"]
         try OperatedCluster.run(["east", "west", "west"], replication: "'east': 1, 'west': 2", settings: slow) {
             nodes in
             try await nodes.fillLarge()
@@ -47,6 +48,7 @@ import Testing
             try await nodes.fill(.quorum)
             try await nodes.restart(2)
             try await nodes.alter("'east': 1")
+            try #require(nodes[0].running?.isRingChanging == true)
             try await nodes.kill(1)
             try await nodes.loseFiles(of: 0)
             try await nodes.letTimePass(.seconds(150))

@@ -70,12 +70,12 @@ struct OperatedCluster: Sendable {
         try await query((0..<Self.rowCount).map { "INSERT INTO k.t (id, v) VALUES (\($0), 1)" }, at: index, level)
     }
 
-    /// Writes 40 rows to the new table `k.large`, which take several seconds to stream.
-    func fillLarge() async throws {
+    /// Writes rows to the new table `k.large`, which take several seconds to stream.
+    func fillLarge(rowCount: Int = 40, byteCount: Int = 60_000) async throws {
         try await query("CREATE TABLE k.large (id int PRIMARY KEY, v text) WITH read_repair = 'NONE'")
         var random = SeededGenerator(seed: 1)
-        for id in 0..<40 {
-            let value = String(decoding: random.bytes(60_000).map { 97 + $0 % 26 }, as: UTF8.self)
+        for id in 0..<rowCount {
+            let value = String(decoding: random.bytes(byteCount).map { 97 + $0 % 26 }, as: UTF8.self)
             try await query("INSERT INTO k.large (id, v) VALUES (\(id), '\(value)')", at: 0, .all)
         }
     }

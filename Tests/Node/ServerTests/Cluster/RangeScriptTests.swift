@@ -75,7 +75,7 @@ extension OperatedCluster {
         case "fill": try await fill(.all)
         case "slow-streams":
             try await fillLarge()
-            try await throttle(to: 8_192)
+            try await throttle(to: number > 0 ? number : 8_192)
         case "fast-streams": try await throttle(to: 0)
         case "fast-source":
             try await self[number].perform {

@@ -54,7 +54,8 @@ import Testing
             let refusal = RingFailure.noBarrier([try nodes.id(2), try nodes.id(3)].sorted())
             try await nodes.kill(2, 3)
             await #expect(throws: refusal) { try await nodes.ring { try await $0.decommission(isForced: false) } }
-            await #expect(throws: refusal) { try await nodes.ring { try await $0.move(to: [Token(5)]) } }
+            // A moving node stays a voter.
+            _ = try await nodes.ring { try await $0.move(to: [Token(5)]) }
             try await nodes.query("ALTER TABLE k.t ADD w int")
         }
     }

@@ -35,7 +35,7 @@ import Testing
                 let client = try await cluster.clients.open(to: cluster.node)
                 client.send(client.message(.options, stream: 0))
                 guard case .supported(let options) = try await client.next().decoded() else { continue }
-                #expect(options["SCYLLA_NR_SHARDS"] == ["3"] && options["SCYLLA_SHARDING_IGNORE_MSB"] == ["0"])
+                #expect(options["SCYLLA_NR_SHARDS"] == ["3"] && options["SCYLLA_SHARDING_IGNORE_MSB"] == ["12"])
                 seen.formUnion(options["SCYLLA_SHARD"] ?? [])
             }
             #expect(seen == ["0", "1", "2"])

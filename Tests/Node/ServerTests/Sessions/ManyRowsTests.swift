@@ -225,7 +225,7 @@ import Testing
         }
     }
 
-    @Test func laterShardsScanMeanwhileOnlyWhereThePageWillGetToThem() throws {
+    @Test func aFilteringScanWidensItsWindowsOnlyUntilThePageIsFull() throws {
         try NodeFixture.started(shardCount: 3).run { cluster in
             let client = try await cluster.clients.start(on: cluster.node)
             let keys: [Int] = (0..<4_500).map { (token($0), $0) }.sorted { $0 < $1 }.map(\.1)
@@ -234,14 +234,14 @@ import Testing
             }
             client.send(client.executions(try await client.prepare(NodeFixture.insert), values))
             _ = try await client.next(keys.count)
-            for (value, shardCount, expectedRows) in [
-                ("none", 2, []), ("early", 0, keys[..<100]), ("late", 2, keys[2_000..<2_100]),
+            for (value, windowCount, expectedRows) in [
+                ("none", 3, []), ("early", 1, keys[..<100]), ("late", 3, keys[2_000..<2_100]),
             ] {
                 let text = "SELECT id FROM k.t WHERE v = '\(value)' LIMIT 100 ALLOW FILTERING"
                 #expect(try await client.query(text).rows() == expectedRows.map { [bytes(Int32($0))] })
                 let steps = try await client.query("EXPLAIN ANALYZE " + text).rows().joined()
                 #expect(
-                    steps.count { String(decoding: $0 ?? [], as: UTF8.self).contains("concurrently") } == shardCount)
+                    steps.count { String(decoding: $0 ?? [], as: UTF8.self).contains("concurrently") } == windowCount)
             }
         }
     }

@@ -4,19 +4,20 @@ import Environment
 import Primitives
 package import Storage
 
-/// Nearest-neighbor and ranked full-text searches across several token ranges, each with its own replicas.
+/// Index searches across several token ranges, each with its own replicas.
 ///
 /// A search costs about the same regardless of the size of the range. Each node is therefore queried once for all of
 /// its data, using as few nodes as meet the consistency level in every range.
 extension ReadCoordinator {
-    /// - Returns: Nil if too few nodes responded. The caller can then search the ranges one by one.
-    package func searchNearest(
+    /// - Returns: the union of the responses, which has gaps unless it is complete. Nil if too few nodes responded: the
+    ///   caller can then search the ranges one by one.
+    package func searchEachNode(
         _ request: IndexSearchRequest, _ plans: [ReplicaPlan], _ level: Consistency, timeoutMilliseconds: UInt32,
         trace: RequestTrace? = nil
     ) async -> IndexResponse? {
         guard let first = plans.first, let nodes = fewestNodes(for: plans, level) else { return nil }
         let placement: UInt64 = first.placement
-        let collector = NearestResponseCollector(plans, level, asking: nodes)
+        let collector = NodeResponseCollector(plans, level, asking: nodes)
         for id in nodes { search(id, request, collector, placement, timeoutMilliseconds, trace) }
         let speculation: any LoopTimer = loop.schedule(after: ReadCoordinator.searchSpeculationDelay) { [self] in
             for id in collector.addSpareReplicas(view.liveness) {
@@ -32,7 +33,7 @@ extension ReadCoordinator {
     }
 
     private func search(
-        _ id: NodeID, _ request: IndexSearchRequest, _ collector: NearestResponseCollector, _ placement: UInt64,
+        _ id: NodeID, _ request: IndexSearchRequest, _ collector: NodeResponseCollector, _ placement: UInt64,
         _ timeoutMilliseconds: UInt32, _ trace: RequestTrace?
     ) {
         guard collector.end == nil else { return }
@@ -55,6 +56,15 @@ extension ReadCoordinator {
         link.end()
     }
 
+    /// Narrows candidates to the healthy ones, and those to the local datacenter, as long as one remains.
+    private func preferred(_ candidates: UInt64, of plan: ReplicaPlan) -> UInt64 {
+        var healthy: UInt64 = 0
+        for position in 0..<plan.set.count where !view.isLastResort(plan.set.node(at: position)) {
+            healthy |= 1 << UInt64(position)
+        }
+        return [healthy, plan.readRule(.localOne).members].reduce(candidates) { $0 & $1 == 0 ? $0 : $0 & $1 }
+    }
+
     /// Returns a small set of live nodes that meets the consistency level in every range, preferring this node. Returns
     /// nil if too few nodes are up.
     func fewestNodes(for plans: [ReplicaPlan], _ level: Consistency) -> [NodeID]? {
@@ -67,7 +77,7 @@ extension ReadCoordinator {
         while !unmet.isEmpty {
             var planCounts: [NodeID: Int] = [:]
             for (plan, rule, answered) in unmet {
-                let left: UInt64 = plan.alive(view.liveness) & rule.members & ~answered
+                let left: UInt64 = preferred(plan.alive(view.liveness) & rule.members & ~answered, of: plan)
                 for position in 0..<plan.set.count where left & 1 << UInt64(position) != 0 {
                     planCounts[plan.set.node(at: position), default: 0] += 1
                 }
@@ -94,7 +104,7 @@ extension ReadCoordinator {
 /// Collects search responses until every range meets the consistency level, or one of them no longer can.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
-private final class NearestResponseCollector: Awaited<Bool>, ReplyReceiver, @unchecked Sendable {
+private final class NodeResponseCollector: Awaited<Bool>, ReplyReceiver, @unchecked Sendable {
     private let parts: [(plan: ReplicaPlan, rule: ConsistencyRequirement)]
     private var queried: Set<NodeID>
     private var answered: Set<NodeID> = []

@@ -1,0 +1,129 @@
+import DataModel
+import Environment
+import Primitives
+
+/// Rewrites the SSTables that interleaved shards share after a change of the layout, so that each has its own.
+///
+/// A shared file frees its space only when the last shard is done with it. All shards therefore take the same small
+/// batch of files at a time. The manifests are the only record of progress.
+struct StripeConversion: Sendable {
+    private struct SharedFile: Hashable {
+        let table: UUID
+        /// The same in all shards.
+        let generation: UInt64
+        /// Files of different time windows are not merged.
+        let window: Int64
+        let firstToken: Token
+        let fileByteCount: Int
+        /// What the shards have yet to write, with the indexes.
+        var byteCount: Int = 0
+    }
+
+    private static let retryDelay: Duration = .seconds(30)
+    private static let fileLimit: Int = 32
+    private static let shardByteLimit: Int = 256 << 20
+
+    let engine: StorageEngine
+
+    /// Returns when no shared SSTable is left, or the engine is closed.
+    func run() async {
+        var hasBegun: Bool = false
+        while let files = try? await sharedFiles(), !Task.isCancelled {
+            if hasBegun == files.isEmpty {
+                engine.health.report(.convertingShards(byteCount: files.reduce(0) { $0 + $1.byteCount }))
+            }
+            if files.isEmpty { return }
+            hasBegun = true
+            var (waiting, hasAdvanced): (ArraySlice<SharedFile>, Bool) = (files[...], false)
+            while let first = waiting.first, let free = try? await freeByteCount(needing: first.byteCount / 8 * 9) {
+                let batch: ArraySlice<SharedFile> = StripeConversion.batch(
+                    of: waiting, byteLimit: min(free / 4, StripeConversion.shardByteLimit * engine.shards.count))
+                waiting = waiting.dropFirst(batch.count)
+                if await convert(Array(batch), freeByteCount: free) { hasAdvanced = true }
+            }
+            if hasAdvanced { continue }
+            do { try await engine.host.time.sleep(for: StripeConversion.retryDelay) } catch { return }
+        }
+    }
+
+    /// If space is short, waits for the previous batch to be removed, and then evicts safety snapshots.
+    private func freeByteCount(needing byteCount: Int) async throws -> Int {
+        func read() async throws -> Int { try await engine.host.disk.freeByteCount(engine.options.dataDirectory) }
+        for delay in CompactionSpace.backoffDelays {
+            if case let free = try await read(), free >= byteCount { return free }
+            try await engine.host.time.sleep(for: delay)
+        }
+        try await engine.reclaimDiskSpace(for: byteCount)
+        return try await read()
+    }
+
+    private func sharedFiles() async throws(StorageError) -> [SharedFile] {
+        let found: [[(SharedFile, Int)]] = try await engine.fromEachShard("find shared SSTables") {
+            (shard) -> [(SharedFile, Int)] in
+            if shard.isClosed { return [] }
+            return shard.tables.values.flatMap { (table: TableStore) -> [(SharedFile, Int)] in
+                table.sstables.filter(\.isShared).map { file in
+                    let shared: SharedFile = SharedFile(
+                        table: table.id, generation: file.generation, window: table.window(of: file),
+                        firstToken: file.table.statistics.firstToken, fileByteCount: file.byteCount)
+                    return (shared, file.table.scale(table.byteCountWithIndexes(of: file)))
+                }
+            }
+        }
+        let files: [SharedFile] = Dictionary(found.joined(), uniquingKeysWith: +).map { file, byteCount in
+            var file: SharedFile = file
+            file.byteCount = byteCount
+            return file
+        }
+        return files.sorted {
+            ($0.table.high, $0.table.low, $0.window, $0.firstToken, $0.generation) < (
+                $1.table.high, $1.table.low, $1.window, $1.firstToken, $1.generation
+            )
+        }
+    }
+
+    private static func batch(of files: ArraySlice<SharedFile>, byteLimit: Int) -> ArraySlice<SharedFile> {
+        var byteCount: Int = 0
+        return files.prefix(fileLimit).prefix { (file: SharedFile) -> Bool in
+            byteCount += file.byteCount
+            return file == files.first
+                || file.table == files.first?.table && file.window == files.first?.window && byteCount <= byteLimit
+        }
+    }
+
+    /// Returns whether any shard has replaced one of the files.
+    private func convert(_ batch: [SharedFile], freeByteCount: Int) async -> Bool {
+        let (id, generations): (UUID, Set<UInt64>) = (batch[0].table, Set(batch.map(\.generation)))
+        let needed: Int = batch.reduce(0) { $0 + $1.byteCount } / 16 * 17
+        let results: [Bool]? = try? await engine.fromEachShardAsync("convert SSTables") {
+            (shard) throws(StorageError) -> Bool in
+            func chosen(_ files: [LiveSSTable]) -> [LiveSSTable] {
+                files.filter { $0.isShared && generations.contains($0.generation) }
+            }
+            guard let table = shard.table(id), table.compaction.isAutoCompactionEnabled, !shard.isClosed,
+                case let count = chosen(table.sstables).count, count > 0
+            else { return false }
+            do throws(StorageError) {
+                guard needed <= freeByteCount else {
+                    throw .outOfSpace(
+                        "\(shard.options.dataDirectory): the conversion of shards needs \(needed) bytes, but only \(freeByteCount) are free"
+                    )
+                }
+                if freeByteCount < shard.nodeByteCount / 4,
+                    let folder = await shard.backups.folder(withFileOf: batch.map(\.fileByteCount), of: table)
+                {
+                    throw .outOfSpace(
+                        "\(folder) keeps SSTables that the conversion of shards would replace; remove that snapshot or backup"
+                    )
+                }
+                try await shard.maintenance.compactor.compact(table, .compaction, choosing: chosen)
+            } catch {
+                if error != .cancelled, !shard.isClosed {
+                    shard.health.report(.compactionFailed(table: table.displayName, error))
+                }
+            }
+            return chosen(table.sstables).count < count
+        }
+        return results?.contains(true) ?? false
+    }
+}
