@@ -71,7 +71,7 @@ package final class StreamReceiver: Sendable {
     private let truncations: TruncationTimes?
     private let watermarks: RepairWatermarks?
     private let afterFetch: @Sendable (_ table: UUID, _ source: NodeID) async throws -> Void
-    package var space: StreamSpace { engine.space }
+    private var space: StreamSpace { engine.space }
     private let spaceCheck: PullSpaceCheck
     private let state = Mutex(State())
 

@@ -32,7 +32,7 @@ package enum RingChangeRefused: Error, Equatable, Sendable, CustomStringConverti
         switch self {
         case .busy(let kind, let node):
             "Another topology change is in progress: \(kind.nounPhrase) \(node). Wait for it to finish, or abort it"
-                + (kind == .join ? " with 'nodetool abortbootstrap'" : "")
+                + (kind == .join ? " with 'nodetool abortbootstrap --node \(node)'" : "")
         case .changingReplication(let keyspace):
             "The replication of keyspace \(keyspace) is being changed; 'nodetool ringchanges' shows what that waits for"
         case .onlyReplica(let keyspaces):

@@ -9,8 +9,7 @@ final class Compactor: @unchecked Sendable {
     private unowned let shard: ShardStore
     /// Determines which tombstones compactions keep regardless of age. If nil, only `gc_grace_seconds` applies.
     var purgeRule: PurgeRule?
-    /// The disk space that compactions leave to incoming streams.
-    var streamSpace: StreamSpace?
+
     /// Returns the current second from a better clock while this node's clock is known to be wrong.
     var agreedSeconds: @Sendable () -> Int64? = { nil }
     /// The time at which compactions expire cells. It must not be ahead, since the tombstones reach other replicas.
@@ -79,8 +78,10 @@ final class Compactor: @unchecked Sendable {
         avoiding avoided: TokenRanges? = nil, yieldsToLockWaiters: Bool = false, isAutomatic: Bool = false,
         whenDone: (CompactionResult) -> Void = { _ in }
     ) async throws(StorageError) -> Bool {
-        let space: CompactionSpace = CompactionSpace(table: table, shard: shard)
-        var compaction: IncrementalCompaction = try await plan(generations, space, isAutomatic: isAutomatic)
+        let space: CompactionSpace = CompactionSpace(table: table, shard: shard, kind: kind)
+        defer { shard.space.compactions.end(space.turn) }
+        guard var compaction = try await plan(generations, space, isAutomatic: isAutomatic, yields: yieldsToLockWaiters)
+        else { return false }
         let running = ActiveCompaction(
             CompactionRun(inputs: compaction.inputs.map(\.table), avoiding: avoided), kind, id: makeTaskID())
         table.compaction.begin(running)
@@ -121,24 +122,25 @@ final class Compactor: @unchecked Sendable {
         return true
     }
 
-    private func plan(_ generations: [UInt64], _ space: CompactionSpace, isAutomatic: Bool) async throws(StorageError)
-        -> IncrementalCompaction
+    private func plan(_ generations: [UInt64], _ space: CompactionSpace, isAutomatic: Bool, yields: Bool)
+        async throws(StorageError) -> IncrementalCompaction?
     {
         let table: TableStore = space.table
-        let compaction: IncrementalCompaction
+        let compaction: IncrementalCompaction?
         do throws(StorageError) {
-            compaction = try await space.fitting(table.sstables(generations), mustOverlap: isAutomatic)
+            compaction = try await space.fitting(table.sstables(generations), mustOverlap: isAutomatic, yields: yields)
         } catch {
             try checkIsStillValid(generations, of: table)
             throw error
         }
+        guard let compaction else { return nil }
         try await shard.willDropForeignRows(of: compaction.inputs, in: table)
         try checkIsStillValid(compaction.inputs.map(\.generation), of: table)
         return compaction
     }
 
     /// Detects a truncation or shutdown during planning, when the compaction is not yet registered for cancellation.
-    private func checkIsStillValid(_ generations: [UInt64], of table: TableStore) throws(StorageError) {
+    func checkIsStillValid(_ generations: [UInt64], of table: TableStore) throws(StorageError) {
         guard !table.compaction.isBlocked, !shard.isClosed, !generations.isEmpty,
             Set(table.sstables.map(\.generation)).isSuperset(of: generations)
         else { throw .cancelled }

@@ -41,6 +41,8 @@ struct IncrementalCompaction {
     /// The bytes that other shards write when they compact SSTables shared with this one. A shared SSTable frees no
     /// space until all shards are done.
     private let sharedByteCount: Int
+    /// The size of the inputs with their index files, relative to their size without.
+    private let indexFactor: Double
 
     /// - Parameter sizes: the live bytes of each input, by generation. An earlier compaction may have consumed a part.
     /// - Parameter pieceByteLimit: overrides larger pieces of the strategy.
@@ -49,6 +51,10 @@ struct IncrementalCompaction {
         self.table = table
         self.inputs = inputs
         self.shard = shard
+        let indexedByteCount: Int = inputs.reduce(0) { $0 + table.byteCountWithIndexes(of: $1) }
+        let indexFactor: Double = max(
+            1, Double(indexedByteCount) / Double(max(1, inputs.reduce(0) { $0 + $1.byteCount })))
+        self.indexFactor = indexFactor
         let first: Token = inputs.map(\.entry.tokens.lowerBound).min() ?? shard.tokens.lowerBound
         let last: Token = inputs.map(\.entry.tokens.upperBound).max() ?? shard.tokens.upperBound
         self.span = first...max(first, last)
@@ -63,7 +69,7 @@ struct IncrementalCompaction {
             areInputsIntact
             ? max(
                 table.compaction.strategy.pieceCount(density: density, table.compactionContext),
-                PieceCount.nearest(density / Double(pieceByteLimit))) : 1
+                PieceCount.nearest(density * indexFactor / Double(pieceByteLimit))) : 1
         let ends: [Token] = IncrementalCompaction.ends(of: count, in: shard.tokens, within: span)
         let starts: [Token] = [first] + ends.dropLast().map { Token(ordinal: $0.ordinal + 1) }
         let shared: [LiveSSTable] = inputs.filter { (file: LiveSSTable) in
@@ -138,12 +144,17 @@ struct IncrementalCompaction {
 
     /// The peak disk space that the compaction needs. Outputs exist before their inputs are deleted, and an input is
     /// deleted only when all its pieces are done.
-    var neededByteCount: Int {
+    var neededByteCount: Int { peakByteCount + withIndexes(sharedByteCount) }
+
+    func withIndexes(_ byteCount: Int) -> Int { Int(Double(byteCount) * indexFactor) }
+
+    /// This shard's part of `neededByteCount`, for the unfinished pieces.
+    var peakByteCount: Int {
         var (peak, used): (Int, Int) = (0, 0)
-        for piece in pieces {
+        for piece in pieces where doneEnd.map({ piece.end > $0 }) ?? true {
             peak = max(peak, used + piece.byteCount)
             used += piece.byteCount - piece.freedByteCount
         }
-        return peak + sharedByteCount
+        return withIndexes(peak)
     }
 }

@@ -18,10 +18,8 @@ struct TableHealer {
 
     private let table: TableStore
     private let shard: ShardStore
-    private let space: StreamSpace
 
-    init(_ table: TableStore, in shard: ShardStore, space: StreamSpace = StreamSpace()) {
-        self.space = space
+    init(_ table: TableStore, in shard: ShardStore) {
         self.table = table
         self.shard = shard
     }
@@ -146,12 +144,15 @@ struct TableHealer {
         }
         let old: [LiveSSTable] = [rewrite.file]
         let isCorrupt: Bool = table.rangeState.corruptSSTables[rewrite.file.generation] != nil
-        let claim: StreamSpace.Claim = try await space.claim(rewrite.file.byteCount, in: shard)
+        // The lock comes first, because a cleanup waits for space while it holds it.
+        await table.compactionLock.lockExclusive()
+        defer { table.compactionLock.unlockExclusive() }
+        let claim: StreamSpace.Claim = try await shard.space.claim(rewrite.file.byteCount, in: shard) {
+            table.compaction.isBlocked
+        }
         defer { claim.release() }
         try await shard.backups.keepRecoverable(old, of: table, for: isCorrupt ? .corrupt : .selfHealing)
         try await shard.directory.renewLossSalts(of: [table])
-        await table.compactionLock.lockExclusive()
-        defer { table.compactionLock.unlockExclusive() }
         let rewritten: [LiveSSTable]
         do throws(StorageError) {
             rewritten = try await rewrite.run(for: table, in: shard).map { [$0] } ?? []
@@ -329,11 +330,11 @@ struct TableHealer {
 
 extension StorageEngine {
     /// Restores from other replicas the data lost from a corrupt SSTable, and from all others of its table and shard.
-    package func heal(_ file: QuarantinedSSTable, space: StreamSpace = StreamSpace(), fetch: @escaping HealingFetch)
+    package func heal(_ file: QuarantinedSSTable, fetch: @escaping HealingFetch)
         async throws(StorageError)
     {
         try await withTable(on: file) { (shard, table) throws(StorageError) in
-            try await TableHealer(table, in: shard, space: space).heal(fetch: fetch)
+            try await TableHealer(table, in: shard).heal(fetch: fetch)
         }
     }
 

@@ -48,6 +48,8 @@ package final class StreamSpace: Sendable {
     private static let largestFloorByteCount: Int = 1 << 30
     private static let floorCountLimit: Int = 16
 
+    /// Streams do not wait here.
+    let compactions: SpaceQueue = SpaceQueue()
     private let claims: Mutex<[Claim]> = Mutex([])
     private let shortages: Mutex<[Shortage]> = Mutex([])
     /// The free space that the latest pulls leave to the writes of clients. It does not shrink as a pull fills the disk.
@@ -84,10 +86,17 @@ package final class StreamSpace: Sendable {
     func claim(_ byteCount: Int, in shard: ShardStore, isCancelled: () -> Bool = { false }) async throws(StorageError)
         -> Claim
     {
-        shard.maintenance.compactor.streamSpace = self
         let claim: Claim = Claim()
         claim.byteCount.withLock { $0 = byteCount }
+        let turn: SpaceQueue.Turn = SpaceQueue.Turn()
+        defer { compactions.end(turn) }
         while !shard.isClosed {
+            // Rewrites free space or restore data, so they wait only for the compactions that are running.
+            compactions.enqueue(turn, byteCount: byteCount, isUrgent: true)
+            while try await !compactions.begin(turn, freeByteCount: shard.freeByteCount() - claimedByteCount) {
+                try await SpaceQueue.pause(shard.host.time)
+                if isCancelled() || shard.isClosed { throw .cancelled }
+            }
             await shard.backups.reclaimDiskSpace(for: byteCount + claimedByteCount)
             let free: Int = try await shard.freeByteCount()
             let (isGranted, isAlone): (Bool, Bool) = claims.withLock { claims in
@@ -104,6 +113,7 @@ package final class StreamSpace: Sendable {
                 )
             }
             if isCancelled() { throw .cancelled }
+            compactions.end(turn)
             do { try await shard.host.time.sleep(for: .seconds(1)) } catch { throw .cancelled }
         }
         throw .closed
@@ -128,9 +138,7 @@ package final class StreamSpace: Sendable {
         for ingest: TableIngest, of pull: UUID, expectedByteCount: Int,
         _ decide: (_ availableByteCount: Int) throws -> (byteCount: Int, value: Value)
     ) async throws -> Value {
-        for index in ingest.shardIndices where expectedByteCount > 0 {
-            try await ingest.on(index) { $0.shard.maintenance.compactor.streamSpace = self }
-        }
+
         let free: Int = try await freeByteCount(of: ingest.shards[0].shard, expectedByteCount: expectedByteCount)
         let floor: Int = floor(of: pull, free: free)
         return try claims.withLock { claims in

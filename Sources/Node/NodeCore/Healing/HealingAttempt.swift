@@ -64,7 +64,7 @@ actor HealingAttempt {
             }
         }
         do {
-            try await services.engine.heal(file, space: services.receiver.space) {
+            try await services.engine.heal(file) {
                 (lost, request) throws(StorageError) in
                 try await self.fetch(lost, request)
             }

@@ -36,6 +36,60 @@ import Testing
         }
     }
 
+    @Test func shardsTakeTurnsIfTheirCompactionsDoNotFitTogether() throws {
+        try OperatedCluster.run(["a"], replication: "1", settings: ["compaction_throughput": "4MiB/s"], shardCount: 4) {
+            nodes in
+            try await nodes.fillLarge(rowCount: 400, byteCount: 20_000)
+            try await nodes[0].perform { try await $0.services.engine.flush() }
+            try await nodes.letTimePass(.seconds(20))
+            let before = try await nodes.sstables(at: 0).map(\.table.path)
+            let disk = nodes[0].machine.disk
+            disk.faults.capacityByteCount = disk.usedByteCount + 3_500_000
+            let table = try #require(try nodes.metadata(0).schema.table("k", "large")).id
+            try await nodes[0].perform { try await $0.services.engine.compact(table: table) }
+            #expect(try await nodes.sstables(at: 0).allSatisfy { !before.contains($0.table.path) })
+            #expect(try await nodes.count("k.large", .one) == 400)
+        }
+    }
+
+    @Test func truncateCancelsTheCompactionsThatWaitForSpace() throws {
+        try OperatedCluster.run(["a"], replication: "1", settings: ["compaction_throughput": "1MiB/s"], shardCount: 4) {
+            nodes in
+            try await nodes.fillLarge(rowCount: 400, byteCount: 20_000)
+            try await nodes[0].perform { try await $0.services.engine.flush() }
+            try await nodes.letTimePass(.seconds(60))
+            let disk = nodes[0].machine.disk
+            disk.faults.capacityByteCount = disk.usedByteCount + 3_500_000
+            let (node, clients) = (nodes[0], nodes.cluster.clients)
+            let command = LoopWork<Void, any Error>("compact", on: clients.host.loops[0], of: clients.host) {
+                try await node.command(.work, "/compact", [("keyspace", "k"), ("table", "large")], from: clients)
+            }
+            try await nodes.letTimePass(.milliseconds(500))
+            let listed = try await nodes[0].perform { try await $0.services.engine.compactions() }
+            #expect(listed.count == 4 && listed.count { $0.doneByteCount == 0 } >= 3)
+            try await nodes.query("TRUNCATE k.large")
+            #expect(try await nodes[0].perform { try await $0.services.engine.compactions() }.isEmpty)
+            #expect(try await nodes.count("k.large", .one) == 0)
+            await #expect(throws: (any Error).self) { try await command.value() }
+        }
+    }
+
+    @Test func aCompactionDoesNotStartIfItsIndexesWouldNotFit() throws {
+        try OperatedCluster.run(["a"], replication: "1", shardCount: 1) { nodes in
+            try await nodes.fillLarge(rowCount: 1_000, byteCount: 200)
+            try await nodes.query("CREATE INDEX ON k.large (v) USING 'sai'")
+            try await nodes[0].perform { try await $0.services.engine.flush() }
+            try await nodes.letTimePass(.seconds(20))
+            let disk = nodes[0].machine.disk
+            disk.faults.capacityByteCount = disk.usedByteCount + 300_000
+            let table = try #require(try nodes.metadata(0).schema.table("k", "large")).id
+            let error = await #expect(throws: (any Error).self) {
+                try await nodes[0].perform { try await $0.services.engine.compact(table: table) }
+            }
+            #expect(String(describing: error).contains("compaction needs"))
+        }
+    }
+
     @Test func aSmallLossOfRangesIsHiddenUntilAnOperatorCleansUp() throws {
         try OperatedCluster.run(["a", "a"], running: 1, replication: "1", settings: ["initial_token": "0"]) { nodes in
             try await nodes.fillLarge(rowCount: 200, byteCount: 20_000)
