@@ -106,18 +106,22 @@ struct NodeRestore {
             let wanted: [Copy] = copies(of: table, id, tokens, for: peer).filter { !$0.copy.files.isEmpty }
             let ranges: TokenRanges = TokenRanges(
                 wanted.flatMap { missing($0.tokens, of: table.id, in: $0.copy, from: $0.node).runs })
-            if ranges.isEmpty { continue }
-            do {
-                let result: SalvagedRanges = try await context.streams.salvage(
-                    table.id, ranges, from: peer, title: "restore", willAcceptIncomplete: nil)
-                guard result.lacking.isEmpty else { continue }
-            } catch let failure as StreamFailure {
-                context.log.warning(
-                    "Cannot compare restored rows with a replica; downloading them instead",
-                    metadata: ["reason": "\(failure)"])
-                return
+            // Tokens without any rows are pulled apart from the others, so that they are copied and not compared.
+            let started: TokenRanges = TokenRanges((ledger.loaded[table.id] ?? [:]).values.flatMap(\.runs))
+            for part in [ranges.subtracting(started), ranges.intersection(started)] where !part.isEmpty {
+                do {
+                    let result: SalvagedRanges = try await context.streams.salvage(
+                        table.id, part, from: peer, title: "restore", willAcceptIncomplete: nil)
+                    guard result.lacking.isEmpty else { continue }
+                } catch let failure as StreamFailure {
+                    context.log.warning(
+                        "Cannot compare restored rows with a replica; downloading them instead",
+                        metadata: ["reason": "\(failure)"])
+                    return
+                }
+                try await context.staging.noteLoaded(
+                    wanted.map { ($0.node, $0.tokens.intersection(part)) }, of: table.id, job: task.job.id)
             }
-            for (node, _, tokens) in wanted { ledger.noteLoaded(tokens.intersection(ranges), of: table.id, from: node) }
         }
     }
 
@@ -136,7 +140,7 @@ struct NodeRestore {
             do {
                 let startByteCount: Int = task.throttle.acquiredByteCount
                 try await ReplicaDownload(task: task, table: table, copy: copy, neededTokens: neededTokens).load(files)
-                ledger.noteLoaded(neededTokens, of: table, from: node)
+                try await context.staging.noteLoaded([(node, neededTokens)], of: table, job: task.job.id)
                 ledger.downloadedByteCount &+= task.throttle.acquiredByteCount - startByteCount
             } catch let corrupt as ReplicaDownload.CorruptObject {
                 ledger.corrupt[corrupt.key] = corrupt.reason

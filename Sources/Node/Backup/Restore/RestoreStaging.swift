@@ -15,7 +15,7 @@ package import Storage
 /// A staging table only grows, so a task that is repeated or late cannot undo what this node has reported as loaded.
 /// Confined to loop 0; `Sendable` is unchecked for that reason.
 package final class RestoreStaging: @unchecked Sendable {
-    /// The work that this process has done for a job, so that later tasks of the job do not repeat it.
+    /// The work that this node has done for a job, so that later tasks do not repeat it. Only `loaded` is durable.
     final class Ledger {
         let staged: RestoredSchema
         /// The tokens that were loaded, by table and backed-up node.
@@ -30,10 +30,6 @@ package final class RestoreStaging: @unchecked Sendable {
             self.staged = staged
         }
 
-        func noteLoaded(_ tokens: TokenRanges, of table: UUID, from node: NodeID) {
-            let before: TokenRanges = loaded[table]?[node] ?? TokenRanges.none
-            loaded[table, default: [:]][node] = before.union(tokens)
-        }
     }
 
     private let engine: StorageEngine
@@ -50,6 +46,10 @@ package final class RestoreStaging: @unchecked Sendable {
     /// The missed restores that are marked in storage and still listed in the metadata.
     private var marked: [UUID] = []
     private var hasWarned: Bool = false
+    private var hasEndedJobs: Bool = false
+
+    private var progress: RestoreProgress { RestoreProgress(in: engine.options.dataDirectory, on: host.disk) }
+    private var stagingTables: [UUID] { ledgers.flatMap { $0.ledger.staged.tables.map(\.id) } }
 
     /// - Parameter opened: the metadata with whose tables storage was opened.
     package init(
@@ -62,6 +62,16 @@ package final class RestoreStaging: @unchecked Sendable {
         self.host = host
         self.log = log
         if let opened { try await follow(opened) }
+        try await progress.removeAll(except: stagingTables)
+        for (_, ledger) in ledgers {
+            for table in ledger.staged.tables {
+                do { ledger.loaded[table.id] = try await progress.load(table.id) } catch {
+                    log.warning(
+                        "Cannot read the progress of a restore; loading the table again",
+                        metadata: ["reason": "\(error)"])
+                }
+            }
+        }
     }
 
     /// Must succeed before the node serves the tables of this metadata. Called on any loop, for one version at a time.
@@ -79,6 +89,7 @@ package final class RestoreStaging: @unchecked Sendable {
         for (job, ledger) in ledgers where !next.isStaged(job) {
             await gate.enter()
             ledgers.removeAll { $0.job == job }
+            hasEndedJobs = true
             abandoned += ledger.staged.tables.filter { next.schema.table($0.keyspace, $0.name)?.id != $0.id }.map(\.id)
             gate.leave()
         }
@@ -100,6 +111,20 @@ package final class RestoreStaging: @unchecked Sendable {
         defer { gate.leave() }
         _ = try ledger(of: job)
         return try await body()
+    }
+
+    /// Records that a staging table durably has these tokens of some backed-up nodes.
+    func noteLoaded(_ copies: [(node: NodeID, tokens: TokenRanges)], of table: UUID, job: UUID) async throws {
+        try await whileStaged(job) {
+            let ledger: Ledger = try ledger(of: job)
+            var loaded: [NodeID: TokenRanges] = ledger.loaded[table] ?? [:]
+            for (node, tokens) in copies { loaded[node] = loaded[node]?.union(tokens) ?? tokens }
+            ledger.loaded[table] = loaded
+            guard let current = metadata.current, current.formats >= .rangeStates else { return }
+            do { try await progress.save(loaded, of: table) } catch {
+                log.warning("Cannot save the progress of a restore", metadata: ["reason": "\(error)"])
+            }
+        }
     }
 
     /// Discards partly loaded rows, since the other replicas may have purged the tombstones that cover them. An empty
@@ -133,6 +158,12 @@ package final class RestoreStaging: @unchecked Sendable {
                 abandoned.removeAll { $0 == id }
             }
             for job in marked { try await context.change { $0.setUnloadedTables([], of: context.local, job: job) } }
+            if hasEndedJobs {
+                await gate.enter()
+                defer { gate.leave() }
+                try await progress.removeAll(except: stagingTables)
+                hasEndedJobs = false
+            }
             hasWarned = false
         } catch {
             if hasWarned || Task.isCancelled { return }

@@ -106,6 +106,30 @@ import Testing
         }
     }
 
+    @Test(arguments: [false, true]) func aRestartKeepsTheTablesThatWereLoaded(isProgressCorrupt: Bool) throws {
+        try RestoringCluster.run(1, factor: 1) { test in
+            try await test.nodes.fillLarge(rowCount: 2, byteCount: 5_000)
+            try await test.backUp()
+            let job = try await test.submit(.restore, .keyspace("k")) {
+                ($0.target, $0.bytesPerSecond) = (.keyspace("other"), 100)
+            }
+            let disk = test.nodes[0].machine.disk
+            func progress() -> [String] { disk.files().filter { $0.contains("/restore-progress/") } }
+            try await test.nodes.cluster.waitUntil("a table is loaded", within: 600) { !progress().isEmpty }
+            try await test.nodes.letTimePass(.seconds(1))
+            let path = try #require(progress().first)
+            test.nodes[0].crash()
+            if isProgressCorrupt { disk.flipBit(0, ofByte: 20, in: path) }
+            try await test.nodes.restart(0)
+            let outcome = try await test.outcome(job)
+            #expect(outcome.failure == nil)
+            #expect((outcome.transferredByteCount < outcome.byteCount) == !isProgressCorrupt)
+            #expect(try await test.nodes.count("other.large", .one) == 2)
+            try await test.expectEverywhere("other.t", test.rows("k.t"))
+            try await test.nodes.cluster.waitUntil("the progress is removed", within: 10) { progress().isEmpty }
+        }
+    }
+
     @Test func stagingTablesSurviveAPowerFailure() throws {
         try RestoringCluster.run(3) { test in
             let (job, table) = try await test.beginSlowRestore()
