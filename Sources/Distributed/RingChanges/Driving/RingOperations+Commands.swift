@@ -54,7 +54,7 @@ package enum RingFailure: Error, Equatable, Sendable, CustomStringConvertible {
             "Forcing a decommission would lose data. Start the nodes that it waits for, or run 'nodetool abortdecommission'"
         case .cannotForce(let kind):
             "The node is down, and would own ranges without their data. Start it, or run "
-                + "'nodetool \(kind == .move ? "abortmove" : "abortbootstrap")'"
+                + "'nodetool \(kind == .move ? "abortmove" : "abortbootstrap --ip ADDRESS")'"
         case .isDecommissioning(let node):
             "The node \(node) is leaving. Start it to finish its decommission, or run 'nodetool abortdecommission \(node)' "
                 + "and then remove it"

@@ -312,7 +312,8 @@ extension RingChange {
         }
         if kind == .join, nodes.contains(node) {
             return
-                "\(start). The change is rolled back if the joining node stays down; 'nodetool abortbootstrap' ends it now"
+                "\(start). The change is rolled back if the joining node stays down; "
+                + "'nodetool abortbootstrap --node \(node)' ends it now"
         }
         if kind == .move, !isAborting, isRebalance || nodes.contains(node) {
             return

@@ -51,7 +51,7 @@ import Testing
             try nodes[5].configuration.set("replace_address_first_boot", nodes[3].address.hostText)
             Self.start(5, nodes)
             try await nodes.cluster.waitUntil("it names the way out", within: 60) {
-                nodes[5].logLines.contains { $0.contains("abort it with 'nodetool abortbootstrap'") }
+                nodes[5].logLines.contains { $0.contains("abort it with 'nodetool abortbootstrap --node ") }
             }
         }
     }
