@@ -56,6 +56,7 @@ struct NodeCommand: AsyncParsableCommand {
             throw ExitCode.validationFailure
         }
         ProcessResources.raiseOpenFileLimit()
+        ProcessResources.retainPageBuffers()
         ProcessResources.lockCodeInMemory()
         let configuredShardCount: Int = configuration[.shards]
         let system = OperatingSystem(

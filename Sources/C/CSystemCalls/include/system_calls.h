@@ -2,6 +2,7 @@
 //
 // All functions return a negative errno on failure.
 #pragma once
+#include <malloc.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

@@ -52,6 +52,13 @@ package enum ProcessResources {
         return limit < 0 ? nil : Int(clamping: limit)
     }
 
+    /// Lets the allocator reuse the buffers of a page of rows. By default it returns them to the system after every page,
+    /// and the page faults can double the CPU time of a scan.
+    package static func retainPageBuffers() {
+        mallopt(M_MMAP_THRESHOLD, 8 << 20)
+        mallopt(M_TRIM_THRESHOLD, 8 << 20)
+    }
+
     /// Keeps the program's code resident once it has run, even under heavy disk I/O. Returns whether this is permitted.
     @discardableResult
     package static func lockCodeInMemory() -> Bool { martlet_keep_code() == 0 }
