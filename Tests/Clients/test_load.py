@@ -74,6 +74,7 @@ def bench(node, *arguments, status=0):
     ("ycsb-e", {"scan", "insert"}), ("ycsb-f", {"read", "read-modify-write"}), ("wide", {"slice", "write"}),
     ("series", {"latest", "append"}), ("counter", {"read", "increment"}), ("index", {"look-up", "write"}),
     ("conditional", set()), ("batch", set()), ("scan", set()),
+    ("inbox", {"latest", "contacts", "history", "post", "configure", "broadcast"}),
 ])
 def test_every_workload_is_answered(node, workload, parts):
     done = bench(node, workload, *QUICK)
@@ -90,6 +91,16 @@ def test_tables_have_the_rows_that_were_asked_for(node, session):
     # The name that YCSB gives its first row.
     row = session.execute("SELECT * FROM rows.usertable WHERE y_id = 'user6284781860667377211'").one()
     assert len(row) == 11 and all(len(value) == 100 for value in row[1:])
+
+
+@pytest.mark.parametrize("version", [3, 4, 5])
+def test_the_inbox_workload_reads_every_page_and_stores_every_message(node, session, version):
+    done = bench(node, "inbox", *QUICK, "--keyspace", f"inbox{version}", "--protocol-version", version)
+    counts = {name: part["requests"] for name, part in done["operations"].items()}
+    assert sum(done["setup"]["coordinators"].values()) == 1_000 + 2 * counts["history"]
+    rows = list(session.execute(f"SELECT settings, ttl(body) FROM inbox{version}.inbox_messages"))
+    assert len(rows) == 500 + counts["post"] + 3 * counts["broadcast"]
+    assert all(row[1] > 86_400 for row in rows) and any(row[0] for row in rows)
 
 
 def test_the_report_says_why_a_statement_cannot_be_prepared_again(node, session):

@@ -241,7 +241,7 @@ def test_a_table_that_only_shares_its_name_is_left_alone(node, session):
     session.execute("CREATE INDEX ON app.people (city)")
     martlet(node, "bench", "index", "--keyspace", "app", "--rows", 9, "--read-percent", 0, *SHORT, 1, status=2)
     assert row_count(session, "app.people") == 0
-    for workload in ("wide", "series", "counter", "conditional", "index") * 2:
+    for workload in ("wide", "series", "counter", "conditional", "index", "inbox") * 2:
         bench(node, workload, "--keyspace", "reused", "--rows", 9, "--read-percent", 0, *SHORT, 1)
 
 

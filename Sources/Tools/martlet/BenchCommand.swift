@@ -28,7 +28,7 @@ struct BenchCommand: AsyncParsableCommand {
         help:
             """
             The workload: read, write, mixed, ycsb-a to ycsb-f, wide, series, counter, conditional, bank, batch, scan, \
-            index, user or query.
+            index, inbox, user or query.
             """
     )
     var workload: BenchPlan.Workload
@@ -63,7 +63,7 @@ struct BenchCommand: AsyncParsableCommand {
     var valueSize: Int?
     @Option(help: "Rows per batch.")
     var batchSize = 10
-    @Option(help: "Rows per partition in the wide workload.")
+    @Option(help: "Rows per partition in the wide and inbox workloads.")
     var partitionRows = 100
     @Option(help: "For the user workload: a cassandra-stress YAML profile.")
     var profile: String?

@@ -61,7 +61,8 @@ struct LoadSchema: Sendable {
 
     /// Rejects an application's table that only shares its name, such as `people`, with the workload's.
     private func checkOwnership(_ workload: WorkloadPlan) async throws {
-        guard [.wide, .series, .counter, .conditional, .bank, .index].contains(plan.workload), !plan.allowsOtherTables,
+        guard [.wide, .series, .counter, .conditional, .bank, .index, .inbox].contains(plan.workload),
+            !plan.allowsOtherTables,
             try await tables(workload.keyspace).contains(workload.table)
         else { return }
         let definitions: String = workload.schema.joined().replacing("(", with: " ")

@@ -46,7 +46,7 @@ package struct BenchPlan: Sendable {
         case ycsbD = "ycsb-d"
         case ycsbE = "ycsb-e"
         case ycsbF = "ycsb-f"
-        case wide, series, counter, conditional, bank, batch, scan, index
+        case wide, series, counter, conditional, bank, batch, scan, index, inbox
         /// Tables and statements of a profile.
         case user
         /// Statements supplied by the user.
@@ -163,6 +163,7 @@ package struct BenchPlan: Sendable {
     package var targetNames: [String] { ([(host, port)] + otherTargets).map { "\($0.0):\($0.1)" } }
 
     var usesReadPercent: Bool { [.mixed, .wide, .series, .counter, .index].contains(workload) }
+    var usesPartitionRows: Bool { workload == .wide || workload == .inbox }
     /// Whether `connections` is raised to the number of nodes, because the threads of cassandra-stress use them all.
     var connectsToAllNodes: Bool { concurrency != nil && isTokenAware }
     /// Whether the user defines the tables and the statements.
@@ -196,7 +197,7 @@ package struct BenchPlan: Sendable {
     var columnCount: Int {
         switch workload {
         case .wide, .series, .counter, .bank: 1
-        case .conditional, .index: 2
+        case .conditional, .index, .inbox: 2
         default: columns ?? (workload.isYCSB ? 10 : 5)
         }
     }

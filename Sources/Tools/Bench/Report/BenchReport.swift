@@ -380,7 +380,7 @@ extension BenchReport {
         } else if plan.workload == .user, !site.workload.shape.isSingle {
             settings.append(("partitions", "\(site.partitionCount(plan))"))
         } else if plan.workload != .query {
-            let unit: Int = plan.workload == .wide ? plan.partitionRows : 1
+            let unit: Int = plan.usesPartitionRows ? plan.partitionRows : 1
             settings.append(("rows", "\(site.partitionCount(plan) * unit)"))
         }
         if !plan.isCustom {
@@ -398,7 +398,7 @@ extension BenchReport {
         if plan.rowDistribution != .uniform { settings.append(("distribution", plan.rowDistribution.rawValue)) }
         if site.isTokenAware { settings.append(("token_aware", "yes")) }
         if plan.workload == .batch { settings.append(("batch_size", "\(plan.batchSize)")) }
-        if plan.workload == .wide { settings.append(("partition_rows", "\(plan.partitionRows)")) }
+        if plan.usesPartitionRows { settings.append(("partition_rows", "\(plan.partitionRows)")) }
         if plan.compression != .none { settings.append(("compression", "\(plan.compression)")) }
         if plan.security != nil { settings.append(("tls", "yes")) }
         if plan.isCustom, !plan.operations.isEmpty {

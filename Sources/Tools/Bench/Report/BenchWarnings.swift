@@ -55,7 +55,7 @@ package enum BenchWarnings {
             ),
             ("--read-percent", plan.readPercent != nil && !plan.usesReadPercent),
             ("--batch-size", plan.batchSize != defaults.batchSize && plan.workload != .batch),
-            ("--partition-rows", plan.partitionRows != defaults.partitionRows && plan.workload != .wide),
+            ("--partition-rows", plan.partitionRows != defaults.partitionRows && !plan.usesPartitionRows),
             ("--row-layout", plan.rowLayout != defaults.rowLayout && plan.workload != .user),
             ("--generator", plan.generator != defaults.generator && plan.workload != .user),
             ("--ops", !plan.operations.isEmpty && !plan.isCustom),

@@ -9,7 +9,7 @@ extension WorkloadPlan {
     private static let scanRows = 1_000
     private static let sliceRows = 20
     private static let builtInTableNames: Set<String> = [
-        "usertable", "wide", "series", "counts", "versions", "people", "bank_accounts",
+        "usertable", "wide", "series", "counts", "versions", "people", "bank_accounts", "inbox_messages",
     ]
 
     static func isBenchmarkTable(_ table: String) -> Bool {
@@ -29,6 +29,7 @@ extension WorkloadPlan {
         case .conditional: self = Self.conditions(plan)
         case .bank: self = BankWorkload.plan(plan, creatingKeyspace: Self.keyspace(plan))
         case .index: self = Self.lookUps(plan)
+        case .inbox: self = InboxWorkload.plan(plan, creatingKeyspace: Self.keyspace(plan))
         case .user, .query: throw BenchError("The workload \(plan.workload.rawValue) has no tables of its own.")
         }
     }

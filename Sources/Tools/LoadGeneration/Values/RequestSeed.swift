@@ -122,6 +122,8 @@ package enum MarkerSource: Sendable {
         case group(of: UInt64)
         /// Another row in the same group of consecutive rows.
         case neighbor(groupSize: UInt64)
+        /// A random row out of the given number. Each `draw` of a request is independent.
+        case anyRow(of: UInt64, draw: UInt64)
         /// The current time in milliseconds since 1970.
         case now
         case nowMicroseconds
@@ -212,6 +214,7 @@ package struct MarkerValue: Sendable {
         case .group(let count): Int64(bitPattern: seed.row % count)
         case .neighbor(let size):
             Int64(bitPattern: seed.row - seed.row % size + (seed.row % size + 1 + seed.randomBits % (size - 1)) % size)
+        case .anyRow(let count, let draw): Int64(bitPattern: scattered(seed.randomBits &+ draw) % count)
         case .now: now()
         case .nowMicroseconds: now() &* 1_000
         case .today: 1 << 31 + now() / 86_400_000

@@ -13,6 +13,9 @@ package final class BoundStatement: Sendable {
     let keyMarkers: [Int]
     /// The verified columns that the statement writes.
     let verified: Range<Int>
+    private let prepared: PreparedStatement
+    private let options: QueryOptions
+    private let version: ProtocolVersion
 
     package init(
         _ plan: StatementPlan, _ prepared: PreparedStatement, options: QueryOptions, version: ProtocolVersion
@@ -26,11 +29,18 @@ package final class BoundStatement: Sendable {
         }
         keyMarkers = markers.partitionKeyIndexes.map { Int($0) }.filter { $0 < markers.columns.count }
         verified = plan.verified
+        (self.prepared, self.options, self.version) = (prepared, options, version)
         var head = ByteWriter()
         head.write(UInt8(1))
         head.writeShortBytes(prepared.statementID)
         head.write(UInt16(truncatingIfNeeded: markers.columns.count))
         batchHead = head.array()
+    }
+
+    func pageTemplate(after pagingState: [UInt8]) -> ExecuteTemplate {
+        var later: QueryOptions = options
+        later.pagingState = pagingState
+        return ExecuteTemplate(prepared, options: later, version: version)
     }
 
     func write(_ seed: RequestSeed, now: () -> Int64, to writer: inout ByteWriter) {

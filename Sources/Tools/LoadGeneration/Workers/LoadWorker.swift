@@ -116,7 +116,7 @@ package final class LoadWorker: @unchecked Sendable {
             let latency: UInt64 = now > slot.sinceNanoseconds ? now &- slot.sinceNanoseconds : 0
             var rows: Int = slot.rows
             if operation.resultKind.isRows, let found = RowsBody.rowCount(envelope.body) {
-                rows = found
+                if case .allPages = operation.form { rows += found } else { rows = found }
             }
             load.lookback?.succeeded(slot.operation, row: slot.seed.row)
             counts.record(latency, operation: slot.initialOperation, rows: rows, partitions: min(rows, slot.partitions))
@@ -179,7 +179,13 @@ package final class LoadWorker: @unchecked Sendable {
                 let value: UnsafeRawBufferPointer? = RowsBody.value(envelope.body, at: &offset)
                 next.carried = value?.count == 8 ? value?.loadUnaligned(as: Int64.self).bigEndian ?? 0 : 0
             }
-        case .page: break
+        case .page:
+            guard case .allPages = operation.form, let state = RowsBody.pagingState(envelope.body) else { break }
+            return send(
+                slot.operation, slot.seed, since: slot.sinceNanoseconds, initialOperation: slot.initialOperation,
+                on: lane, load,
+                after: LoadOperation.WrittenBatch(rows: slot.rows + (RowsBody.rowCount(envelope.body) ?? 0)),
+                pagingState: state)
         case .applied: if !LoadWorker.wasApplied(envelope) { counts.notAppliedCount &+= 1 }
         }
         if let rest = slot.rest {
@@ -252,7 +258,7 @@ package final class LoadWorker: @unchecked Sendable {
     private func send(
         _ index: Int, _ initialSeed: RequestSeed, since: UInt64, initialOperation: Int, on lane: LoadLane,
         _ load: WorkerLoad,
-        after earlier: LoadOperation.WrittenBatch = LoadOperation.WrittenBatch()
+        after earlier: LoadOperation.WrittenBatch = LoadOperation.WrittenBatch(), pagingState: [UInt8]? = nil
     ) -> Bool {
         let start: Int = earlier.next ?? 0
         let operation: LoadOperation = load.operations[index]
@@ -272,6 +278,10 @@ package final class LoadWorker: @unchecked Sendable {
             stream = lane.pipeline.send(.batch) { writer, _ in
                 written = operation.writeBatch(plan, seed, from: start, in: load.sequence, now: now, to: &writer)
             }
+        } else if case .allPages = operation.form {
+            written.rows = 0
+            let template: ExecuteTemplate = pagingState.map(bound.pageTemplate) ?? bound.template
+            stream = lane.pipeline.execute(template) { writer in bound.write(seed, now: now, to: &writer) }
         } else {
             if case .batch(let plan) = operation.form, let only = operation.onlyRow(plan, seed) { seed = only }
             stream = lane.pipeline.execute(bound.template) { writer in bound.write(seed, now: now, to: &writer) }

@@ -6,6 +6,8 @@ package struct OperationPlan: Sendable {
         case single
         /// Several rows of several partitions in one request.
         case batch(BatchPlan)
+        /// A read whose pages together count as one request.
+        case allPages
     }
 
     /// How the response is interpreted.

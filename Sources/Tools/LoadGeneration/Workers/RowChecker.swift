@@ -143,6 +143,13 @@ enum RowsBody {
         return Int(UInt32(bigEndian: body.loadUnaligned(fromByteOffset: offset, as: UInt32.self)))
     }
 
+    /// Returns nil for the last page.
+    static func pagingState(_ body: UnsafeRawBufferPointer) -> [UInt8]? {
+        guard rowCount(body) != nil, body[7] & 0x02 != 0 else { return nil }
+        var offset: Int = 12
+        return value(body, at: &offset).map { [UInt8]($0) }
+    }
+
     /// Whether a result ends with the given encoded values. Hot: compares eight bytes at a time.
     static func ends(_ body: UnsafeRawBufferPointer, with values: UnsafeRawBufferPointer) -> Bool {
         let start: Int = body.count - values.count
