@@ -6,7 +6,7 @@ struct CompactionSpace {
     let table: TableStore
     let shard: ShardStore
     let kind: CompactionKind
-    /// Must be ended by whoever calls `fitting`.
+    /// The caller of `fitting` must end it.
     let turn: SpaceQueue.Turn = SpaceQueue.Turn()
 
     private static let smallByteCount: Int = 1 << 20
