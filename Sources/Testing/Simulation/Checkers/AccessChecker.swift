@@ -16,6 +16,7 @@ package struct AccessChecker: Sendable {
     private let statements: Statements
     private let initial: [AccessFact: Int]
     private let groups: [String]
+    private let faultTimeline: FaultTimeline
     private let settlingNanoseconds: UInt64
     /// The indexes of the statements that change each fact.
     private var statementIndexes: [AccessFact: [Int]] = [:]
@@ -34,6 +35,7 @@ package struct AccessChecker: Sendable {
         self.statements = statements.sorted { $0.invoked < $1.invoked }
         self.initial = initial
         self.groups = groups
+        self.faultTimeline = faultTimeline
         self.settlingNanoseconds = UInt64(settlingMilliseconds) * 1_000_000
         for (position, statement) in self.statements.enumerated() {
             for fact in statement.action.effects.keys { statementIndexes[fact, default: []].append(position) }
@@ -89,8 +91,14 @@ package struct AccessChecker: Sendable {
             guard case .logIn(user, let password) = login.action, login.result == .permitted,
                 login.node == attempt.node, login.invoked < attempt.invoked
             else { return false }
-            return currentPasswords.contains(password)
-                && passwords(during: login).intersection(currentPasswords).count > 1
+            // During a fault, the roles can also be stale because of another statement.
+            let invoked: UInt64 = login.invoked.nanoseconds
+            let isFaultFree: Bool = faultTimeline.isFaultFree(
+                from: invoked - min(invoked, AccessChecker.faultFreeNanoseconds),
+                to: login.returned?.nanoseconds ?? invoked)
+            let candidates: Set<Int> =
+                isFaultFree ? passwords(during: login).intersection(currentPasswords) : currentPasswords
+            return currentPasswords.contains(password) && candidates.count > 1
         }
     }
 

@@ -16,7 +16,7 @@ struct MachineActions {
     /// Starts a copy of a running node's disk on another machine, which must refuse to start.
     func clone() async throws {
         let original: Int = site.generator.pick(cluster.present)
-        try site.addNode(in: site.nodeDatacenters[original])
+        try site.addNode(in: site.nodeDatacenters[original], [("rack", cluster.nodes[original].configuration[.rack])])
         let index: Int = site.nodeDatacenters.count - 1
         cluster.removeMember(index)
         console.note("node\(index + 1) starts from an image of node\(original + 1)")

@@ -123,6 +123,18 @@ private func moment(_ second: Int) -> Moment {
         #expect(checker.violation([login, reads(15, .refused)])?.rule == .whatIsGrantedWorks)
     }
 
+    @Test func aLoginDuringAFaultMayBeEndedByALaterPasswordChange() {
+        var faults = FaultTimeline()
+        faults.note(at: moment(5).nanoseconds)
+        let checker = AccessChecker(
+            [told(10, nil, [.password("ann"): 2])],
+            initial: Self.ann.merging([.permission("ann", Self.right): 1]) { $1 },
+            groups: [], nodes: 1...3, faultTimeline: faults)
+        let login = tried(5, .logIn("ann", password: 1), .permitted)
+        #expect(checker.violation([login, reads(15, .loggedOut)]) == nil)
+        #expect(checker.violation([login, reads(7, .loggedOut)])?.rule == .whatIsGrantedWorks)
+    }
+
     @Test func thePasswordThatWasSetLastIsTheOneThatLetsIn() {
         let change: Told = told(10, 11, [.password("ann"): 2])
         func login(_ password: Int, _ answer: AccessOutcome) -> Tried {
