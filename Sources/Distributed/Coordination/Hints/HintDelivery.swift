@@ -180,7 +180,8 @@ package final class HintDelivery: @unchecked Sendable {
         guard isRunning else { return nil }
         if let redirected = redirect(of: id) { return redirected }
         if !isPaused, liveness.isAlive(id) { return id }
-        guard let successor, successor != id, liveness.isAlive(successor) else { return nil }
+        // A pause does not hold back a leaving node's hints, not even those for the successor itself.
+        guard let successor, liveness.isAlive(successor) else { return nil }
         return successor
     }
 

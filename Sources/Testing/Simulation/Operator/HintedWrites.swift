@@ -14,8 +14,7 @@ struct HintedWrites {
     /// - Returns: whether the rows must survive the action (docs/concepts/guarantees.md).
     func write() async throws -> Bool {
         let node: Int = site.generator.pick(site.cluster.present)
-        // A node that leaves while hint delivery is paused discards its hints.
-        if action == .decommission { try await site.resumeHints() } else { try await site.pauseHints() }
+        try await site.pauseHints()
         try await site.traffic.paused {
             try await site.whileDown(site.cluster.present.filter { $0 != node }) {
                 for _ in 0..<8 { await ledger.insert(.any, at: node, site.client) }

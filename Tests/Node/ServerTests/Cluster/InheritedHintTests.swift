@@ -45,6 +45,19 @@ import Testing
         }
     }
 
+    @Test func aNodeThatLeavesWithDeliveryPausedLosesNoHint() throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "1", settings: hints) { nodes in
+            try await nodes[0].perform { await $0.services.delivery.pause() }
+            try await nodes.kill(1, 2)
+            try await nodes.fill(.any)
+            try await nodes.restart(1, 2)
+            #expect(try await nodes[0].perform { try await $0.decommission() })
+            try await nodes.kill(0)
+            try await nodes.cluster.waitUntilNoHintsAreLeft()
+            #expect(try await nodes.count(at: 1, .all) == all)
+        }
+    }
+
     @Test func aFormerReplicaThatLearnedLateOfARecreationForwardsHints() throws {
         try OperatedCluster.run(["a", "b", "c"], replication: "'b': 1", settings: hints) { nodes in
             try await nodes[0].perform { await $0.services.delivery.pause() }
