@@ -79,7 +79,7 @@ let groups: [String: [String]] = [
         "LiveImport",
         "AdminService", "Server", "EndToEnd",
     ],
-    "Hosts": ["SystemHost", "TLSHost", "PasswordHost", "S3Host", "KafkaHost", "SimulatedHost"],
+    "Hosts": ["SystemHost", "TLSHost", "PasswordHost", "S3Host", "KafkaHost", "UringHost", "SimulatedHost"],
     "Libraries": ["Driver", "MartletClient", "MartletEmbedded"],
     "Tools": [
         "Shell", "ShellConsole", "LoadGeneration", "Bench", "Nodetool", "DevelopmentCluster", "ChangeExport", "martlet",
@@ -127,6 +127,7 @@ let cLibraries: [Target] = [
     .systemLibrary(name: "CYAML", path: "Sources/C/CYAML", pkgConfig: "yaml-0.1", providers: [.apt(["libyaml-dev"])]),
     .systemLibrary(
         name: "CPCRE2", path: "Sources/C/CPCRE2", pkgConfig: "libpcre2-8", providers: [.apt(["libpcre2-dev"])]),
+    .systemLibrary(name: "CUring", path: "Sources/C/CUring", providers: [.apt(["liburing-dev"])]),
     // Without pkg-config: utf8proc's file sets a macro meant for building the library, and libstemmer has none.
     .systemLibrary(name: "CUTF8Proc", path: "Sources/C/CUTF8Proc", providers: [.apt(["libutf8proc-dev"])]),
     .systemLibrary(name: "CStemmer", path: "Sources/C/CStemmer", providers: [.apt(["libstemmer-dev"])]),
@@ -251,6 +252,8 @@ let layers: [Target] = [
     layer("S3Host", imports: ["SystemHost", "Environment", "Primitives", "CCurl"]),
     // Kafka through librdkafka, which is loaded at its first use.
     layer("KafkaHost", imports: ["SystemHost", "CKafka"]),
+    // io_uring, separate so that the libraries do not need liburing.
+    layer("UringHost", imports: ["SystemHost", "CUring"]),
     // The driver with the operating system below it: what other packages import.
     layer(
         "MartletClient",
@@ -304,7 +307,7 @@ let layers: [Target] = [
         imports: [
             "NodeRuntime", "LoadGeneration", "ShellConsole", "SystemHost", "PasswordHost", "Server", "NodeCore",
             "Driver", "Bench", "Shell", "Nodetool", "DevelopmentCluster", "SSTableTools", "S3Host", "ChangeExport",
-            "KafkaHost", "CQL", "YAML", "Environment", "Primitives", arguments, logging,
+            "KafkaHost", "UringHost", "CQL", "YAML", "Environment", "Primitives", arguments, logging,
         ] + (omitsTLS ? [] : ["TLSHost"]), unoptimised + (omitsTLS ? [.define("WITHOUT_TLS")] : [])),
     // Simulates whole clusters from a seed. It is not shipped.
     program("martlet-simulate", imports: ["Simulation", "Differential", "SystemHost", "Environment", arguments]),
@@ -317,7 +320,9 @@ let testTargets: [Target] = [
     tests("YAMLTests", imports: ["YAML"]),
     tests(
         "EnvironmentTests",
-        imports: ["TestSupport", "Environment", "SystemHost", "SimulatedHost", "Primitives", "CSystemCalls"]),
+        imports: [
+            "TestSupport", "Environment", "SystemHost", "UringHost", "SimulatedHost", "Primitives", "CSystemCalls",
+        ]),
     tests("DataModelTests", imports: ["DataModel", "Primitives", "CVectors"]),
     tests("CQLTests", imports: ["CQL", "DataModel", "Primitives"]),
     tests(

@@ -46,6 +46,7 @@ counted() {
             scan) units=$((units * 5000)) budget=250 ;;
             count | filter) units=$((units * 8192)) budget=250 ;;
             batch) name="batch of ten, a row" units=$((units * 10)) budget=- ;;
+            select* | slice* | insert* | update-* | delete-* | *logged-*) name=$kind budget=- ;;
             collections | payload-read) name="$kind, $burst at once" budget=- ;;
             delete) name="$kind, $sync, $burst at once" budget=5000 ;;
             text-*) name="$kind, $burst at once" budget=20000 ;;
@@ -72,6 +73,9 @@ measure_in_process() {
     counted periodic anybody read:32:40960 write:32:32768 read:1:32768 write:1:32768 text-read:32:16384 text-write:32:8192 \
         "${rows[@]}" flush read:32:32768 "${rows[@]}" delete:32:32768
     counted periodic anybody payload-read:32:24576 collections:32:8192 batch:8:2048
+    counted periodic anybody select{,-named,-v3,-writetime,-json}:32:16384 select-{in-10,index}:32:2048 \
+        slice{,-in-5,-second-page,-filter,-count}:32:4096 insert{,-v3,-now,-json,-static}:32:8192 \
+        {update-{map,set,counter},delete-range,unlogged-1}:32:8192 {insert-view,update-if,unlogged-10,logged-2}:32:2048
     counted periodic role read:32:40960 write:32:32768
     # What a write costs that has a sync of its own depends on how threads meet: it is shown, and not held against a count.
     local synced=(write:32:32768 write:1:32768:32)

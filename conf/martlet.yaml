@@ -160,7 +160,8 @@ continuous_repair: true
 continuous_repair_window: 24h
 
 # The limit on the row data that repair reads for comparison; 0 for no limit.
-repair_throughput: 16MiB/s
+# auto is 16 MiB/s, or more if it would not finish within continuous_repair_window.
+repair_throughput: auto
 
 # The limit on the row data that builds of materialized views read; 0 for no limit.
 view_build_throughput: 16MiB/s
@@ -290,15 +291,16 @@ client_encryption_options:
 # The maximum size of a request.
 native_transport_max_frame_size: 16MiB
 
-# The maximum number of client connections; -1 for no limit.
-native_transport_max_concurrent_connections: -1
+# The maximum number of client connections; -1 for no limit. auto is 16,384 for each GiB of memory_budget.
+native_transport_max_concurrent_connections: auto
 
 # The maximum number of connections from one client address; -1 for no limit.
 native_transport_max_concurrent_connections_per_ip: -1
 
 # The maximum total size of in-flight requests. Above it, the node applies backpressure: it stops reading from the
 # connections that add to it, or returns OVERLOADED to clients that set THROW_ON_OVERLOAD.
-native_transport_max_request_data_in_flight: 128MiB
+# auto is a sixteenth of memory_budget.
+native_transport_max_request_data_in_flight: auto
 
 # The maximum total size of in-flight requests from one client address.
 native_transport_max_request_data_in_flight_per_ip: 16MiB
@@ -633,8 +635,8 @@ commitlog_sync_group_window: 1ms
 commitlog_segment_size: 32MiB
 
 # The commit log size at which the tables with the oldest unflushed writes are flushed. Under load, the log keeps growing
-# until they finish, so allow twice as much disk space.
-commitlog_total_space: 1024MiB
+# until they finish, so allow twice as much disk space. auto is twice the automatic memtable_heap_space, from 1 to 8 GiB.
+commitlog_total_space: auto
 
 # What the node does if the commit log cannot be written. stop: stop serving clients and other nodes, but keep the admin
 # port. die: exit. stop_commit: reject writes and serve reads. ignore: write to another segment and continue. A full disk is
@@ -645,20 +647,26 @@ commit_failure_policy: stop
 
 # --- Memory ---
 
-# The memory for the memtables of all shards.
-memtable_heap_space: 256MiB
+# The memory that the node may use, which it divides among memtables, the cache, requests, responses and background work.
+# auto is half of the memory of the container or machine; the page cache needs the rest. The minimum is 256 MiB, and 16 MiB for
+# each shard.
+memory_budget: auto
+
+# The memory for the memtables of all shards. auto is a quarter of memory_budget, up to 256 MiB or 128 MiB for each shard, whichever is more.
+memtable_heap_space: auto
 
 # The percentage of memtable_heap_space, 1 to 100, at which the largest memtable is flushed. A fraction such as 0.4 is also
 # accepted.
 memtable_cleanup_threshold: 40
 
-# The size of the block cache, for all shards together.
-file_cache_size: 64MiB
+# The size of the block cache, for all shards together. auto is an eighth of memory_budget.
+file_cache_size: auto
 
 # --- Compaction, snapshots and streaming ---
 
 # The limit on compaction output, for all shards together; 0 for no limit.
-compaction_throughput: 64MiB/s
+# auto is 64 MiB/s, or more if the backlog or the write rate requires it.
+compaction_throughput: auto
 
 # The compaction strategy of tables created without one. Options follow the class, as in "UnifiedCompactionStrategy;
 # scaling_parameters=L8; target_sstable_size=2GiB".

@@ -92,7 +92,7 @@ need_swift() {
 # need_build_tools: what compiling takes, beside Swift.
 need_build_tools() {
     need_swift
-    need_packages liblz4-dev libzstd-dev zlib1g-dev libyaml-dev libcrypt-dev libpcre2-dev libutf8proc-dev libstemmer-dev
+    need_packages liblz4-dev libzstd-dev zlib1g-dev libyaml-dev libcrypt-dev libpcre2-dev libutf8proc-dev libstemmer-dev liburing-dev
 }
 
 # link_archives: has release builds take the archives of these libraries and not the shared ones, which whoever installs the
@@ -100,7 +100,7 @@ need_build_tools() {
 link_archives() {
     local name archive
     mkdir -p "$release_libraries"
-    for name in lz4 zstd z yaml crypt pcre2-8 pcre2-32 utf8proc stemmer stdc++; do
+    for name in lz4 zstd z yaml crypt pcre2-8 pcre2-32 utf8proc stemmer uring stdc++; do
         archive=$(clang -print-file-name="lib$name.a")
         [ -e "$archive" ] || die "The static library lib$name.a is missing. Install the library's development package."
         ln -sf "$archive" "$release_libraries/"

@@ -1,3 +1,4 @@
+import CQL
 import Environment
 import Glibc
 import NodeCore
@@ -66,14 +67,20 @@ enum Measure {
             try await client.fill(withPartitions: order.steps.contains { $0?.kind == .page })
             clients.append(client)
         }
+        if order.steps.contains(where: { $0?.statement != nil }) { try await owner.prepareApplication() }
         for step in order.steps {
             guard let step else {
                 try await node.engine.flush()
                 continue
             }
             var loads: [(client: MeasureClient, bursts: [[UInt8]])] = []
-            for client in clients {
-                let bursts: [[UInt8]] = try await client.requests(step.kind, burst: step.burst, atMost: step.count)
+            for var client in clients {
+                if case .oldProtocol? = step.statement?.form {
+                    client = try MeasureClient(
+                        loop: host.loops[0], version: .v3, handler: network.handler(host.loops[0]))
+                    try await client.connect(as: "bench")
+                }
+                let bursts: [[UInt8]] = try await step.requests(of: client)
                 try await client.send(bursts, max(1, min(step.count / 8, MeasuredKind.rowCount)), step.burst)
                 loads.append((client, bursts))
             }
@@ -87,7 +94,7 @@ enum Measure {
             _ = getpgrp()
             extendLifetime(loads)
             let each: UInt64 = (host.time.monotonicNanoseconds - before) / UInt64(step.count)
-            _ = Terminal.write("\(step.kind.rawValue), \(step.burst) at once: \(each) ns each\n")
+            _ = Terminal.write("\(step.name), \(step.burst) at once: \(each) ns each\n")
         }
     }
 }
@@ -95,12 +102,21 @@ enum Measure {
 /// What is to be measured.
 struct MeasureOrder: Sendable {
     struct Step {
-        let kind: MeasuredKind
+        let name: String
         /// Requests that are in one read of the connection.
         let burst: Int
         let count: Int
         /// Reads of the connection that come before the client waits for their answers.
         let readCount: Int
+
+        var kind: MeasuredKind? { MeasuredKind(rawValue: name) }
+        var statement: MeasuredStatement? { MeasuredStatement.byName[name] }
+
+        func requests(of client: MeasureClient) async throws -> [[UInt8]] {
+            if let kind { return try await client.requests(kind, burst: burst, atMost: count) }
+            guard let statement else { throw MeasureClient.Failed(description: "unknown step \(name)") }
+            return try await client.requests(statement, burst: burst)
+        }
     }
 
     let sync: String
@@ -123,11 +139,11 @@ struct MeasureOrder: Sendable {
                 continue
             }
             let parts: [String] = text.split(separator: ":").map { String($0) }
-            guard (3...4).contains(parts.count), let kind = MeasuredKind(rawValue: parts[0]), let burst = Int(parts[1]),
+            guard (3...4).contains(parts.count), let burst = Int(parts[1]),
                 let count = Int(parts[2]), (1...1_024).contains(burst), count >= burst,
                 let readCount = Int(parts.dropFirst(3).first ?? "1"), readCount > 0
             else { return nil }
-            steps.append(Step(kind: kind, burst: burst, count: count, readCount: readCount))
+            steps.append(Step(name: parts[0], burst: burst, count: count, readCount: readCount))
         }
     }
 }

@@ -18,7 +18,7 @@ final class MeasureClient: @unchecked Sendable {
     private let loop: any Loop
     private let slices: ShardSlices
     private let session: any ConnectionHandler
-    private let version: ProtocolVersion = .v5
+    private let version: ProtocolVersion
     private var splitter = FrameSplitter(side: .client, limits: .client)
     private var frames: FrameWriter
     private var answer: UnsafeContinuation<Response, any Error>?
@@ -30,10 +30,14 @@ final class MeasureClient: @unchecked Sendable {
     private var failure: String?
     private var advance: (() -> Void)?
 
-    init(loop: any Loop, of shardCount: Int = 1, handler: @Sendable () -> any ConnectionHandler) throws {
+    init(
+        loop: any Loop, of shardCount: Int = 1, version: ProtocolVersion = .v5,
+        handler: @Sendable () -> any ConnectionHandler
+    ) throws {
         self.loop = loop
         self.slices = ShardSlices(count: shardCount)
-        self.frames = FrameWriter(version: .v5)
+        self.version = version
+        self.frames = FrameWriter(version: version)
         self.session = handler()
     }
 
@@ -68,6 +72,11 @@ final class MeasureClient: @unchecked Sendable {
     /// section 2.2, a segment's header has the length of its payload in its first 17 bits).
     private func count(_ bytes: UnsafeRawBufferPointer) {
         var place = 0
+        while version < .v5, place &+ 9 <= bytes.count {
+            if bytes[place &+ 4] != Opcode.result.rawValue { failure = "an answer is no result" }
+            place &+= 9 &+ Int(UInt32(bigEndian: bytes.loadUnaligned(fromByteOffset: place &+ 5, as: UInt32.self)))
+            answeredCount &+= 1
+        }
         while place &+ 6 <= bytes.count {
             let payload = Int(bytes[place]) | Int(bytes[place &+ 1]) << 8 | Int(bytes[place &+ 2] & 1) << 16
             let end: Int = place &+ 6 &+ payload
@@ -211,6 +220,42 @@ final class MeasureClient: @unchecked Sendable {
         // Requests that do not fill a burst are left out.
         frames.finish(&output)
         return bursts
+    }
+
+    /// Creates and fills the tables of `MeasuredStatement`.
+    func prepareApplication() async throws {
+        for text in MeasuredStatement.schema { try await query(text) }
+        for fill in MeasuredStatement.fills {
+            try await send(requests(fill, burst: 32), MeasuredStatement.partitionCount, 32)
+        }
+    }
+
+    /// Returns a request for each partition, in bursts.
+    func requests(_ statement: MeasuredStatement, burst size: Int) async throws -> [[UInt8]] {
+        let prepared: PreparedResult = try await prepare(statement.text)
+        var states: [[UInt8]?] = Array(repeating: nil, count: MeasuredStatement.partitionCount)
+        for number in states.indices {
+            guard case .secondPage = statement.form else { break }
+            let first: Response = try await ask(.execute) {
+                statement.write(number, prepared, pagingState: nil, self.version, to: &$0)
+            }
+            guard case .rows(let rows) = first, let state = rows.metadata.pagingState else {
+                throw Failed(description: "no second page")
+            }
+            states[number] = state
+        }
+        return await onLoop { [self, states] in
+            (0..<states.count / size).map { burst in
+                var output: ByteWriter = ByteWriter()
+                for number in burst * size..<(burst + 1) * size {
+                    frames.begin(statement.opcode, stream: Int16(number), into: &output)
+                    statement.write(number, prepared, pagingState: states[number], version, to: &output)
+                    frames.end(in: &output)
+                }
+                frames.finish(&output)
+                return output.array()
+            }
+        }
     }
 
     private func isOwn(_ key: [UInt8]) -> Bool { slices.shard(of: Token(ofKey: key.span.bytes)) == loop.index }

@@ -294,3 +294,9 @@ def test_nothing_is_lost_while_nodes_die(tmp_path):
             assert session.execute(count).one()[0] == 2_000
     finally:
         cluster.destroy()
+
+def test_the_large_workload_is_ten_times_the_memory_budget(node, session):
+    budget = session.execute("SELECT value FROM system_views.settings WHERE name = 'memory_budget'").one().value
+    options = ["--keyspace", "large", "--read-percent", "0", "--count", "10", "--warmup", "0s"]
+    done = martlet(node, "bench", "large", *options, with_errors=True)
+    assert f" {10 * (int(budget.removesuffix('MiB')) << 20) // 1016} rows" in done

@@ -82,6 +82,14 @@ public protocol DiskFile: AnyObject, Sendable {
     /// Hot: runs on a shard's loop. Returns the number of bytes read, or nil if some were not in the page cache.
     func readIfCached(into target: UnsafeMutableRawBufferPointer, at offset: Int) -> Int?
 
+    /// Starts a read that needs no task or thread. Returns false if the host cannot, so that the caller must use `read`.
+    ///
+    /// - Parameter completion: runs later on `loop`, which is the caller's. It receives too few bytes if the read has failed.
+    func startRead(
+        _ count: Int, at offset: Int, on loop: any Loop,
+        completion: @escaping @Sendable (UnsafeRawBufferPointer) -> Void
+    ) -> Bool
+
     /// Writes all of `bytes` at `offset`, extending the file when needed.
     func write(_ bytes: [UInt8], at offset: Int) async throws(DiskError)
 
@@ -147,4 +155,12 @@ public enum DiskError: Error, Equatable, Sendable {
     case closed(path: String)
     /// Any other system error, with its code and message.
     case failed(path: String, code: Int32, reason: String)
+}
+
+extension DiskFile {
+    /// By default, every read needs a task.
+    public func startRead(
+        _ count: Int, at offset: Int, on loop: any Loop,
+        completion: @escaping @Sendable (UnsafeRawBufferPointer) -> Void
+    ) -> Bool { false }
 }

@@ -99,6 +99,10 @@ public protocol Connection: AnyObject, Sendable {
 
     /// Sends the queued bytes, then closes the stream in both directions.
     func close()
+    /// Discards the queued bytes and closes the stream.
+    func abort()
+    /// Limits the size of each buffer that the connection keeps between messages.
+    func limitBuffers(to byteCount: Int)
 }
 
 extension Connection {
@@ -155,4 +159,10 @@ public enum NetworkError: Error, Equatable, Sendable {
     case insecure(SecurityFault)
     /// Any other system error, with its code and message.
     case failed(code: Int32, reason: String)
+}
+
+extension Connection {
+    public func abort() { close() }
+
+    public func limitBuffers(to byteCount: Int) {}
 }

@@ -21,16 +21,18 @@ package final class OperatingSystem: Sendable {
     ///     not queue behind the shards' blocked writes.
     ///   - securing: the TLS implementation. Without it, connections cannot be encrypted.
     ///   - passwords: the password hasher. Without it, password authentication is unavailable.
+    ///   - ring: the queue for reads of single blocks. Without it, they use the disk threads.
     ///   - objects: creates the S3 service. Without it, backups can go only to directories.
     package init(
         loopCount: Int, diskThreadCount: Int? = nil, securing: (any ChannelSecuring)? = nil,
-        passwords: (any PasswordHashing)? = nil, objects: ((any TimeSource, any Entropy) -> any ObjectService)? = nil
+        passwords: (any PasswordHashing)? = nil, ring: (any ReadRing.Type)? = nil,
+        objects: ((any TimeSource, any Entropy) -> any ObjectService)? = nil
     ) {
         let diskThreadCount: Int = diskThreadCount ?? 12 + 6 * loopCount
         require(loopCount > 0 && diskThreadCount > 0, "a host has at least one loop and one disk thread")
         let group = MultiThreadedEventLoopGroup(numberOfThreads: loopCount)
         let loops: [SystemLoop] = group.makeIterator().enumerated().map { index, eventLoop in
-            SystemLoop(index: index, eventLoop: eventLoop)
+            SystemLoop(index: index, eventLoop: eventLoop, ring: ring)
         }
         self.group = group
         self.threads = BlockingThreadPool(limit: diskThreadCount)

@@ -36,8 +36,7 @@ package final class LiveImportTarget: ImportTarget {
     package init(_ services: any ImportServices) {
         self.services = services
         self.writes = PartitionWrites(
-            node: services.coordination.replica, writers: services.coordination.shards.map(\.writes),
-            host: services.host)
+            node: services.coordination.replica, writers: services.coordination.shards.map(\.writes))
     }
 
     private func schema() throws -> Schema {

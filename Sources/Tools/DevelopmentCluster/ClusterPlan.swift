@@ -162,7 +162,9 @@ package struct ClusterPlan: Report {
         settings.last { $0.hasPrefix(setting + "=") }.map { String($0.dropFirst(setting.count + 1)) }
     }
 
-    package static let smallSettings: [String] = ["shards=1", "memtable_heap_space=64MiB", "file_cache_size=32MiB"]
+    package static let smallSettings: [String] = [
+        "shards=1", "memory_budget=1GiB", "memtable_heap_space=64MiB", "file_cache_size=32MiB",
+    ]
 
     // MARK: Stored format
 

@@ -11,7 +11,8 @@ struct BenchCommand: AsyncParsableCommand {
         discussion: """
             Workloads: read, write and mixed (rows with 16-byte keys); ycsb-a to ycsb-f (the YCSB core workloads); wide \
             (slices of wide partitions); series (time series); counter; conditional (read, then compare-and-set); \
-            bank (transactions, with a check of the total); batch; scan; index; user (a cassandra-stress profile, with \
+            bank (transactions, with a check of the total); batch; scan; index; inbox (a messaging application); \
+            large (ten times the memory budget); user (a cassandra-stress profile, with \
             --profile); query (your own statements). \
             `martlet stress` accepts the cassandra-stress command line unchanged.
 
@@ -28,7 +29,7 @@ struct BenchCommand: AsyncParsableCommand {
         help:
             """
             The workload: read, write, mixed, ycsb-a to ycsb-f, wide, series, counter, conditional, bank, batch, scan, \
-            index, inbox, user or query.
+            index, inbox, large, user or query.
             """
     )
     var workload: BenchPlan.Workload
@@ -59,7 +60,7 @@ struct BenchCommand: AsyncParsableCommand {
     var rows: Int?
     @Option(help: "Non-key columns per row (default: 5; 10 for YCSB).")
     var columns: Int?
-    @Option(help: "Bytes per value (default: 34; 100 for YCSB).")
+    @Option(help: "Bytes per value (default: 34; 100 for YCSB; 200 for large).")
     var valueSize: Int?
     @Option(help: "Rows per batch.")
     var batchSize = 10

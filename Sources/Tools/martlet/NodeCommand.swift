@@ -7,6 +7,7 @@ import PasswordHost
 import S3Host
 import Server
 import SystemHost
+import UringHost
 
 /// `martlet node`: runs one node until it is stopped.
 struct NodeCommand: AsyncParsableCommand {
@@ -63,11 +64,13 @@ struct NodeCommand: AsyncParsableCommand {
             loopCount: configuredShardCount > 0 ? configuredShardCount : ProcessResources.cpuCount,
             securing: TLSSupport.securing,
             passwords: SystemPasswordHashing(threadCount: max(1, ProcessResources.cpuCount / 4)),
-            objects: { S3Service(variables: EnvironmentVariables.all, time: $0, entropy: $1) })
+            ring: Uring.self, objects: { S3Service(variables: EnvironmentVariables.all, time: $0, entropy: $1) })
         let logs = NodeLog(levels: levels, time: system.host.time, write: write)
         let signalHandler = NodeSignalHandler(logs.logger("node"), system.host)
         for notice in notices { logs.logger("node").warning("\(notice)") }
         ProcessSignals.onTermination(catchesHangUp: true) { signalHandler.react(to: $0) }
+        let budget: Int = configuration.memoryBudget.byteCount
+        Task.detached { await MemoryTrimmer.run(budgetByteCount: budget) }
         var reason: StopSignal.Reason
         repeat {
             let node: Node
@@ -104,6 +107,11 @@ struct NodeCommand: AsyncParsableCommand {
         if let configurationFile { notices = try ConfigurationFile.read(configurationFile, into: &configuration) }
         notices += try EnvironmentSettings(EnvironmentVariables.all).load(into: &configuration)
         try applyFlags(into: &configuration)
+        configuration.machine.cpuCount = ProcessResources.cpuCount
+        if case let available = ProcessResources.memoryByteCount, available > 0 {
+            configuration.machine.memoryByteCount = available
+        }
+        if let warning = configuration.memoryWarning { notices.append(warning) }
         return (configuration, notices)
     }
 

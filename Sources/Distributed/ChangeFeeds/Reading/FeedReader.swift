@@ -64,7 +64,8 @@ package struct FeedReader {
 
     /// - Parameter stopsWaiting: whether to return as if `request.wait` had elapsed.
     /// - Throws: `FeedFailure` and `CoordinationFailure`.
-    package mutating func read(stopsWaiting: () -> Bool = { false }) async throws -> FeedPage {
+    package mutating func read(stopsWaiting: () -> Bool = { false }, willWait: () -> Void = {}) async throws -> FeedPage
+    {
         var deadline: Duration = now + request.wait
         var eventCount: UInt32 = try feed().eventCount
         var status: FeedStatus = try await fetchStatus()
@@ -83,6 +84,7 @@ package struct FeedReader {
                 try await fill(&page, status, history)
                 if !page.events.isEmpty || !page.isCaughtUp || now >= deadline { return page }
             }
+            willWait()
             try await time.sleep(for: max(.zero, min(pollInterval, deadline - now)))
             pollInterval = min(pollInterval * 2, FeedReader.maximumPollInterval)
             eventCount = try feed().eventCount

@@ -102,9 +102,14 @@ package final class BatchCoordinator: @unchecked Sendable {
     }
 
     private func makeBatchID() -> UUID {
-        let microseconds = UInt64(bitPattern: view.clock.next())
-        return .timeBased(
-            timestamp: microseconds &* 10 &+ UInt64(bitPattern: UUID.unixEpoch), low: host.entropy.next())
+        let timestamp: UInt64 = UInt64(bitPattern: view.clock.next()) &* 10 &+ UInt64(bitPattern: UUID.unixEpoch)
+        var id: UUID = .timeBased(timestamp: timestamp, low: host.entropy.next())
+        // An ID of this shard saves the batchlog four hops between shards.
+        for _ in 0..<8 {
+            if log.shard(of: id) == loop.index { break }
+            id = .timeBased(timestamp: timestamp, low: host.entropy.next())
+        }
+        return id
     }
 
     private func candidates(_ level: Consistency) throws(CoordinationFailure) -> [NodeID] {

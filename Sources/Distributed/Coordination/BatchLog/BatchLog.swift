@@ -122,6 +122,11 @@ package final class BatchLog: Sendable {
 
     // MARK: Storing
 
+    func shard(of batch: UUID) -> Int {
+        let key: [UInt8] = batch.bytes
+        return node.slices.shard(of: Token(ofKey: key.span.bytes))
+    }
+
     /// Stores a batch. It is durable when this returns.
     func store(_ batch: StoredBatch) async throws {
         // Replay would treat a table that is still unknown here as dropped, and apply only part of the batch.

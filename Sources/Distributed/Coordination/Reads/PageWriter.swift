@@ -54,6 +54,9 @@ package final class PageWriter: @unchecked Sendable {
     /// Caps the page size, regardless of the request's limit.
     private static var maximumByteLimit: Int { internalLimit(16 << 20, small: 400) }
     private var byteLimit: Int
+    /// Set for a page that a task reads on behalf of a client.
+    var admission: ReplicaAdmission?
+    private var countedByteCount: Int = 0
 
     /// - Parameter batch: used only during calls of `fill`. If nil, the writer allocates its own.
     package init(_ request: PageRequest, batch: RowBatch? = nil) {
@@ -78,14 +81,20 @@ package final class PageWriter: @unchecked Sendable {
     /// The cursor steps between two yields to other work on the loop: well below 0.1 ms for small rows.
     static var stepsPerYield: Int { internalLimit(128, small: 5) }
 
-    /// Reads the cursor until it ends or the page is full, waiting for the disk if necessary.
+    /// Reads the cursor until it ends or the page is full, waiting for the disk and for memory if necessary.
+    ///
+    /// - Throws: `.overloaded` once the deadline has passed.
     package func fill(from cursor: ReadCursor) async throws(StorageError) {
+        let permit: ReadPermit? = admission?.permit
         while true {
-            switch try fill(from: cursor, stepLimit: PageWriter.stepsPerYield) {
-            case .finished: return
-            case .blocked: try await cursor.load()
-            case .pausing: await Task.yield()
-            }
+            let start: UInt64 = permit?.beginSlice() ?? 0
+            let progress: Progress = try fill(from: cursor, stepLimit: PageWriter.stepsPerYield)
+            await permit?.pace(since: start, needsDisk: cursor.needsDisk)
+            let added: Int = bytes.count + hashed.count - countedByteCount
+            countedByteCount += added
+            try await admission?.use(added)
+            if progress == .finished { return }
+            try await cursor.load(permit)
         }
     }
 
@@ -129,7 +138,7 @@ package final class PageWriter: @unchecked Sendable {
     private func addBatch(from cursor: ReadCursor) throws(StorageError) {
         let batch: RowBatch = self.batch ?? RowBatch()
         self.batch = batch
-        let limit: Int = min(request.rowLimit - liveRowCount, 256)
+        let limit: Int = min(request.rowLimit - liveRowCount, request.shares < ServiceLevel.fullShares ? 64 : 256)
         if request.partitionRowLimit != nil {
             try cursor.fillInPartition(batch, limit: min(limit, remainingPartitionRows), now: request.nowSeconds)
         } else if case .one = request.command.partitions {
@@ -216,6 +225,7 @@ package final class PageWriter: @unchecked Sendable {
         _ clustering: UnsafeRawBufferPointer, _ row: UnsafeRawBufferPointer, at cursor: ReadCursor?
     ) throws(StorageError) {
         var isLive = true
+        stepCount &+= row.count >> 11
         if RowPurge.leavesAlive(row) {
             var room: ReservedBytes = hashed.room(for: 4 &+ clustering.count &+ row.count)
             room.put(UInt32(truncatingIfNeeded: clustering.count))

@@ -295,11 +295,10 @@ package final class ReadCoordinator: @unchecked Sendable {
     private func readLocally(
         _ request: PageRequest, _ position: Int, _ round: Round, _ collector: PageResponseCollector
     ) {
-        let node: NodeReplica = self.node
-        let trace: RequestTrace? = round.trace
-        host.background.run("read as a replica", on: loop) {
+        host.background.run("read as a replica", on: loop) { [node] in
             do {
-                collector.receive(position, try await node.page(request, trace))
+                collector.receive(
+                    position, try await node.page(request, round.trace, within: round.timeoutMilliseconds))
             } catch {
                 collector.fail(position, ReplicaError.reason(error))
             }

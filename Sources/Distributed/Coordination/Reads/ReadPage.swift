@@ -50,6 +50,8 @@ package struct PageRequest: Sendable, Hashable {
     package var partitionRowLimit: Int?
     /// Additional single partitions with the same replicas, sorted and after that of `command` (format 13).
     package var further: [ReadCommand] = []
+    /// The priority of the client's service level (format 15).
+    package var shares: Int = ServiceLevel.fullShares
 
     package static let defaultByteLimit = 1 << 20
 

@@ -44,6 +44,8 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
     /// If `isFetched`, a bit mask of the replicas that were sent a data request. `fetched` holds the first data.
     private var askedForData: UInt64 = 0
     var fetched = ByteWriter.unallocated()
+    /// The part of its buffers that counts toward the memory for reads.
+    var countedByteCount: Int = 0
     var agreed: UInt64 = 0
     var asked: UInt64 = 0
     var generation: UInt64 = 0
@@ -138,6 +140,7 @@ extension RowRead {
         #endif
         guard isAgreed else { return false }
         guard askedForData >> UInt64(position) & 1 != 0, !hasData else { return true }
+        guard reads.reserve(body.byteCount, for: self) else { return false }
         fetched.write(body)
         return body.byteCount > 16
     }

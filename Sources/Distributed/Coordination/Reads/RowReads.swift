@@ -61,11 +61,32 @@ public final class RowReads: @unchecked Sendable {
 
     /// Returns a read to the pool. Callers use this only for a read that they did not start.
     public func giveBack(_ read: RowRead) {
-        read.reply.removeAll(keepingAtMost: RowRead.retainedBufferByteCount)
-        read.request.removeAll(keepingAtMost: RowRead.retainedBufferByteCount)
-        read.replicaRequest.removeAll(keepingAtMost: RowRead.retainedBufferByteCount)
-        read.fetched.removeAll(keepingAtMost: RowRead.retainedBufferByteCount)
+        if read.countedByteCount > 0 { releaseMemory(of: read) }
+        read.reply.removeAll(keepingAtMost: RowReads.retainedByteCount)
+        read.request.removeAll(keepingAtMost: RowReads.retainedByteCount)
+        read.replicaRequest.removeAll(keepingAtMost: RowReads.retainedByteCount)
+        read.fetched.removeAll(keepingAtMost: RowReads.retainedByteCount)
         pool.release(read)
+    }
+
+    /// What each buffer of a pooled read may keep.
+    private static var retainedByteCount: Int { 4_096 }
+
+    package var activeCount: Int { pool.usedCount }
+
+    /// Counts the data that a read holds while it waits. Returns false if there is no memory for it.
+    @inline(__always)
+    func reserve(_ byteCount: Int, for read: RowRead) -> Bool {
+        if byteCount <= ReadMemory.smallByteCount { return true }
+        let memory: ReadMemory = replica.store.reads.coordinators
+        defer { memory.addBuffered(byteCount) }
+        read.countedByteCount += byteCount
+        return !memory.isExhausted
+    }
+
+    private func releaseMemory(of read: RowRead) {
+        replica.store.reads.coordinators.addBuffered(-read.countedByteCount)
+        read.countedByteCount = 0
     }
 
     /// The parameters of a read.
@@ -202,6 +223,8 @@ public final class RowReads: @unchecked Sendable {
     ) {
         // A pooled read keeps its last plan, which the next read usually needs too.
         if read.plan !== plan { read.plan = plan }
+        // The caller has checked for memory before it encoded the reply.
+        _ = reserve(read.reply.count &+ read.request.count, for: read)
         read.group = group
         read.observer = observer
         read.tag = tag

@@ -112,10 +112,22 @@ package final class NodeReplica: Sendable {
     /// Reads a page from all relevant shards.
     ///
     /// - Throws: `ReplicaError`.
-    package func page(_ request: PageRequest, _ trace: RequestTrace? = nil) async throws -> ReadPage {
+    package func page(_ request: PageRequest, _ trace: RequestTrace? = nil, within milliseconds: UInt32 = 60_000)
+        async throws -> ReadPage
+    {
+        let reads: ReadScheduler = shards[0].store.reads
+        let permit: ReadPermit = ReadPermit(reads, reads.replicas, shares: request.shares)
+        defer { permit.release() }
+        let deadline: UInt64 = host.time.monotonicNanoseconds + UInt64(milliseconds) * 1_000_000
+        return try await page(
+            request, trace, admission: ReplicaAdmission(permit: permit, deadline: deadline, time: host.time))
+    }
+
+    func page(_ request: PageRequest, _ trace: RequestTrace?, admission: ReplicaAdmission) async throws -> ReadPage {
         // Get the stamp first, so that all rows are read after that truncation.
         let truncation: Int64 = truncations?.finished(request.table) ?? 0
         let writer = PageWriter(request)
+        writer.admission = admission
         var part: PageRequest = request
         part.further = []
         for index in 0...request.further.count {
@@ -142,8 +154,15 @@ package final class NodeReplica: Sendable {
     private func scan(_ writer: PageWriter, _ request: PageRequest, _ trace: RequestTrace?) async throws {
         var reader: ShardScan.Reader = ShardScan.Reader()
         (reader.liveRowCount, reader.trace) = (max(1, request.partitionRowLimit ?? .max), trace)
+        reader.permit = writer.admission?.permit
+        reader.check = { [admission = writer.admission] in try admission?.checkDeadline() }
         let scan: ShardScan = ShardScan(
             request.command, of: request.table, on: self, nowSeconds: request.nowSeconds, for: reader)
+        // The shards copy about a page of rows before the writer sees any.
+        do { try await writer.admission?.use(min(writer.freeByteCount, min(request.rowLimit, 1 << 20) * 1_024)) } catch
+        {
+            throw ReplicaError.storage(error)
+        }
         while !writer.isFull, !writer.hasTooManyTombstones,
             let step = try await scan.next(
                 rowCount: request.rowLimit - writer.counts.rows, byteCount: max(16 << 10, writer.freeByteCount))

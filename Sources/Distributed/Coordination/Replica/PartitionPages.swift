@@ -1,4 +1,5 @@
 import Cluster
+import DataModel
 import Environment
 import Primitives
 import Storage
@@ -21,6 +22,7 @@ final class PartitionPages: @unchecked Sendable {
     private let messages: ShardMessages
     private let replica: ReplicaShard
     private let truncations: TruncationTimes?
+    private let queue: ReplicaReadQueue
     private let batch = RowBatch()
     /// The writer of the last synchronous response, kept for reuse.
     private var spareWriter: PageWriter?
@@ -28,7 +30,9 @@ final class PartitionPages: @unchecked Sendable {
     /// The arrival time of the current batch of requests, and the cursor steps that it has used.
     private var currentBatch: (nanoseconds: UInt64, stepCount: Int) = (0, 0)
 
-    init(_ messages: ShardMessages, _ replica: ReplicaShard, _ truncations: TruncationTimes?) {
+    init(_ messages: ShardMessages, _ replica: ReplicaShard, _ truncations: TruncationTimes?, _ queue: ReplicaReadQueue)
+    {
+        self.queue = queue
         self.messages = messages
         self.replica = replica
         self.truncations = truncations
@@ -36,43 +40,67 @@ final class PartitionPages: @unchecked Sendable {
 
     /// - Parameter reply: may belong to any loop.
     func read(_ request: PageRequest, _ reply: ReplyAddress) {
-        guard let table = replica.store.table(request.table) else { return fail(reply, .unknownTable(request.table)) }
+        if currentBatch.nanoseconds != messages.now { currentBatch = (messages.now, 0) }
+        let hasFullPriority: Bool = request.shares >= ServiceLevel.fullShares
+        if hasFullPriority { replica.store.reads.noteRequest(at: messages.now) }
+        guard hasFullPriority, currentBatch.stepCount < ReadCursor.stepsPerYield else {
+            return enqueue(request, reply, begun: nil)
+        }
+        guard let pageRead = begin(request, reply) else { return }
+        do throws(StorageError) {
+            let progress = try pageRead.writer.fill(from: pageRead.cursor, stepLimit: PageWriter.stepsPerYield)
+            currentBatch.stepCount += pageRead.writer.stepCount
+            if progress == .finished, replica.store.isDurable(pageRead.cursor.lastPosition) {
+                spareWriter = pageRead.writer
+                guard let page = end(pageRead) else { return }
+                responseBuffer.removeAll(keepingAtMost: RowRead.retainedBufferByteCount)
+                page.write(to: &responseBuffer)
+                return responseBuffer.withUnsafeBytes { messages.reply(reply, $0.bytes) }
+            }
+        } catch { return fail(reply, .storage(error)) }
+        if queue.hasCapacity { return enqueue(request, reply, begun: pageRead) }
+        // A waiting read must hold no rows.
+        pageRead.cursor.abandon()
+        enqueue(request, reply, begun: nil)
+    }
+
+    private func begin(_ request: PageRequest, _ reply: ReplyAddress) -> PageRead? {
+        guard let table = replica.store.table(request.table) else {
+            fail(reply, .unknownTable(request.table))
+            return nil
+        }
         // Get the stamp first, so that all rows are read after that truncation.
         let truncation: Int64 = truncations?.finished(request.table) ?? 0
         spareWriter?.restart(request)
-        let pageRead = PageRead(
+        return PageRead(
             writer: spareWriter.take() ?? PageWriter(request, batch: batch), cursor: table.cursor(request.command),
-            truncation: truncation,
-            reply: reply)
-        if currentBatch.nanoseconds != messages.now { currentBatch = (messages.now, 0) }
-        if currentBatch.stepCount < ReadCursor.stepsPerYield {
-            do throws(StorageError) {
-                let progress = try pageRead.writer.fill(from: pageRead.cursor, stepLimit: PageWriter.stepsPerYield)
-                currentBatch.stepCount += pageRead.writer.stepCount
-                if progress == .finished, replica.store.isDurable(pageRead.cursor.lastPosition) {
-                    spareWriter = pageRead.writer
-                    return end(pageRead)
-                }
-            } catch { return fail(reply, .storage(error)) }
-        }
-        replica.host.background.run("read as a replica", on: replica.store.loop) { [self] in
+            truncation: truncation, reply: reply)
+    }
+
+    private func enqueue(_ request: PageRequest, _ reply: ReplyAddress, begun: PageRead?) {
+        queue.run(shares: request.shares, reply) { [self] admission in
+            guard let pageRead = begun ?? begin(request, reply) else { return }
+            pageRead.writer.admission = admission
             do throws(StorageError) {
                 try await pageRead.writer.fill(from: pageRead.cursor)
                 try await replica.waitUntilDurable(pageRead.cursor.lastPosition)
-                end(pageRead)
+                guard let page = end(pageRead) else { return }
+                await messages.reply(reply, byteCount: page.fragments.count) { page.write(to: &$0) }
             } catch { fail(reply, .storage(error)) }
         }
     }
 
-    private func end(_ pageRead: PageRead) {
+    /// Returns nil if it has responded with a failure.
+    private func end(_ pageRead: PageRead) -> ReadPage? {
         pageRead.cursor.recordCompletion(
             rows: pageRead.writer.counts.rows, tombstones: pageRead.writer.counts.tombstones)
-        if pageRead.writer.hasTooManyTombstones { return fail(pageRead.reply, .tooManyTombstones) }
+        if pageRead.writer.hasTooManyTombstones {
+            fail(pageRead.reply, .tooManyTombstones)
+            return nil
+        }
         var page: ReadPage = pageRead.writer.page()
         page.truncation = pageRead.truncation
-        responseBuffer.removeAll(keepingAtMost: RowRead.retainedBufferByteCount)
-        page.write(to: &responseBuffer)
-        responseBuffer.withUnsafeBytes { messages.reply(pageRead.reply, $0.bytes) }
+        return page
     }
 
     private func fail(_ reply: ReplyAddress, _ error: ReplicaError) {

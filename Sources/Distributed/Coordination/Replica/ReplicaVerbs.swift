@@ -25,9 +25,12 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
     private let host: Host
     private let relay: MutationRelay
     private let pages: PartitionPages
+    private let reads: ReplicaReadQueue
     /// Responses that wait for the commit log, indexed by tag.
     private var waiting: ContiguousArray<(reply: ReplyAddress, position: LogPosition)?> = []
     private var freeSlots: ContiguousArray<Int> = []
+    /// The memory of the mutations on the asynchronous path.
+    private var waitingByteCount: Int = 0
 
     private init(_ index: Int, _ messages: ShardMessages, _ node: NodeReplica, _ host: Host) {
         self.index = index
@@ -36,7 +39,8 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         self.node = node
         self.host = host
         self.relay = MutationRelay(messages, host.time)
-        self.pages = PartitionPages(messages, node.shards[index], node.truncations)
+        self.reads = ReplicaReadQueue(messages, node.shards[index])
+        self.pages = PartitionPages(messages, node.shards[index], node.truncations, reads)
     }
 
     /// Registers a handler on each loop. Call once, before any message arrives.
@@ -170,7 +174,14 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         let trace: RequestTrace? = messages.trace(of: reply)
         // The message header carries only the placement epoch, so record the sender's schema epoch here.
         if let epoch = ticket.schemaEpoch { messages.observeEpoch(epoch, of: sender) }
+        // Coordinators need not wait for a slow replica, so nothing else limits what it is sent. They store a hint.
+        guard waitingByteCount < replica.store.waitingWriteByteLimit else {
+            return messages.fail(reply, code: ReplicaFailure.timedOut.rawValue, reason: "Too many writes are waiting")
+        }
+        let byteCount: Int = bytes.count + 2_048
+        waitingByteCount += byteCount
         host.background.run("write as a replica", on: replica.store.loop) { [self] in
+            defer { waitingByteCount -= byteCount }
             do {
                 try await node.apply(bytes, ticket, trace)
                 acknowledge(reply)
@@ -217,7 +228,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
             return messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "\(error)")
         }
         let node: NodeReplica = self.node
-        host.background.run("search an index", on: replica.store.loop) { [self] in
+        reads.run(reply) { [self] _ in
             do {
                 let response: IndexResponse = try await node.searchIndex(request)
                 guard let link = messages.beginReply(reply) else { return }
@@ -243,12 +254,10 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         }
         if token != nil { return pages.read(request, reply) }
         let trace: RequestTrace? = messages.trace(of: reply)
-        host.background.run("read as a replica", on: replica.store.loop) { [self] in
+        reads.run(shares: request.shares, reply) { [self] admission in
             do {
-                let page: ReadPage = try await node.page(request, trace)
-                guard let link = messages.beginReply(reply) else { return }
-                page.write(to: &link.output)
-                link.end()
+                let page: ReadPage = try await node.page(request, trace, admission: admission)
+                await messages.reply(reply, byteCount: page.fragments.count) { page.write(to: &$0) }
             } catch {
                 fail(reply, error)
             }

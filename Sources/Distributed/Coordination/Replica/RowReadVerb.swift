@@ -55,13 +55,14 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         guard let token = Token(ofMutation: body) else { return reject(reply, "The request is truncated") }
         let shard: Int = slices.shard(of: token)
         guard shard == index else { return messages.pass(verb, from: sender, body: body, reply: reply, to: shard) }
-        respond(body, reply, mayLoad: true)
+        replica.store.reads.noteRequest(at: messages.now)
+        respond(body, reply, loadCount: 0)
     }
 
-    private func respond(_ body: RawSpan, _ reply: ReplyAddress, mayLoad: Bool) {
+    private func respond(_ body: RawSpan, _ reply: ReplyAddress, loadCount: Int) {
         let outcome: Outcome = digest(body)
-        if case .notInMemory = outcome, mayLoad {
-            load([UInt8](copying: body), reply)
+        if case .notInMemory = outcome, loadCount < BlockLoader.attemptLimit {
+            load([UInt8](copying: body), reply, loadCount: loadCount + 1)
         } else if case .digest(let digest, let position) = outcome, !replica.store.isDurable(position) {
             wait(Waiting(digest: digest, fetched: fetched.array(), position: position, reply: reply))
         } else if fetched.isEmpty {
@@ -72,30 +73,19 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         fetched.removeAll(keepingAtMost: RowRead.retainedBufferByteCount)
     }
 
-    /// Loads the blocks of a row and tries once more, which saves the coordinator a second round trip.
-    ///
-    /// - Parameter request: must already have been validated.
-    private func load(_ request: [UInt8], _ reply: ReplyAddress) {
-        replica.host.background.run("read as a replica", on: replica.store.loop) { [self] in
-            guard let id = UUID(request.span.bytes), let token = Token(ofMutation: request.span.bytes),
-                let table = replica.store.table(id)
-            else { return sendResponse(.unknownTable, reply) }
-            let command: ReadCommand = request.withUnsafeBytes { bytes in
-                let keys = RowRequest.keys(of: bytes)
-                return ReadCommand(
-                    partitions: .one(token: token, key: [UInt8](keys.key)), slices: [.row([UInt8](keys.clustering))])
-            }
-            let cursor: ReadCursor = table.unmeteredCursor(command)
-            do throws(StorageError) {
-                while case let step = try cursor.step(), step != .end {
-                    if step == .blocked { try await cursor.load() }
-                }
-            } catch {
-                // The general read path reports disk errors.
-                return sendResponse(.needsPage, reply)
-            }
-            respond(request.span.bytes, reply, mayLoad: false)
+    /// Loads a missing block and tries again, which saves the coordinator a second round trip.
+    private func load(_ request: [UInt8], _ reply: ReplyAddress, loadCount: Int) {
+        guard let id = UUID(request.span.bytes), let table = replica.store.table(id) else {
+            return sendResponse(.unknownTable, reply)
         }
+        let isLoading: Bool = replica.store.loader.load(for: table) { [self] isLoaded in
+            if isLoaded {
+                respond(request.span.bytes, reply, loadCount: loadCount)
+            } else {
+                sendResponse(.needsPage, reply)
+            }
+        }
+        if !isLoading { sendResponse(.needsPage, reply) }
     }
 
     public func expect(_ verb: Verb, body: RawSpan) {
@@ -105,8 +95,12 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
 
     private func wait(_ entry: Waiting) {
         let tag: Int = freeSlots.last ?? waiting.count
-        guard replica.store.log.failure == nil else { return sendResponse(.needsPage, entry.reply) }
+        let memory: ReadMemory = replica.store.reads.replicas
+        guard replica.store.log.failure == nil, entry.fetched.isEmpty || !memory.isExhausted else {
+            return sendResponse(.needsPage, entry.reply)
+        }
         guard replica.wait(for: entry.position, self, tag: UInt64(tag)) else { return sendResponse(entry) }
+        if !entry.fetched.isEmpty { memory.addBuffered(entry.fetched.count) }
         if tag == waiting.count {
             waiting.append(entry)
         } else {
@@ -120,6 +114,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         guard slotIndex < waiting.count, let entry = waiting[slotIndex] else { return }
         waiting[slotIndex] = nil
         freeSlots.append(slotIndex)
+        if !entry.fetched.isEmpty { replica.store.reads.replicas.addBuffered(-entry.fetched.count) }
         if case .durable = end {
             sendResponse(entry)
         } else {

@@ -27,6 +27,7 @@ package final class ShardScan: @unchecked Sendable {
         /// Throws to stop the shards.
         package var check: @Sendable () throws -> Void = {}
         package var trace: RequestTrace?
+        package var permit: ReadPermit?
 
         package init() {}
     }
@@ -45,6 +46,8 @@ package final class ShardScan: @unchecked Sendable {
     private var visitCount: Int = 0
     /// The rest of the last window.
     private var gathered: GatheredRows?
+    /// The size of the rows that were last copied from the shards.
+    package private(set) var gatheredByteCount: Int = 0
     private var deferred: ArraySlice<Token> = []
 
     package init(
@@ -126,6 +129,7 @@ package final class ShardScan: @unchecked Sendable {
         let end: Token? = buffers.compactMap(\.end).min()
         if end == nil { advance(past: tokens.upperBound) } else { position = end }
         gathered = GatheredRows(buffers)
+        gatheredByteCount = buffers.reduce(0) { $0 + $1.byteCount }
         deferred = buffers.flatMap(\.deferred).filter { token in end.map { token < $0 } ?? true }.sorted()[...]
         forecast.observe(
             rowCount: buffers.reduce(0) { $0 + $1.rowCount }, deferredCount: deferred.count,
@@ -137,7 +141,7 @@ package final class ShardScan: @unchecked Sendable {
         reader.trace?.addSSTables([part], of: store)
         let cursor: ReadCursor = store.cursor(part)
         do {
-            try await buffer.fill(from: cursor, rejecting: reader.prefilter, check: reader.check)
+            try await buffer.fill(from: cursor, rejecting: reader.prefilter, permit: reader.permit, check: reader.check)
             cursor.recordCompletion(rows: buffer.rowCount - buffer.deadRowCount, tombstones: buffer.deadRowCount)
             try await replica.waitUntilDurable(cursor.lastPosition)
         } catch let error as StorageError { throw ReplicaError.storage(error) }

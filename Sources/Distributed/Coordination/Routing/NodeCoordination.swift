@@ -135,7 +135,7 @@ package final class NodeCoordination: Sendable {
             handover: zip(views, replicas).map { view, shard in
                 HandoverWrites(view: view, tables: { tables.find($0) }, hints: services.makeHintWriter(shard))
             })
-        let writes = PartitionWrites(node: replica, writers: writers, host: host)
+        let writes = PartitionWrites(node: replica, writers: writers)
         var batchOptions: BatchLog.Options = batchLog
         batchOptions.writeTimeout = writeTimeout
         let truncations: TruncationTimes = services.truncations

@@ -46,6 +46,10 @@ public final class WriteCoordinator: @unchecked Sendable {
     public let replica: ReplicaShard
     private let hints: any HintSink
     private var operations = RequestPool<WriteOperation>()
+    package var window: WriteWindow = WriteWindow()
+    /// The writes that wait for the window, oldest first.
+    private var waiters: ArraySlice<(deadline: UInt64, retry: () -> Void)> = []
+    private var isRetrying: Bool = false
     private var isSweeping = false
     private var sweepCount = 0
     /// Counts relayed writes, to rotate the relay among the replicas of a remote datacenter.
@@ -203,6 +207,7 @@ public final class WriteCoordinator: @unchecked Sendable {
             placementEpoch: plan.placement == 0 ? nil : plan.placement,
             truncation: ticket.truncation ?? replica.admission.newestTruncation, madeAt: ticket.madeAt)
         observer.holds(byteCount: mutation.byteCount)
+        window.begin(byteCount: mutation.byteCount)
         return operation
     }
 
@@ -413,7 +418,30 @@ public final class WriteCoordinator: @unchecked Sendable {
         hints.keep(deletions.span.bytes, for: node, madeAt: madeAt)
     }
 
+    // MARK: Window
+
+    /// Whether a client's write should call `waitForWindow` first.
+    package var mustWait: Bool { window.isFull || !waiters.isEmpty && !isRetrying }
+
+    /// Calls `retry` when it is the write's turn, or after its deadline.
+    package func waitForWindow(until deadline: UInt64, _ retry: @escaping () -> Void) {
+        if waiters.isEmpty { pollWindow() }
+        waiters.append((deadline, retry))
+    }
+
+    private func pollWindow() {
+        _ = replica.store.loop.schedule(after: .milliseconds(1)) { [self] in
+            let now: UInt64 = replica.host.time.monotonicNanoseconds
+            isRetrying = true
+            while let first = waiters.first, !window.isFull || first.deadline <= now { waiters.removeFirst().retry() }
+            isRetrying = false
+            if waiters.isEmpty { waiters = [] } else { pollWindow() }
+        }
+    }
+
     // MARK: Operation pool
+
+    package var activeCount: Int { operations.usedCount }
 
     private func acquireOperation() -> WriteOperation {
         if !isSweeping { startSweep() }
@@ -428,6 +456,8 @@ public final class WriteCoordinator: @unchecked Sendable {
         isSweeping = true
         _ = replica.store.loop.schedule(after: WriteCoordinator.sweepInterval) { [self] in
             let now: UInt64 = self.replica.host.time.monotonicNanoseconds
+            window.tick()
+            for operation in operations.inUse { operation.noteTime(now) }
             // Finished operations leave the pool's list, so iterate over a copy of the overdue ones.
             let overdue: [WriteOperation] = self.operations.inUse.filter {
                 $0.isActive && $0.deadlineNanoseconds < now
@@ -439,7 +469,7 @@ public final class WriteCoordinator: @unchecked Sendable {
             isSweeping = false
             self.sweepCount &+= 1
             if self.sweepCount % WriteCoordinator.sweepsPerTrim == 0 { self.operations.trim() }
-            if self.operations.usedCount > 0 || self.operations.isLarge { self.startSweep() }
+            if self.operations.usedCount > 0 || self.operations.isLarge || window.isLimited { self.startSweep() }
         }
     }
 }

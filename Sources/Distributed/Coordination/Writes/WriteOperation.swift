@@ -52,6 +52,8 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     private var hasDeferredTimeout = false
     /// Whether a write at ANY is past its timeout, and waits for the hints of its silent replicas to be stored.
     private var awaitsHint: Bool = false
+    /// Whether a quarter of the timeout has passed.
+    private var isSlow: Bool = false
 
     private static let noRule = ConsistencyRequirement([])
     private static let hintWaitNanoseconds: UInt64 = 1_000_000_000
@@ -80,7 +82,10 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         self.isStale = false
         self.hasDeferredTimeout = false
         self.awaitsHint = false
+        self.isSlow = false
     }
+
+    func noteTime(_ now: UInt64) { isSlow = now &- startNanoseconds > (deadlineNanoseconds &- startNanoseconds) / 4 }
 
     /// Records which replicas get the write through a relay.
     func relay(to positions: UInt64) { relayed |= positions }
@@ -223,7 +228,9 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     private func settle(_ outcome: WriteQuorum.Outcome) {
         switch outcome {
         case .undecided: break
-        case .succeeded: notifyObserver(nil)
+        case .succeeded:
+            if isSlow { coordinator.window.noteSlowSuccess() }
+            notifyObserver(nil)
         // Wait for the local commit log, so that the local write counts among the reported responses.
         case .failed where failures.areAllUnresponsive && isLocalWritePending: hasDeferredTimeout = true
         case .failed where failures.areAllUnresponsive || isStale: notifyObserver(timeoutFailure)
@@ -254,6 +261,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
 
     private func releaseIfComplete() {
         guard isActive, quorum.isOver, quorum.isDecided else { return }
+        coordinator.window.end(byteCount: mutation.count)
         if change != nil { coordinator.endChange(of: self) }
         isActive = false
         plan = nil

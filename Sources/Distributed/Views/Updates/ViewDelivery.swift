@@ -62,15 +62,25 @@ final class ViewDelivery: @unchecked Sendable {
                 kind: kind, base: batch.base, byteCount: byteCount,
                 startNanoseconds: replica.host.time.monotonicNanoseconds))
         let completion: Awaited<Bool> = Awaited()
+        let end: @Sendable (Bool) -> Void = { [self] isAcknowledged in
+            // A hint can be lost or expire.
+            if !isAcknowledged { requestCheck(batch.base, "an update was not acknowledged") }
+            finish(sequence, kind)
+            completion.finish(true)
+        }
+        if rest == nil, replica.store.isDurable(position) {
+            sender.send([batch]) { [loop = replica.store.loop] isSent in loop.execute { end(isSent) } }
+            return completion
+        }
         replica.host.background.run("deliver view updates", on: replica.store.loop) { [self, node = sender.node] in
             do {
                 try await replica.waitUntilDurable(position)
                 let isSent: Bool = await ViewSender(node: node).send([batch])
-                // A hint can be lost or expire.
-                if try await rest?() == false || !isSent { requestCheck(batch.base, "an update was not acknowledged") }
-            } catch { requestCheck(batch.base, "an update failed: \(error)") }
-            finish(sequence, kind)
-            completion.finish(true)
+                end(try await rest?() != false && isSent)
+            } catch {
+                requestCheck(batch.base, "an update failed: \(error)")
+                end(false)
+            }
         }
         return completion
     }

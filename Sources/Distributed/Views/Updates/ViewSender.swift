@@ -14,24 +14,18 @@ struct ViewSender: Sendable {
 
     /// Returns whether every partner has acknowledged. Called on any loop.
     func send(_ batches: [ViewBatch]) async -> Bool {
-        var byShard: [[Update]] = Array(repeating: [], count: node.shards.count)
-        for batch in batches {
-            for mutation in batch.mutations {
-                let token: Token = Token(ofMutation: mutation.span.bytes) ?? .minimum
-                byShard[node.replica.slices.shard(of: token)].append((mutation, batch))
-            }
+        await withUnsafeContinuation { waiter in send(batches) { waiter.resume(returning: $0) } }
+    }
+
+    /// Like `send`, without a task. `completion` runs on any loop, possibly before this returns.
+    func send(_ batches: [ViewBatch], completion: @escaping @Sendable (Bool) -> Void) {
+        let updates: [Update] = batches.flatMap { batch in batch.mutations.map { ($0, batch) } }
+        let tokens: [Token] = updates.map { Token(ofMutation: $0.mutation.span.bytes) ?? .minimum }
+        WriteFanOut.run(tokens, on: node.replica) { [node] index, shard, observer in
+            try ViewSender(node: node).send(updates[index], from: node.shards[shard], observer, tag: UInt64(index))
+        } completion: { failures in
+            completion(failures.allSatisfy { $0 == nil })
         }
-        let tasks: [LoopWork<Bool, any Error>] = zip(node.shards, byShard).compactMap { [node] shard, updates in
-            if updates.isEmpty { return nil }
-            return LoopWork("send view updates", on: shard.replica.store.loop, of: node.services.host) {
-                await ViewSender(node: node).send(updates, from: shard)
-            }
-        }
-        var isComplete: Bool = true
-        for work in tasks {
-            do { isComplete = try await work.value() && isComplete } catch { isComplete = false }
-        }
-        return isComplete
     }
 
     /// The replicas of a view partition, and the positions that this node updates; nil if the view has been dropped.
@@ -45,41 +39,16 @@ struct ViewSender: Sendable {
         return (plan, partner.map { 1 << UInt64($0) } ?? plan.allPositions)
     }
 
-    private func send(_ updates: [Update], from shard: ShardCoordination) async -> Bool {
-        let outcome: Acknowledgements = Acknowledgements(count: updates.count)
-        for (index, update) in updates.enumerated() {
-            let mutation: [UInt8] = update.mutation
-            do {
-                guard let view = UUID(mutation.span.bytes), let token = Token(ofMutation: mutation.span.bytes),
-                    let (plan, positions) = try route(to: view, token, from: update.batch.baseToken, on: shard),
-                    positions != 0
-                else {
-                    outcome.coordinatedWriteEnded(0, nil)
-                    continue
-                }
-                shard.writes.write(
-                    mutation.span.bytes, to: shard.replica.store.table(view), plan, positions: positions,
-                    ticket: update.batch.ticket, timeoutMilliseconds: ViewSender.timeoutMilliseconds,
-                    observer: outcome, tag: 0)
-            } catch { outcome.coordinatedWriteEnded(0, error) }
-            if index % 32 == 31 { await Task.yield() }
-        }
-        return await outcome.wait()
-    }
-}
-
-/// Finishes with whether all writes succeeded. Confined to its loop; `Sendable` is unchecked for that reason.
-private final class Acknowledgements: Awaited<Bool>, WriteObserver, @unchecked Sendable {
-    private var pendingCount: Int
-    private var isComplete: Bool = true
-
-    init(count: Int) {
-        self.pendingCount = count
-    }
-
-    func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?) {
-        if failure != nil { isComplete = false }
-        pendingCount -= 1
-        if pendingCount == 0 { finish(isComplete) }
+    private func send(_ update: Update, from shard: ShardCoordination, _ observer: any WriteObserver, tag: UInt64)
+        throws
+    {
+        let mutation: [UInt8] = update.mutation
+        guard let view = UUID(mutation.span.bytes), let token = Token(ofMutation: mutation.span.bytes),
+            let (plan, positions) = try route(to: view, token, from: update.batch.baseToken, on: shard), positions != 0
+        else { return observer.coordinatedWriteEnded(tag, nil) }
+        shard.writes.write(
+            mutation.span.bytes, to: shard.replica.store.table(view), plan, positions: positions,
+            ticket: update.batch.ticket, timeoutMilliseconds: ViewSender.timeoutMilliseconds, observer: observer,
+            tag: tag)
     }
 }

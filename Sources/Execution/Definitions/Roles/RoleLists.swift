@@ -20,11 +20,12 @@ struct RoleLists {
         case .listSuperusers:
             return users(try visibleRoles(nil, isRecursive: true).filter { rules.isSuperuser($0.name) })
         case .listPermissions(let list): return try permissions(list)
+        case .serviceLevel(let list) where list.isList: return try serviceLevels(list)
         default: return nil
         }
     }
 
-    private static func columns(_ names: [(String, CQLType)]) -> [ColumnSpecification] {
+    static func columns(_ names: [(String, CQLType)]) -> [ColumnSpecification] {
         names.map { ColumnSpecification(keyspace: SystemKeyspaceNames.auth, table: "roles", name: $0.0, type: $0.1) }
     }
 

@@ -49,6 +49,7 @@ package struct RoleTransition: Sendable {
         case .revokeRole(let revoke): try applier.revoke(revoke)
         case .addIdentity(let add): try applier.add(add)
         case .dropIdentity(let drop): try applier.drop(drop)
+        case .serviceLevel(let change): try applier.apply(change)
         case .grantPermissions(let grant): try applier.grant(grant)
         case .revokePermissions(let revoke): try applier.revoke(revoke)
         default: return nil
@@ -89,6 +90,7 @@ struct RoleChangeApplier {
         case .grantRole(let grant), .revokeRole(let grant): roles = [grant.role, grant.member]
         case .addIdentity(let add): (roles, identity) = ([add.role], add.identity)
         case .dropIdentity(let drop): identity = drop.identity
+        case .serviceLevel(.attach(_, let role)), .serviceLevel(.detach(let role)): roles = [role]
         case .grantPermissions(let grant), .revokePermissions(let grant):
             roles = [grant.role]
             if case .role(let name) = try grant.resource.accessResource(keyspace: context.keyspace) {
@@ -220,7 +222,7 @@ struct RoleChangeApplier {
 
     // MARK: Members
 
-    private func checkExist(_ names: [String]) throws(CQLError) {
+    func checkExist(_ names: [String]) throws(CQLError) {
         for name in names where rules.roles[name] == nil { throw .invalid(message: "\(name) doesn't exist") }
     }
 

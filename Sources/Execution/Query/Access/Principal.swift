@@ -66,6 +66,7 @@ package struct Principal: Sendable {
 /// `Sendable` only because it is confined to the shard's event loop.
 package final class Login: @unchecked Sendable {
     package let principal: Principal
+    package let serviceLevel: ServiceLevel
     private let isUnrestricted: Bool
     private var lastTable: CompiledTable?
     private var lastPermissions: PermissionSet = []
@@ -76,7 +77,13 @@ package final class Login: @unchecked Sendable {
 
     package init(_ principal: Principal) {
         self.principal = principal
+        self.serviceLevel = principal.rules.serviceLevel(of: principal.role)
         self.isUnrestricted = principal.isUnrestricted
+    }
+
+    /// Whether the role has a timeout of its own, or its reads must be paced on their replicas.
+    package func needsGeneralPath(isRead: Bool) -> Bool {
+        serviceLevel.timeoutMilliseconds != nil || isRead && serviceLevel.effectiveShares < ServiceLevel.fullShares
     }
 
     /// Returns whether the role has the permissions for a hot-path statement. Hot: runs once per request.

@@ -66,7 +66,8 @@ package struct RequiredPermission: Equatable {
         case .transaction, .backup: return []
         case .createRole, .alterRole, .dropRole, .createUser, .alterUser, .dropUser, .grantRole, .revokeRole,
             .listRoles,
-            .listUsers, .listSuperusers, .addIdentity, .dropIdentity, .grantPermissions, .revokePermissions,
+            .listUsers, .listSuperusers, .serviceLevel, .addIdentity, .dropIdentity, .grantPermissions,
+            .revokePermissions,
             .listPermissions:
             return []
         }

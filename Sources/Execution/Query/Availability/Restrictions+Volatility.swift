@@ -12,14 +12,7 @@ extension Restrictions {
     }
 
     /// Whether two evaluations may select different partitions or rows.
-    var hasVolatileKeys: Bool {
-        var isVolatile: Bool = false
-        _ = mappingKeys { value in
-            if value.isVolatile { isVolatile = true }
-            return value
-        }
-        return isVolatile
-    }
+    var hasVolatileKeys: Bool { keyExpressions.contains(where: \.isVolatile) }
 
     /// Replaces each expression that restricts a column of the primary key.
     func mappingKeys(_ transform: (Expression) throws -> Expression) rethrows -> Restrictions {

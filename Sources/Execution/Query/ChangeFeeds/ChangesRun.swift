@@ -3,6 +3,7 @@ import ChangeFeeds
 import Coordination
 import DataModel
 import Primitives
+import Storage
 
 /// Executes one page of a SELECT from `changes(table)`. Used on the executor's loop.
 ///
@@ -69,7 +70,8 @@ struct ChangesRun {
                 request, of: plan.table.definition, replication: plan.table.tableReplication,
                 executor.group.coordination,
                 executor.coordination, checkCancellation: { _ = try renewedContext() })
-            return try await reader.read(stopsWaiting: { context.cancellation?.hasWaitEnded == true })
+            return try await reader.read(
+                stopsWaiting: { context.cancellation?.hasWaitEnded == true }, willWait: { context.permit?.release() })
         } catch let failure as FeedFailure {
             throw clientError(failure)
         } catch { throw executor.coordination.view.translated(error) }

@@ -9,6 +9,14 @@ struct BatchWarnings {
     let byteCount: Int
     var limits = QueryLimits()
 
+    /// Whether a batch of several partitions gets neither a warning nor an error.
+    static func isWithinLimits(_ kind: BatchStatement.Kind, partitionCount: Int, byteCount: Int, _ limits: QueryLimits)
+        -> Bool
+    {
+        byteCount <= min(limits.batchWarnByteCount, limits.batchFailByteCount)
+            && (kind != .unlogged || partitionCount <= limits.unloggedBatchPartitionWarnCount)
+    }
+
     /// The warnings, with Cassandra's exact text because tools match on it.
     var texts: [String] {
         let isLarge: Bool = tables.count > 1 && byteCount > limits.batchWarnByteCount

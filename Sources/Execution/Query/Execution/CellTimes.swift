@@ -57,6 +57,16 @@ package struct CellTimes: Sendable {
         }
     }
 
+    /// Appends the time of a single-cell column as the protocol's [bytes].
+    func write(_ position: CurrentPosition, _ bindings: Bindings, to writer: inout ByteWriter) {
+        let cell: SlotValue = position.cell(column)
+        guard cell.hasValue, let time = time(timestamp: cell.timestamp, expires: cell.expires, bindings) else {
+            return writer.write(Int32(-1))
+        }
+        writer.write(Int32(attribute == .timeToLive ? 4 : 8))
+        if attribute == .timeToLive { writer.write(Int32(clamping: time)) } else { writer.write(time) }
+    }
+
     private func bytes(_ time: Int64) -> [UInt8] {
         attribute == .timeToLive ? SelectorEvaluation.int(Int32(clamping: time)) : SelectorEvaluation.bigint(time)
     }

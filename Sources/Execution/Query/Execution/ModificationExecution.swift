@@ -144,7 +144,7 @@ package struct ModificationExecution {
     }
 
     /// Checks the constraints of key columns, and that an INSERT sets every NOT NULL column.
-    private func checkKeysAndRequiredColumns() throws(CQLError) {
+    func checkKeysAndRequiredColumns() throws(CQLError) {
         if plan.kind == .delete { return }
         let keys = zip(
             plan.table.partitionKey + plan.table.clustering,
@@ -203,7 +203,7 @@ package struct ModificationExecution {
         if !row.isEmpty { try bindings.meter.add(row.count * (1 + 2 * changes.count(where: \.needsRead))) }
     }
 
-    private func cells(_ changes: [ColumnChange], _ current: (any CurrentRow)?) throws(CQLError) -> [PendingCell] {
+    func cells(_ changes: [ColumnChange], _ current: (any CurrentRow)?) throws(CQLError) -> [PendingCell] {
         var cells: [PendingCell] = []
         for change in changes {
             var before: (any CurrentRow)? = current

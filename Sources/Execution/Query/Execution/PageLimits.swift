@@ -36,12 +36,6 @@ struct PageLimits {
 
     func hasRoom(for count: Int) -> Bool { count <= missingRowCount }
 
-    /// Starts the first page of another request.
-    mutating func restart(limit: Int, pageSize: Int) {
-        self.pageSize = pageSize <= 0 ? .max : pageSize
-        (rowCount, remaining) = (0, limit)
-    }
-
     /// Replaces the LIMIT of a run that has only buffered rows so far.
     mutating func replaceLimit(_ limit: Int) { remaining = limit }
 
@@ -86,4 +80,14 @@ struct ResultPosition: ~Copyable {
         self.clustering.removeAll()
         self.clustering.write(clustering)
     }
+}
+
+/// What differs between the requests that reuse a `SelectRun`.
+struct PageOptions {
+    let limit: Int
+    let pageSize: Int
+    var perPartitionLimit: Int = Int(Int32.max)
+    var resuming: PagingState?
+    /// Nil if neither filters nor selectors need them.
+    var values: [TermValue]?
 }

@@ -19,8 +19,6 @@ package struct PendingCell: Sendable {
 }
 
 /// Collects the changes of one request to one partition, and encodes them as a mutation.
-///
-/// This is the general path, for batches and for statements that touch collections, several rows or ranges.
 package struct PartitionUpdate: Sendable {
     package let table: CompiledTable
     package let key: [UInt8]
@@ -73,6 +71,12 @@ package struct PartitionUpdate: Sendable {
     ) -> [UInt8] {
         var writer = ByteWriter()
         var row = RowWriter(marker: marker, baseTimestamp: timestamp, deletion: deletion, to: &writer)
+        write(cells, &row, to: &writer)
+        row.finish(&writer)
+        return writer.array()
+    }
+
+    static func write(_ cells: [PendingCell], _ row: inout RowWriter, to writer: inout ByteWriter) {
         for cell in ordered(cells) {
             if cell.isColumnDeletion {
                 row.columnDeletion(
@@ -87,11 +91,10 @@ package struct PartitionUpdate: Sendable {
                     path: cell.path?.span.bytes, to: &writer)
             }
         }
-        row.finish(&writer)
-        return writer.array()
     }
 
     private static func ordered(_ cells: [PendingCell]) -> [PendingCell] {
+        if cells.indices.dropFirst().allSatisfy({ order(cells[$0 - 1], cells[$0]) < 0 }) { return cells }
         let sorted = cells.sorted { order($0, $1) < 0 }
         var unique: [PendingCell] = []
         for cell in sorted {

@@ -95,6 +95,7 @@ final class ReplicaPageRead: @unchecked Sendable {
     /// Requests several parts concurrently and consumes them in order.
     private func consume(_ parts: ArraySlice<PlacedRead>) async throws -> Progress {
         let byteLimit: Int = ReadWindow.byteLimit(of: parts.count)
+        run.inputByteCount = 0
         run.beginCommand()
         let tombstoneCount: Int = run.tombstones.pageCount
         if parts.count == 1, let only = parts.first {
@@ -169,7 +170,7 @@ final class ReplicaPageRead: @unchecked Sendable {
         (request.byteLimit, request.tombstoneLimit) = (byteLimit, run.replicaTombstoneLimit(after: tombstoneCount))
         request.further = Array(commands.dropFirst())
         do {
-            return try await proxy.page(request, group.plan, level, table, read.deadline, trace).split(
+            return try await send(request, to: group.plan).split(
                 among: commands, graceStart: request.graceStart)
         } catch let error as CQLError where TombstoneReport.isCause(of: error) {
             // The tombstones may be beyond the rows that are needed.
@@ -282,9 +283,26 @@ final class ReplicaPageRead: @unchecked Sendable {
     }
 
     private func send(_ request: PageRequest, for part: PlacedRead) async throws -> MergedPage {
-        if part.separate.isEmpty { return try await proxy.page(request, part.plan, level, table, read.deadline, trace) }
+        if part.separate.isEmpty { return try await send(request, to: part.plan) }
         return try await proxy.attemptJoined(read.deadline) { [self] in
-            try await proxy.page(request, part.plan, level, table, read.deadline, trace)
+            try await send(request, to: part.plan)
+        }
+    }
+
+    private func send(_ request: PageRequest, to plan: ReplicaPlan) async throws -> MergedPage {
+        var request: PageRequest = request
+        if let permit = run.permit, permit.hasLowPriority, !level.isSerial {
+            (request.shares, request.byteLimit) = (permit.shares, min(request.byteLimit, 256 << 10))
+        }
+        while true {
+            if case let page = try await proxy.page(request, plan, level, table, read.deadline, trace),
+                run.permit?.mayKeep(byteCount: page.byteCount) ?? true
+            {
+                run.inputByteCount += page.byteCount
+                return page
+            }
+            trace?.add("Waiting for memory, and then reading again")
+            try await read.waitForMemory()
         }
     }
 
@@ -308,6 +326,7 @@ final class ReplicaPageRead: @unchecked Sendable {
                 }
                 if run.isPageFull { return .satisfied }
                 command = rest
+                run.inputByteCount -= page.byteCount
                 var sizing: PageSizing = sized.sizing
                 sizing.record(rowCount: run.rowCount - earlierRowCount, skipsRest: run.canSkipRestOfPartition)
                 sized = try await self.page(
@@ -325,4 +344,8 @@ final class ReplicaPageRead: @unchecked Sendable {
         if case .one = rest.partitions { return rest.slices.isEmpty ? nil : rest }
         return rest.partitions.start < rest.partitions.end ? rest : nil
     }
+}
+
+extension MergedPage {
+    fileprivate var byteCount: Int { pages.reduce(0) { $0 + $1.fragments.count } }
 }

@@ -4,6 +4,7 @@ package import Coordination
 package import DataModel
 package import Environment
 package import Primitives
+package import Storage
 
 /// The execution options of one request.
 package struct RequestContext: Sendable {
@@ -31,6 +32,10 @@ package struct RequestContext: Sendable {
     package var staleness: StaleMetadata?
     /// The value of USING TIMEOUT; nil for the configured timeouts.
     package var timeout: Duration?
+    /// The memory and priority of a read; nil for internal requests.
+    package var permit: ReadPermit?
+    /// How long the request has waited for admission.
+    package var queuedNanoseconds: UInt64 = 0
     /// Set for a read that a client can cancel.
     package var cancellation: ReadCancellation?
     /// False for internal requests, and for requests that the hot path has already charged.
@@ -49,6 +54,12 @@ package struct RequestContext: Sendable {
         self.nowSeconds = nowSeconds
         self.keyspace = keyspace
         self.trace = trace
+    }
+
+    /// Gives a request without a timeout of its own that of its service level, and subtracts its time in the queue.
+    package mutating func applyTimeLimits() {
+        guard let limit = timeout ?? login?.serviceLevel.timeoutMilliseconds.map(Duration.milliseconds) else { return }
+        timeout = max(.zero, limit - .milliseconds(queuedNanoseconds / 1_000_000))
     }
 
     /// Binds values, with the request's time for the expressions that need one.

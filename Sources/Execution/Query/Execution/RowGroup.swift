@@ -26,7 +26,7 @@ final class RowGroup {
         reset(bindings)
     }
 
-    private func reset(_ bindings: Bindings) {
+    func reset(_ bindings: Bindings) {
         states = plan.aggregates.map { $0.function.makeState(bindings) }
         isOpen = false
         firstRowOutputs = []

@@ -70,7 +70,9 @@ final class SelectRead: @unchecked Sendable {
             plan: plan, bindings: bindings, ranking: ranking,
             limit: plan.isHybrid ? max(limit, SelectRead.fusedCount) : limit,
             perPartitionLimit: perPartition,
-            pageSize: plan.sortsRows ? -1 : context.pageSize, resuming: resuming, tombstones: tombstones)
+            pageSize: plan.sortsRows ? -1 : context.pageSize, resuming: resuming, tombstones: tombstones,
+            pageByteCount: SelectRead.pageByteCount(plan, context))
+        run.permit = context.permit
         self.isResuming = resuming != nil
         let slices: [ClusteringSlice] = try plan.restrictions.slices(plan.table, bindings)
         run.partitionStepCount = slices.seekStepCount
@@ -93,6 +95,30 @@ final class SelectRead: @unchecked Sendable {
         }
     }
 
+    /// The size at which a page ends early. Sending a large page would delay the requests of higher priority.
+    private static func pageByteCount(_ plan: SelectPlan, _ context: RequestContext) -> Int {
+        guard let permit = context.permit, context.pageSize > 0, !plan.isAggregate, !plan.sortsRows,
+            !plan.table.isComputed
+        else { return .max }
+        return permit.hasLowPriority ? 128 << 10 : min(permit.byteLimit, SelectRun.maximumByteCount) / 2
+    }
+
+    /// Counts the memory that a run holds, and waits until it may take more.
+    func reserveMemory(for run: SelectRun) async throws(CQLError) {
+        guard run.reportMemory(), let permit = run.permit else { return }
+        guard run.rows.count + run.sortBuffer.byteCount <= permit.byteLimit else {
+            throw .invalid(
+                message:
+                    "The result is larger than \(permit.byteLimit) bytes; use a smaller page size, or raise memory_budget"
+            )
+        }
+        try await waitForMemory()
+    }
+
+    func waitForMemory() async throws(CQLError) {
+        if await run.permit?.waitForMemory(until: deadline.nanoseconds) == false { throw timeout }
+    }
+
     /// The largest LIMIT of a top-k query.
     private static let rankedLimit: Int = 1_000
     /// The minimum number of rows that each ranking of a hybrid search contributes.
@@ -113,7 +139,7 @@ final class SelectRead: @unchecked Sendable {
         }
     }
 
-    private static func limit(_ expression: Expression?, _ bindings: Bindings) throws(CQLError) -> Int {
+    static func limit(_ expression: Expression?, _ bindings: Bindings) throws(CQLError) -> Int {
         guard let expression else { return Int(Int32.max) }
         switch try expression.evaluate(bindings) {
         case .unset: return Int(Int32.max)
@@ -138,7 +164,7 @@ final class SelectRead: @unchecked Sendable {
         for (index, key) in keys.enumerated().dropFirst(first) {
             var partitionSlices = slices
             if let resuming, index == first, !resuming.rowMark.isEmpty {
-                partitionSlices = rest(of: slices, after: resuming.rowMark)
+                partitionSlices = plan.rest(of: slices, after: resuming.rowMark)
             }
             commands.append(command(.one(token: Token(ofKey: key.span.bytes), key: key), partitionSlices))
         }
@@ -157,7 +183,7 @@ final class SelectRead: @unchecked Sendable {
                 start = .after(token, resuming.partitionKey)
             } else {
                 start = .before(token, resuming.partitionKey)
-                firstSlices = rest(of: slices, after: resuming.rowMark)
+                firstSlices = plan.rest(of: slices, after: resuming.rowMark)
             }
         }
         guard start < end else { return }
@@ -169,15 +195,6 @@ final class SelectRead: @unchecked Sendable {
     private func command(_ partitions: PartitionRange, _ slices: [ClusteringSlice]) -> ReadCommand {
         ReadCommand(
             partitions: partitions, slices: slices, isReversed: plan.isReversed, columns: plan.fetchedColumnIDs)
-    }
-
-    /// Returns the part of the slices that follows the row at `mark`.
-    private func rest(of slices: [ClusteringSlice], after mark: [UInt8]) -> [ClusteringSlice] {
-        let unread =
-            plan.isReversed
-            ? ClusteringSlice(start: [], end: mark)
-            : ClusteringSlice(start: mark + [0], end: ClusteringBound.afterEverything)
-        return Restrictions.intersection(slices, [unread])
     }
 
     /// Replaces the commands to read, and keeps the rows collected so far.
@@ -213,6 +230,7 @@ final class SelectRead: @unchecked Sendable {
     func scanReader(_ trace: RequestTrace?) -> ShardScan.Reader {
         var reader: ShardScan.Reader = ShardScan.Reader()
         reader.trace = trace
+        reader.permit = run.permit
         reader.check = { [self] in
             try cancellation?.check()
             if deadline.hasPassed(host.time) { throw timeout }
@@ -229,12 +247,14 @@ final class SelectRead: @unchecked Sendable {
 
     /// Returns the next step of a scan within the deadline.
     func next(of scan: ShardScan, on loop: any Loop) async throws -> ShardScan.Step? {
+        let byteCount: Int = min(2 << 20, run.limits.pageByteCount)
         let wanted: Int = plan.isAggregate || plan.sortsRows ? run.rowCountToFetch : run.missingRowCount
         do {
             let step: ShardScan.Step?? = try await host.within(deadline.remaining(host.time), on: loop, "read") {
-                () -> ShardScan.Step? in try await scan.next(rowCount: wanted)
+                () -> ShardScan.Step? in try await scan.next(rowCount: wanted, byteCount: byteCount)
             }
             guard let step else { throw timeout }
+            if case .gathered? = step { run.inputByteCount = scan.gatheredByteCount }
             return step
         } catch ReplicaError.storage(let error) {
             throw error
@@ -256,13 +276,18 @@ final class SelectRead: @unchecked Sendable {
     ) async throws -> Bool {
         let (rowCount, tombstoneCount): (Int, Int) = (run.rowCount, run.tombstoneCount)
         // Many small partitions can exhaust the timeout without any of them yielding.
-        if plan.callsUserFunctions, deadline.hasPassed(host.time) { throw timeout }
+        if plan.callsUserFunctions || run.permit?.hasLowPriority == true, deadline.hasPassed(host.time) {
+            throw timeout
+        }
         while true {
             #if PLANTS
             if InjectedBug.isEnabled(.cancelReturnsPartialResult), cancellation?.isCancelled == true { return false }
             #endif
             try cancellation?.check()
+            let start: UInt64 = run.permit?.beginSlice() ?? 0
             let progress: SelectRun.Progress = try run.drive(cursor, endsInside: endsInside)
+            if start > 0 { await run.permit?.pace(since: start, needsDisk: cursor.needsDisk) }
+            try await reserveMemory(for: run)
             switch progress {
             case .finished, .pageIsFull:
                 recordEnd(of: cursor, run, rowCount, tombstoneCount)
@@ -272,7 +297,7 @@ final class SelectRead: @unchecked Sendable {
             case .yielding:
 
                 if deadline.hasPassed(host.time) { throw timeout }
-                await Task.yield()
+                if let permit = run.permit { await permit.yield() } else { await Task.yield() }
             case .blocked:
 
                 let borrowed = BorrowedCursor(cursor: cursor)
@@ -315,5 +340,16 @@ final class SelectRead: @unchecked Sendable {
             metadata: plan.metadata, rowCount: run.rowCount, taking: &run.rows,
             pagingState: complete || run.isDone || plan.isAggregate && plan.groupColumnCount == 0
                 ? nil : run.pagingState.encoded)
+    }
+}
+
+extension SelectPlan {
+    /// Returns the part of the slices that follows the row at `mark`.
+    func rest(of slices: [ClusteringSlice], after mark: [UInt8]) -> [ClusteringSlice] {
+        let unread =
+            isReversed
+            ? ClusteringSlice(start: [], end: mark)
+            : ClusteringSlice(start: mark + [0], end: ClusteringBound.afterEverything)
+        return Restrictions.intersection(slices, [unread])
     }
 }

@@ -10,9 +10,12 @@ extension SelectRun {
     /// - Parameter stepCount: increased by the approximate cost of the batch, in cursor steps.
     func consumeBatch(from cursor: ReadCursor, _ stepCount: inout Int) throws -> Progress? {
         let batch: RowBatch = self.batch
-        try cursor.fill(batch, limit: plan.returnsEveryRow ? missingRowCount : batchRowLimit, now: now)
+        let limit: Int = plan.returnsEveryRow ? missingRowCount : batchRowLimit
+        try cursor.fill(
+            batch, limit: min(limit, batchSchedule.rowLimit(isBrief: permit?.hasLowPriority == true)), now: now)
         var remainingRows: UnsafeBufferPointer<RowBatch.Row> = batch.rows
         batchSchedule.recordAttempt(rowCount: remainingRows.count)
+        if let last = remainingRows.last { batchSchedule.rowByteCount = last.body.count }
         while let first = remainingRows.first {
             if batch.arePartitions {
                 try leavePartition()
@@ -90,6 +93,12 @@ struct BatchSchedule {
     private var stepsUntilAttempt: Int = 4
     /// The number of steps to wait if the next attempt fails.
     private var backoff: Int = 1
+
+    /// The size of a recent row, or a guess.
+    var rowByteCount: Int = 16 << 10
+
+    /// Returns how many rows a batch may have, so that it is copied quickly and its memory is reported in time.
+    func rowLimit(isBrief: Bool) -> Int { max(2, (isBrief ? 16 << 10 : 512 << 10) / (128 + rowByteCount)) }
 
     var isDue: Bool { stepsUntilAttempt <= 0 }
 

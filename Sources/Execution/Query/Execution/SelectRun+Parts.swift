@@ -18,6 +18,7 @@ extension SelectRun {
             pageSize: limits.pageSize == .max ? -1 : max(1, limits.pageSize - rowCount), resuming: nil,
             tombstones: tombstoneLimit, pageByteCount: SelectRun.partByteCount, filters: filters)
         part.partitionStepCount = partitionStepCount
+        part.permit = permit
         part.tombstones = TombstoneCounter(innerPageSize: tombstones.innerPageSize)
         return part
     }

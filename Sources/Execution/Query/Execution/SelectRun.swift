@@ -24,6 +24,8 @@ package final class SelectRun: @unchecked Sendable {
     let position: CurrentPosition
     /// If all outputs are plain columns, the slot of each regular column, and -1 for other columns.
     private let plainSlots: [Int]
+    /// Empty if all outputs are plain columns.
+    private let selectors: [CompiledSelector]
     package internal(set) var rows = ByteWriter(capacity: 512)
     var limits: PageLimits
     var last: ResultPosition = ResultPosition()
@@ -41,7 +43,7 @@ package final class SelectRun: @unchecked Sendable {
         plan.returnsEveryRow ? plan.plainColumns.flatMap { RowProjection($0, position) } : nil
     private(set) lazy var prefilter: RowPrefilter? = RowPrefilter(plan.restrictions.filters, bindings)
     /// Not lazy, because several shards read it concurrently for their partial runs.
-    let filters: PreparedFilters
+    private(set) var filters: PreparedFilters
     /// The cost of text analysis since the last yield, in steps.
     var analysisStepCount: Int = 0
     let tombstoneLimit: TombstoneLimit
@@ -50,6 +52,11 @@ package final class SelectRun: @unchecked Sendable {
     var rangesAhead: [RangeDeletion] = []
     /// The cost of each partition in steps, excluding its rows.
     var partitionStepCount: Int = 0
+    /// Nil for an internal read, and on the hot path.
+    var permit: ReadPermit?
+    /// The size of the pages and copied rows that the run has yet to consume.
+    var inputByteCount: Int = 0
+    private var reportedByteCount: Int = 0
 
     static var maximumInnerPageSize: Int { internalLimit(5_000, small: 5) }
     /// The largest result of one page, in bytes.
@@ -69,6 +76,7 @@ package final class SelectRun: @unchecked Sendable {
         self.now = bindings.nowSeconds
         self.position = CurrentPosition(plan.table)
         self.plainSlots = plan.plainColumns?.map { $0.kind == .regular ? $0.slot : -1 } ?? []
+        self.selectors = plan.plainColumns == nil ? plan.outputs.map(\.selector) : []
         self.limits = PageLimits(
             pageSize: plan.isAggregate && plan.groupColumnCount == 0 ? .max : pageSize, pageByteCount: pageByteCount,
             limit: limit, perPartitionLimit: perPartitionLimit, resuming: resuming)
@@ -79,15 +87,44 @@ package final class SelectRun: @unchecked Sendable {
         if plan.isAggregate { self.group = RowGroup(plan, bindings) }
     }
 
-    /// Resets the run for the first page of another request. The plan must return every row and need no bound values.
-    func restart(nowMicroseconds: Int64, limit: Int, pageSize: Int) {
-        bindings.nowMicroseconds = nowMicroseconds
-        now = bindings.nowSeconds
-        limits.restart(limit: limit, pageSize: pageSize)
+    /// Resets the run for another request. The plan must not sort.
+    func restart(_ page: PageOptions, nowMicroseconds: Int64) {
+        setTime(nowMicroseconds)
+        bindings.meter.reset()
+        if let values = page.values {
+            bindings.values = values
+            filters = PreparedFilters(plan.restrictions.filters, bindings)
+            prefilter = RowPrefilter(plan.restrictions.filters, bindings)
+        }
+        limits = PageLimits(
+            pageSize: group != nil && plan.groupColumnCount == 0 ? .max : page.pageSize, pageByteCount: .max,
+            limit: page.limit,
+            perPartitionLimit: page.perPartitionLimit, resuming: page.resuming)
+        resumedKey = page.resuming?.partitionKey
         rows.removeAll()
         tombstones.reset()
         partition.leave()
         batchSchedule.restart()
+    }
+
+    func setTime(_ nowMicroseconds: Int64) {
+        bindings.nowMicroseconds = nowMicroseconds
+        now = bindings.nowSeconds
+    }
+
+    /// Whether a limit has ended the page at `last`, with no later row read and no earlier live row omitted.
+    var hasStoppedAtLastRow: Bool { plan.returnsEveryRow && (isDone || isFull) }
+
+    /// Reports the run's memory to its permit. Returns whether it must wait before it takes more.
+    func reportMemory() -> Bool {
+        let added: Int = rows.count + sortBuffer.byteCount + inputByteCount - reportedByteCount
+        guard added.magnitude > 16 << 10, let permit else { return false }
+        reportedByteCount += added
+        return permit.use(added)
+    }
+
+    deinit {
+        if reportedByteCount != 0 { permit?.use(-reportedByteCount) }
     }
 
     /// Releases the memory that large rows needed, in a run that is kept for reuse.
@@ -97,6 +134,8 @@ package final class SelectRun: @unchecked Sendable {
         position.statics.clear()
         rangesAhead = []
         position.leaveRow()
+        if group?.isOpen == true { group?.reset(bindings) }
+        if !bindings.values.isEmpty { (bindings.values, filters, prefilter) = ([], PreparedFilters([], bindings), nil) }
     }
 
     var lastPartitionKey: [UInt8] { last.key.array() }
@@ -113,7 +152,8 @@ package final class SelectRun: @unchecked Sendable {
     package func drive(_ cursor: ReadCursor, endsInside: Bool = false) throws -> Progress {
         var stepCount = 0
         analysisStepCount = 0
-        while stepCount &+ analysisStepCount < SelectRun.stepsPerYield {
+        let stepLimit: Int = permit?.hasLowPriority == true ? 1 + SelectRun.stepsPerYield / 8 : SelectRun.stepsPerYield
+        while stepCount &+ analysisStepCount < stepLimit {
             stepCount &+= 1
             if batchSchedule.isDue, !partition.isSuspended, resumedKey == nil, batchRowLimit > 0 {
                 if let end = try consumeBatch(from: cursor, &stepCount) { return end }
@@ -275,19 +315,25 @@ package final class SelectRun: @unchecked Sendable {
     }
 
     private func matchesFilters() throws -> Bool {
-        var words: AnalyzedFilter.RowWords = []
-        for (index, filter) in plan.restrictions.filters.enumerated() {
-            let value: [UInt8]? = try position.array(filter.column, bindings.meter)
-            if let value, let analyzed = filters.analyzed(at: index) {
-                analysisStepCount &+= value.count >> 7
-                guard try analyzed.matches(value, &words) else { return false }
-            } else if let value, let membership = filters.membership(at: index) {
-                guard membership.matches(value) else { return false }
-            } else {
-                guard try filter.matches(value, bindings) else { return false }
-            }
+        try plan.restrictions.filters.withUnsafeBufferPointer { all in
+            var words: AnalyzedFilter.RowWords = []
+            for index in all.indices where try !matches(all[index], at: index, &words) { return false }
+            return true
         }
-        return true
+    }
+
+    /// Copying a filter would cost more than checking it.
+    @inline(never)
+    private func matches(_ filter: borrowing Filter, at index: Int, _ words: inout AnalyzedFilter.RowWords) throws
+        -> Bool
+    {
+        guard let value = try position.array(filter.column, bindings.meter) else { return false }
+        if let analyzed = filters.analyzed(at: index) {
+            analysisStepCount &+= value.count >> 7
+            return try analyzed.matches(value, &words)
+        }
+        return try filters.membership(at: index)?.matches(value) ?? filter.matches(value, bindings)
+
     }
 
     // MARK: Output
@@ -298,8 +344,16 @@ package final class SelectRun: @unchecked Sendable {
         last.set(position.key, isInside ? position.clustering : UnsafeRawBufferPointer(start: nil, count: 0))
     }
 
-    /// Appends the plain columns of the current row.
-    func writeColumns(to writer: inout ByteWriter) throws {
+    /// Appends the result columns of the current row.
+    func writeOutputs(to writer: inout ByteWriter) throws {
+        guard plainSlots.isEmpty else { return try writeColumns(to: &writer) }
+        for index in selectors.indices {
+            try SelectorEvaluation.write(selectors[index], position, bindings, to: &writer)
+            if writer.count > SelectRun.maximumByteCount { throw SelectRun.tooLarge }
+        }
+    }
+
+    private func writeColumns(to writer: inout ByteWriter) throws {
         for index in 0..<plainSlots.count {
             if plainSlots[index] >= 0 {
                 position.regulars.write(plainSlots[index], to: &writer)
@@ -318,14 +372,7 @@ package final class SelectRun: @unchecked Sendable {
             if rank == nil { return }
         }
         let start: Int = rows.count
-        if !plainSlots.isEmpty {
-            try writeColumns(to: &rows)
-        } else {
-            for output in plan.outputs {
-                SelectRun.write(try SelectorEvaluation.value(output.selector, position, bindings, []), to: &rows)
-                if rows.count > SelectRun.maximumByteCount { throw SelectRun.tooLarge }
-            }
-        }
+        try writeOutputs(to: &rows)
         if let rank { return try bufferForSorting(from: start, order: rank) }
         if plan.sortsRows { return try bufferForSorting(from: start, order: rowOrder()) }
         try countRow()
@@ -361,7 +408,7 @@ package final class SelectRun: @unchecked Sendable {
         .invalid(message: "The result is larger than \(maximumByteCount) bytes; use a smaller page size")
     }
 
-    private static func write(_ value: [UInt8]?, to writer: inout ByteWriter) {
+    static func write(_ value: [UInt8]?, to writer: inout ByteWriter) {
         guard let value else { return writer.write(Int32(-1)) }
         writer.write(Int32(truncatingIfNeeded: value.count))
         writer.write(value)

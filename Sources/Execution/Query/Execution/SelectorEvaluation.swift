@@ -1,4 +1,5 @@
 import CQL
+import Primitives
 
 /// Evaluates selectors other than plain columns.
 package enum SelectorEvaluation {
@@ -17,6 +18,7 @@ package enum SelectorEvaluation {
         case .term(let expression): return try expression.evaluate(bindings).bytes
         case .call(let function, let arguments):
             var values: [[UInt8]?] = []
+            values.reserveCapacity(arguments.count)
             var budget: ValueBudget = ValueBudget()
             for argument in arguments {
                 let part: [UInt8]? = try value(argument, position, bindings, aggregates)
@@ -26,6 +28,18 @@ package enum SelectorEvaluation {
             }
             return try function.call(values, bindings)
         case .aggregate(let index): return aggregates[index]
+        }
+    }
+
+    /// Appends the value of a selector as the protocol's [bytes], without a copy where possible.
+    static func write(
+        _ selector: CompiledSelector, _ position: CurrentPosition, _ bindings: Bindings, to writer: inout ByteWriter
+    ) throws {
+        switch selector {
+        case .column(let column): try position.write(column, to: &writer)
+        case .cellTimes(let times) where times.steps.isEmpty && !times.column.isMultiCell:
+            times.write(position, bindings, to: &writer)
+        default: SelectRun.write(try value(selector, position, bindings, []), to: &writer)
         }
     }
 
@@ -52,6 +66,7 @@ package enum SelectorEvaluation {
         case .term(let expression): return try expression.evaluate(bindings).bytes
         case .call(let function, let arguments):
             var values: [[UInt8]?] = []
+            values.reserveCapacity(arguments.count)
             var budget: ValueBudget = ValueBudget()
             for argument in arguments {
                 let part: [UInt8]? = try value(argument, bindings, aggregates: aggregates)
@@ -73,10 +88,10 @@ package enum SelectorEvaluation {
     }
 
     package static func bigint(_ value: Int64) -> [UInt8] {
-        (0..<8).map { UInt8(truncatingIfNeeded: value >> Int64(56 - $0 * 8)) }
+        withUnsafeBytes(of: value.bigEndian) { [UInt8]($0) }
     }
 
     static func int(_ value: Int32) -> [UInt8] {
-        (0..<4).map { UInt8(truncatingIfNeeded: value >> Int32(24 - $0 * 8)) }
+        withUnsafeBytes(of: value.bigEndian) { [UInt8]($0) }
     }
 }

@@ -24,7 +24,7 @@ public final class ShardExecutor: @unchecked Sendable {
     public let replica: ReplicaShard
     package var statements: StatementCache
     let placements: PlacementCache
-    private(set) var readTimeoutMilliseconds: UInt32
+    package private(set) var readTimeoutMilliseconds: UInt32
     private(set) var writeTimeoutMilliseconds: UInt32
     /// Statistics of the client requests on this shard.
     public var requests = RequestStatistics()
@@ -37,7 +37,11 @@ public final class ShardExecutor: @unchecked Sendable {
     var fastStatements = FastStatements()
     /// The cost, in cursor steps, of the slice reads since the current group of requests started running.
     @usableFromInline var turnStepCount = 0
-    let buffers = FastBuffers()
+    let buffers: FastBuffers
+    /// The number of hot-path writes that continue as tasks.
+    package internal(set) var writeTaskCount: Int = 0
+    /// Decides whether to split the next batch.
+    var batchSplits: PageForecast = PageForecast()
     let texts = TextStatements()
     let slices: ShardSlices
     let dataClock: DataClock
@@ -73,6 +77,7 @@ public final class ShardExecutor: @unchecked Sendable {
         self.configuration = ShardConfiguration(catalog: catalog, timeouts: limits.timeouts)
         coordination.replica.reachSchema(epoch: catalog.epoch)
         self.identifiers = TimeUUIDSource(time: host.time, entropy: host.entropy)
+        self.buffers = FastBuffers(identifiers)
         self.statements = StatementCache(byteLimit: limits.statementCacheByteCount)
         self.readTimeoutMilliseconds = UInt32(clamping: limits.timeouts.read.clampedNanoseconds / 1_000_000)
         self.timestampLimit = TimestampLimit(node.limits.guardrails)
@@ -123,6 +128,7 @@ public final class ShardExecutor: @unchecked Sendable {
         try context.login?.check(statement, keyspace: keyspace, catalog.schema)
         var context: RequestContext = context
         context.timeout = try requestedTimeout(statement, values, context)
+        if case .truncate = statement.plan {} else { context.applyTimeLimits() }
         let warnings: [String] = hasGuardrails ? try admit(statement, values, context) : []
         context.consistency = statement.table?.level(for: context.consistency, coordination.view) ?? context.consistency
         switch statement.plan {

@@ -162,6 +162,7 @@ final class ShardReader: @unchecked Sendable {
                 let end: Int = min(read.readAheadEnd, next + window(from: next, of: read, plan))
                 context.trace?.add("Reading \(end - next) partitions")
                 if try await readAhead(read, plan, next..<end, context.trace) { return }
+                try await read.reserveMemory(for: read.run)
                 next = end
             } else if group.executors.count > 1, read.canAggregateByShard(next) {
                 try await aggregateByShard(read, plan, next, context.trace)

@@ -233,7 +233,7 @@ final class ShardWriter: @unchecked Sendable {
     }
 
     /// Writes this shard's partitions, and waits until the writes may be acknowledged.
-    private func writeOnShard(_ workItems: [PartitionWork], _ options: CoordinatedWriteOptions) async throws {
+    func writeOnShard(_ workItems: [PartitionWork], _ options: CoordinatedWriteOptions) async throws {
         let completions = WriteCompletionGroup()
         var last: LogPosition = .start
         for work in workItems {

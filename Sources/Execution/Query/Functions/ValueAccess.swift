@@ -175,17 +175,26 @@ extension ScalarFunction {
 
     /// Formats an entire row as one JSON object.
     package static func jsonRow(_ columns: [(name: String, type: CQLType)]) -> ScalarFunction {
-        let limits: [Int] = columns.map(\.type.jsonByteLimit)
-        return ScalarFunction("json", columns.map(\.type), returns: .text) { arguments, _ throws(CQLError) in
-            for (value, limit) in zip(arguments, limits) { try JSONFunctions.checkSize(value, limit: limit) }
-            var members: [String] = []
-            for (column, value) in zip(columns, arguments) {
-                let name: String = column.name.lowercased() == column.name ? column.name : "\"\(column.name)\""
-                let text: String
-                if let value { text = column.type.json(of: value.span.bytes) } else { text = "null" }
-                members.append(JSONValue.quoted(name) + ": " + text)
+        let types: [CQLType] = columns.map(\.type)
+        let limits: [Int] = types.map(\.jsonByteLimit)
+        let prefixes: [[UInt8]] = columns.enumerated().map { index, column in
+            let name: String = column.name.lowercased() == column.name ? column.name : "\"\(column.name)\""
+            return Array(((index == 0 ? "" : ", ") + JSONValue.quoted(name) + ": ").utf8)
+        }
+        return ScalarFunction("json", types, returns: .text) { arguments, _ throws(CQLError) in
+            var output: ByteWriter = ByteWriter()
+            output.write(UInt8(ascii: "{"))
+            for index in arguments.indices {
+                try JSONFunctions.checkSize(arguments[index], limit: limits[index])
+                output.write(prefixes[index])
+                if let value = arguments[index] {
+                    types[index].writeJSON(of: value.span.bytes, to: &output)
+                } else {
+                    output.writeUTF8("null")
+                }
             }
-            return Array(("{" + members.joined(separator: ", ") + "}").utf8)
+            output.write(UInt8(ascii: "}"))
+            return output.array()
         }
     }
 }

@@ -15,6 +15,11 @@ final class WorkMeter: Sendable {
     private static let shortByteCount: Int = 64
     /// Atomic because the partitions of one write can be on several shards.
     private let unitCount: Atomic<Int> = Atomic(0)
+    private let unitLimit: Int
+
+    init(unitLimit: Int = WorkMeter.limit) {
+        self.unitLimit = unitLimit
+    }
 
     static var exceeded: CQLError {
         .invalid(
@@ -32,7 +37,7 @@ final class WorkMeter: Sendable {
 
     /// Once this has thrown, it throws until the meter is reset.
     func add(_ count: Int) throws(CQLError) {
-        if unitCount.wrappingAdd(count, ordering: .relaxed).newValue > WorkMeter.limit { throw WorkMeter.exceeded }
+        if unitCount.wrappingAdd(count, ordering: .relaxed).newValue > unitLimit { throw WorkMeter.exceeded }
     }
 
     /// Counts a value that is copied, validated, compared or encoded as a key.

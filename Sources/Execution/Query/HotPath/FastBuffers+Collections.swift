@@ -12,7 +12,7 @@ extension FastBuffers {
         _ index: Int, _ source: FastSource, _ statement: FastStatement, _ times: WriteTimes, _ row: inout RowWriter
     ) -> Bool {
         let cell: FastCell = statement.cells[index]
-        guard let column = statement.prepared.fastWrite?.columns[index] else { return false }
+        guard let column = statement.write?.columns[index] else { return false }
         // Deletes the existing elements, but not those written with this statement's timestamp.
         let deletion: Deletion = Deletion(timestamp: times.timestamp &- 1, localSeconds: times.nowSeconds)
         if isNull(source), cell.change == .replace { row.columnDeletion(column: cell.column, deletion, to: &mutation) }

@@ -19,6 +19,23 @@ final class FastBuffers {
     var paths = ByteWriter(capacity: 64)
     let batch = RowBatch()
     private var pages: PageWriter?
+    /// A request, followed by its computed values.
+    var extendedBody: ByteWriter = ByteWriter.unallocated()
+    /// The values that evaluators need, as of the last call of `copyValues`.
+    var bindings: Bindings
+    /// The partition key of a request that was split from an IN.
+    private var givenKey: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
+
+    init(_ identifiers: TimeUUIDSource) {
+        self.bindings = FastBuffers.makeBindings(identifiers)
+    }
+
+    /// Returns bindings that allow about two milliseconds of work. The general path takes requests that need more.
+    static func makeBindings(_ identifiers: TimeUUIDSource) -> Bindings {
+        var bindings: Bindings = Bindings(values: [], nowMicroseconds: 0, timeUUIDs: identifiers)
+        bindings.meter = WorkMeter(unitLimit: 1 << 21)
+        return bindings
+    }
 
     /// Buffers that a large request grew beyond this size are released.
     static var retainedBufferByteCount: Int { 256 << 10 }
@@ -38,31 +55,85 @@ final class FastBuffers {
         return newWriter
     }
 
-    /// Locates the bound values of a request.
-    func locate(_ request: FastRequest, expecting expected: Int) throws(CQLError) {
-        guard request.parameters.valueCount == expected else {
-            throw FastBuffers.valueCountError(expected, request.parameters.valueCount)
+    /// Locates the bound and the computed values of a request.
+    @inline(__always)
+    func locate(_ request: FastRequest, _ statement: FastStatement) throws(CQLError) {
+        try locateBoundValues(request, statement)
+        givenKey = request.partitionKey
+        guard statement.computesValues else { return }
+        let offset: UInt32 = UInt32(bigEndian: body.loadUnaligned(fromByteOffset: body.count - 4, as: UInt32.self))
+        locate(statement.markerCount..<statement.binder.valueCount, at: Int(offset))
+    }
+
+    @inline(__always)
+    func locateBoundValues(_ request: FastRequest, _ statement: FastStatement) throws(CQLError) {
+        body = request.body
+        if request.parameters.hasNames {
+            try locateByName(request.parameters, statement.binder)
+        } else {
+            guard request.parameters.valueCount == statement.markerCount else { throw FastBuffers.valueCountError }
+            locate(0..<statement.markerCount, at: request.parameters.valuesOffset)
         }
-        let (bytes, values): (UnsafeRawBufferPointer, UnsafeMutablePointer<WireValue>) = (request.body, values)
-        var (position, count): (Int, Int) = (request.parameters.valuesOffset, 0)
-        require(position >= 0 && expected < 1 << 16, "values are counted in 16 bits")
+        if request.version.hasUnsetValues { return }
+        // Before v4, every negative length is null.
+        for index in 0..<statement.markerCount where !value(index).hasBytes { unsafe values[index] = .null }
+    }
+
+    private func locate(_ indexes: Range<Int>, at offset: Int) {
+        let (bytes, values): (UnsafeRawBufferPointer, UnsafeMutablePointer<WireValue>) = (body, values)
+        var (position, index): (Int, Int) = (offset, indexes.lowerBound)
+        require(position >= 0 && indexes.upperBound < 1 << 16, "values are counted in 16 bits")
         if let base = bytes.baseAddress {
-            while count < expected, position <= bytes.count &- 4 {
+            while index < indexes.upperBound, position <= bytes.count &- 4 {
                 let length = Int(Int32(bigEndian: unsafe base.loadUnaligned(fromByteOffset: position, as: Int32.self)))
-                unsafe values[count] = WireValue(offset: position &+ 4, byteCount: length)
+                unsafe values[index] = WireValue(offset: position &+ 4, byteCount: length)
                 position &+= 4 &+ max(0, length)
-                count &+= 1
+                index &+= 1
             }
         }
         // Decoding the request has already checked the bounds of every value.
-        require(count == expected && position <= bytes.count, "every bound value lies in the body of its request")
-        body = bytes
+        require(
+            index == indexes.upperBound && position <= bytes.count, "every bound value lies in the body of its request")
     }
 
+    /// The last value with a name counts for all markers with that name.
     @inline(never)
-    private static func valueCountError(_ expected: Int, _ actual: Int) -> CQLError {
-        .invalid(message: "Invalid amount of bind variables: expected \(expected), got \(actual)")
+    private func locateByName(_ parameters: QueryParameters, _ binder: FastBinder) throws(CQLError) {
+        let names: [[UInt8]] = binder.names
+        guard names.count * parameters.valueCount <= 10_000 else { throw FastBuffers.valueCountError }
+        let missing: WireValue = WireValue(offset: -1, byteCount: .min)
+        for index in names.indices { unsafe values[index] = missing }
+        var position: Int = parameters.valuesOffset
+        for _ in 0..<parameters.valueCount {
+            let end: Int =
+                position + 2 + Int(UInt16(bigEndian: body.loadUnaligned(fromByteOffset: position, as: UInt16.self)))
+            let name: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: body[(position + 2)..<end])
+            var found: WireValue?
+            for index in names.indices where names[index].count == name.count && names[index].elementsEqual(name) {
+                // Buffers are sized by the request, so no value may be copied twice.
+                guard found == nil else { throw FastBuffers.valueCountError }
+                locate(index..<(index + 1), at: end)
+                found = value(index)
+            }
+            guard let found else { throw FastBuffers.valueCountError }
+            position = found.offset + max(0, found.byteCount)
+        }
+        for index in names.indices where value(index) == missing { throw FastBuffers.valueCountError }
     }
+
+    /// Copies some of the located values into `bindings`.
+    func copyValues(_ indexes: some Sequence<Int>, nowMicroseconds: Int64) {
+        bindings.nowMicroseconds = nowMicroseconds
+        bindings.meter.reset()
+        bindings.values.removeAll(keepingCapacity: true)
+        for index in indexes {
+            while bindings.values.count < index { bindings.values.append(.unset) }
+            let wire: WireValue = value(index)
+            bindings.values.append(wire.hasBytes ? .bytes([UInt8](bytes(wire))) : wire.isUnset ? .unset : .null)
+        }
+    }
+
+    private static var valueCountError: CQLError { .invalid(message: "Invalid amount of bind variables") }
 
     /// Returns the location of a bound value. `index` must be a marker of the statement last passed through `locate`.
     @inline(__always)
@@ -123,6 +194,10 @@ final class FastBuffers {
 
     @inline(never)
     private func encodePartitionKey(_ values: [FastValue]) throws(CQLError) -> Bool {
+        if values.isEmpty {
+            key.write(givenKey)
+            return !key.isEmpty
+        }
         var byteCount = 0
         for value in values {
             if value.isUnordered, try !isNormal(value) { return false }
@@ -151,6 +226,24 @@ final class FastBuffers {
             try values[0].column.checkEmptyKey()
         }
         return true
+    }
+
+    /// Returns the slice between the bounds, under the clustering prefix that is in the buffer. Nil if it is empty or invalid.
+    func slice(of keys: FastKeys, _ table: CompiledTable) -> ClusteringSlice? {
+        if keys.clustering.count == table.clustering.count { return .row(clustering.array()) }
+        if keys.clustering.isEmpty, keys.start == nil, keys.end == nil { return .everything }
+        guard let start = encoded(keys.start, isEnd: false), let end = encoded(keys.end, isEnd: true),
+            ByteOrder.precedes(start, end)
+        else { return nil }
+        return ClusteringSlice(start: start, end: end)
+    }
+
+    private func encoded(_ bound: FastKeys.Bound?, isEnd: Bool) -> [UInt8]? {
+        let prefixByteCount: Int = clustering.count
+        defer { clustering.truncate(to: prefixByteCount) }
+        if let bound, (try? appendClustering(bound.value)) == nil { return nil }
+        if (bound?.isInclusive ?? true) == isEnd { clustering.write(ClusteringBound.afterEverything) }
+        return clustering.array()
     }
 
     /// Appends a column to the clustering key. Returns the size of its value, or nil if the value needs sorting first.

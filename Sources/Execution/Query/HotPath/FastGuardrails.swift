@@ -13,21 +13,28 @@ struct FastGuardrails {
     private var maximumValueByteCount: Int = .max
     let partitionLimit: RateLimits.Limit?
 
-    init(_ statement: PreparedStatement, _ table: CompiledTable, _ settings: GuardrailSettings) {
-        let isRead: Bool = statement.fastRead != nil
+    init(_ read: FastRead?, _ write: FastWrite?, _ table: CompiledTable, _ settings: GuardrailSettings) {
+        let isRead: Bool = read != nil
         partitionLimit = settings.rates.limit(of: table, isRead: isRead)
         let listed: [String] =
             settings.lists[isRead ? .readConsistency : .writeConsistency]?.values.flatMap(\.self) ?? []
         for level in Consistency.allCases where listed.contains(level.name) {
             guardedLevels |= 1 << UInt32(level.rawValue)
         }
-        if case .select(let plan) = statement.plan {
+        if let plan = read?.plan {
             pageSize = settings.largestAllowed(.pageSize)
-            if plan.restrictions.allowsFiltering, settings.disabledFeatures.contains(.allowFiltering) {
+            if plan.restrictions.allowsFiltering && settings.disabledFeatures.contains(.allowFiltering)
+                || plan.groupColumnCount > 0 || plan.restrictions.filters.count > 1
+            {
                 maximumValueByteCount = -1
             }
-        } else if let write = statement.fastWrite {
+        } else if let write {
             maximumValueByteCount = FastGuardrails.safeByteCount(write, table, settings)
+        }
+        if (read?.keys ?? write?.keys)?.hasLists == true,
+            settings.isSet(.cartesianProduct) || settings.isSet(.partitionKeysInSelect)
+        {
+            maximumValueByteCount = -1
         }
     }
 
@@ -49,7 +56,7 @@ struct FastGuardrails {
         if !table.indexes.isEmpty {
             for guardrail in GuardrailCheck.termGuardrails { bound = min(bound, settings.largestAllowed(guardrail)) }
         }
-        if write.columns.contains(where: { CollectionSize.applies(to: $0.type) }) {
+        if (write.columns + write.statics.map(\.column)).contains(where: { CollectionSize.applies(to: $0.type) }) {
             if bound < GuardrailCheck.listPathByteCount { return -1 }
             // An element's overhead is a 4-byte length in a request, and at most this many bytes as a cell.
             let overhead: Int = CollectionSize.cellOverheadByteCount + GuardrailCheck.listPathByteCount
@@ -57,8 +64,10 @@ struct FastGuardrails {
                 settings.largestAllowed(.itemsPerCollection), settings.largestAllowed(.collectionSize) / overhead)
             bound = min(bound, 4 * elementCount)
         }
+        // The request's size says nothing about evaluated cells.
+        if write.evaluatesValues || write.keys.hasLists, bound <= Int(Int32.max) { return -1 }
         var constants: [[UInt8]] = write.constants
-        for case .constant(let bytes) in (write.partitionKey + write.clustering).map(\.source) {
+        for case .constant(let bytes) in (write.keys.partitionKey + write.keys.clustering).map(\.source) {
             constants.append(bytes)
         }
         return constants.contains { $0.count > bound } ? -1 : bound
@@ -80,7 +89,7 @@ extension ShardExecutor {
         let limit: RateLimits.Limit? = statement.guardrails.partitionLimit
         if limit != nil {
             do throws(CQLError) {
-                try buffers.locate(request, expecting: statement.prepared.markerNames.count)
+                try buffers.locate(request, statement)
                 guard try buffers.encodeKeys(of: statement) else { return false }
             } catch { return false }  // the general path reports it
         }

@@ -12,6 +12,10 @@ public struct FastRequest {
     public var hasOwnMetadata: Bool
     /// Identifies the request to the observer.
     public var tag: UInt64
+    /// For one partition of an IN, its key and the number of partitions.
+    public var partitionKey: UnsafeRawBufferPointer
+    /// Zero if the request has not been split.
+    public var partCount: Int
 
     @inlinable
     public init(
@@ -24,13 +28,12 @@ public struct FastRequest {
         self.version = version
         self.hasOwnMetadata = hasOwnMetadata
         self.tag = tag
+        self.partitionKey = UnsafeRawBufferPointer(start: nil, count: 0)
+        self.partCount = 0
     }
 
-    /// Whether the request uses only features that the hot path supports. Protocol v3 has no unset values.
-    @inline(__always) var isSupported: Bool {
-        parameters.flags.isDisjoint(with: QueryFlags.pagingState.union(.namesForValues).union(.nowInSeconds))
-            && version.hasUnsetValues
-    }
+    /// Whether the request uses only features that the hot path supports.
+    @inline(__always) var isSupported: Bool { !parameters.flags.contains(.nowInSeconds) }
 }
 
 /// The outcome of a request on the hot path.
@@ -45,6 +48,8 @@ public enum FastOutcome {
     case elsewhere(Int)
     /// The store is applying backpressure, so the write must wait. Nothing was done.
     case noRoom
+    /// A block is not in memory. Nothing was done; call `ShardExecutor.loadMissingBlock`, and then try again.
+    case blocked
     /// The request needs the general path. Nothing was done.
     case notFast
 }

@@ -22,17 +22,30 @@ public final class FastStatement {
     let clustering: [FastValue]
     /// Set if the partition key is a single bind marker.
     let singleKey: FastCell?
+    let binder: FastBinder
+    let markerCount: Int
+    /// Whether its requests need `ShardExecutor.bind`.
+    package let computesValues: Bool
+    /// Whether its requests must be split by partition.
+    package let hasPartitionList: Bool
+    /// Decides whether to split the next read.
+    var splits: PageForecast = PageForecast()
+    /// Whether `TextStatements` may use it.
+    let acceptsLiterals: Bool
 
     // For writes.
     let cells: UnsafeMutableBufferPointer<FastCell>
+    let write: FastWrite?
     let writesMarker: Bool
     let isCounter: Bool
-    let deleted: FastWrite.Deleted?
+    /// Whether the write copies values into one row, with nothing to evaluate or check.
+    let copiesOneRow: Bool
     /// Whether the write has no USING TIMESTAMP or TTL, and no values that may need sorting.
     let isPlainWrite: Bool
     let listPathSource: TimeUUIDSource
 
     // For reads.
+    let read: FastRead?
     let isOneRow: Bool
     /// A per-shard copy, because each response retains it.
     let result: ResultMetadata
@@ -49,42 +62,47 @@ public final class FastStatement {
 
     /// Returns nil if the statement is not simple, or its table needs the general path.
     init?(_ prepared: PreparedStatement, on executor: ShardExecutor) {
-        let (read, write): (FastRead?, FastWrite?) = (prepared.fastRead, prepared.fastWrite)
-        let view: ClusterView = executor.coordination.view
-        guard let table = prepared.table, let key = read?.partitionKey ?? write?.partitionKey,
+        var (read, write): (FastRead?, FastWrite?) = (nil, nil)
+        let markerCount: Int = prepared.markerNames.count
+        if case .select(let plan) = prepared.plan { read = FastRead(plan, markerCount: markerCount) }
+        if case .modification(let plan) = prepared.plan { write = FastWrite(plan, markerCount: markerCount) }
+        guard let table = prepared.table, let keys = read?.keys ?? write?.keys,
+            let computed = read?.computed ?? write?.computed, computed.valueCount < 1 << 16,
             let store = executor.store.table(table.definition.id),
             let placed = try? executor.placements.entry(of: table)
         else { return nil }
-        self.prepared = prepared
+        (self.prepared, self.table, self.store, self.read, self.write) = (prepared, table, store, read, write)
         self.isRead = read != nil
         self.slot = executor.requests.slot(of: table.definition.id)
         self.number = executor.number(of: prepared, slot: slot)
-        self.table = table
-        self.store = store
-        self.ring = view.plans(for: placed.placement, table.replicas)
-        self.partitionKey = key.map(\.self)
-        self.clustering = (read?.clustering ?? write?.clustering ?? []).map(\.self)
-        if key.count == 1, case .marker(let index) = key[0].source {
+        self.ring = executor.coordination.view.plans(for: placed.placement, table.replicas)
+        (self.partitionKey, self.clustering) = (keys.partitionKey, keys.clustering)
+        if keys.partitionKey.count == 1, case .marker(let index) = keys.partitionKey[0].source {
             self.singleKey = FastCell(
-                column: 0, kind: key[0].column.type.kind, source: Int32(truncatingIfNeeded: index))
+                column: 0, kind: table.partitionKey[0].type.kind, source: Int32(truncatingIfNeeded: index))
         } else {
             self.singleKey = nil
         }
+        self.binder = FastBinder(computed, names: prepared.markerNames)
+        (self.markerCount, self.computesValues) = (markerCount, !computed.expressions.isEmpty)
+        self.hasPartitionList = keys.partitionKey.isEmpty
+        self.acceptsLiterals = read?.acceptsLiterals ?? write?.acceptsLiterals ?? false
         self.cells = .allocate(capacity: write?.cells.count ?? 0)
         _ = cells.initialize(fromContentsOf: write?.cells ?? [])
-        self.deleted = write?.deleted
+        self.copiesOneRow =
+            write.map { $0.isOneRow && !$0.deletesRows && !$0.evaluatesValues && table.views.keyLimits.isEmpty }
+            ?? false
         self.isCounter = table.isCounter
         self.listPathSource = executor.identifiers
         self.writesMarker = write?.writesMarker ?? false
         self.isPlainWrite = write.map { $0.timestamp == nil && $0.timeToLive == nil && $0.unordered.isEmpty } ?? false
-        var run: SelectRun?
-        if case .select(let plan) = prepared.plan {
-            run = SelectRun(
-                plan: plan, bindings: executor.bindings([], RequestContext()), limit: 0,
+        let run: SelectRun? = read.map {
+            SelectRun(
+                plan: $0.plan, bindings: FastBuffers.makeBindings(executor.identifiers), limit: 0,
                 perPartitionLimit: Int(Int32.max),
                 pageSize: 0, resuming: nil, tombstones: TombstoneLimit(table, RequestContext(), executor.node))
-            run?.batch = executor.buffers.batch
         }
+        run?.batch = executor.buffers.batch
         self.run = run
         self.projection = run?.projection
         self.result = read == nil ? .empty : ResultMetadata(columns: prepared.result.columns.map(\.self))
@@ -92,7 +110,7 @@ public final class FastStatement {
         self.fetchedColumnIDs = run?.plan.fetchedColumnIDs?.map(\.self)
         self.comparedColumns = fetchedColumnIDs ?? table.regulars.map(\.definition.id).sorted()
         self.speculation = SpeculativeRetry(table.definition.options.speculativeRetry)
-        self.guardrails = FastGuardrails(prepared, table, executor.configuration.guardrails)
+        self.guardrails = FastGuardrails(read, write, table, executor.configuration.guardrails)
     }
 
     deinit {
@@ -140,7 +158,7 @@ extension ShardExecutor {
 
     @inline(never)
     private func findStatement(_ prepared: PreparedStatement) -> FastStatement? {
-        guard prepared.fastRead != nil || prepared.fastWrite != nil else { return nil }
+        guard prepared.mayRunInline else { return nil }
         // Fast statements retain prepared statements that the cache has evicted.
         let isOverLimit: Bool = fastStatements.byteCount > 2 * statements.byteLimit
         if isOverLimit || fastStatements.version != coordination.view.version { fastStatements.removeAll() }
@@ -158,7 +176,7 @@ extension ShardExecutor {
 /// A pending request carries two small numbers instead of its statement. They identify it if it turns out to be slow.
 extension ShardExecutor {
     /// The number of distinct statements tracked per table. All further statements share this number.
-    private static let shapeLimit = 31
+    private static let shapeLimit = 30
 
     fileprivate func number(of statement: PreparedStatement, slot: Int) -> Int {
         let (shape, known): (String, [String]) = (StatementShape.of(statement.text), shapes[slot] ?? [])
@@ -169,4 +187,8 @@ extension ShardExecutor {
 
     /// Returns a statement's text without its values, or nil if it was beyond the limit.
     package func shape(slot: Int, number: Int) -> String? { shapes[slot]?.dropFirst(number).first }
+}
+
+extension FastStatement {
+    package var hasLimit: Bool { read?.limit != nil }
 }

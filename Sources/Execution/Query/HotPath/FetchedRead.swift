@@ -15,20 +15,20 @@ private final class FetchedRead: RowReadObserver {
     private let statement: FastStatement
     /// The request without its body.
     private var request: FastRequest
-    /// The row limit of a slice, or nil for a single-row read.
-    private let limit: Int?
+    /// Nil for a single-row read.
+    private let page: PageOptions?
     private let observer: any FastObserver
     let nowMicroseconds: Int64
 
     init(
-        _ executor: ShardExecutor, _ statement: FastStatement, _ request: FastRequest, limit: Int?,
+        _ executor: ShardExecutor, _ statement: FastStatement, _ request: FastRequest, page: PageOptions?,
         _ observer: any FastObserver
     ) {
         self.executor = executor
         self.statement = statement
         self.request = request
         self.request.body = UnsafeRawBufferPointer(start: nil, count: 0)
-        self.limit = limit
+        self.page = page
         self.observer = observer
         self.nowMicroseconds = executor.time.wallMicroseconds
     }
@@ -43,9 +43,9 @@ private final class FetchedRead: RowReadObserver {
     }
 
     private func writeReply(_ read: RowRead) throws -> Bool {
-        if let limit {
+        if let page {
             return executor.respond(
-                try read.fetchedPage(), statement, request, limit: limit, nowMicroseconds: nowMicroseconds,
+                try read.fetchedPage(), statement, request, page, nowMicroseconds: nowMicroseconds,
                 into: &read.reply)
         }
         let (row, buffers) = (read.fetchedRow, executor.buffers)
@@ -54,7 +54,7 @@ private final class FetchedRead: RowReadObserver {
         buffers.clustering.removeAll()
         buffers.clustering.write(row.clustering)
         try executor.respond(
-            row.body.map(SingleRowResult.row) ?? .none, statement, request, now: nowSeconds, into: &read.reply)
+            row.body.map(SingleRowResult.row) ?? .none, statement, request, now: nowMicroseconds, into: &read.reply)
         return true
     }
 }
@@ -72,7 +72,7 @@ extension ShardExecutor {
         guard plan.isFetched(at: request.parameters.consistency), statement.pages.isWorthTrying(),
             let (pending, parameters, alive) = startFetch(statement, request, plan, token)
         else { return .notFast }
-        let (read, buffers) = (FetchedRead(self, statement, request, limit: nil, observer), self.buffers)
+        let (read, buffers) = (FetchedRead(self, statement, request, page: nil, observer), self.buffers)
         let frame = RowDigest.Frame(
             columns: statement.comparedColumns, nowSeconds: read.nowSeconds, graceStart: read.graceStart)
         coordination.rowReads.fetch(
@@ -81,19 +81,22 @@ extension ShardExecutor {
         return .pending
     }
 
-    /// Requests the first page of a slice from the replicas.
+    /// Requests a page of a slice from the replicas.
     @inline(never)
     func fetchPage(
-        _ statement: FastStatement, _ request: FastRequest, _ plan: ReplicaPlan, _ command: ReadCommand, limit: Int,
+        _ statement: FastStatement, _ request: FastRequest, _ plan: ReplicaPlan, _ command: ReadCommand,
+        _ page: PageOptions,
         _ observer: any FastObserver
     ) -> FastOutcome {
         guard let (pending, parameters, alive) = startFetch(statement, request, plan, command.partitions.start.token)
         else { return .notFast }
-        let read = FetchedRead(self, statement, request, limit: limit, observer)
-        let pageSize: Int = request.parameters.pageSize > 0 ? Int(request.parameters.pageSize) : .max
+        let read = FetchedRead(self, statement, request, page: page, observer)
+        let neededCount: Int =
+            statement.read?.plan.returnsEveryRow == true
+            ? min(page.resuming?.remaining ?? page.limit, page.pageSize > 0 ? page.pageSize : .max) : .max
         var pageRequest = PageRequest(
             table: parameters.table, command: command, nowSeconds: read.nowSeconds, graceStart: read.graceStart,
-            rowLimit: min(limit, pageSize, ShardExecutor.fetchedLimit.rowCount),
+            rowLimit: min(neededCount, ShardExecutor.fetchedLimit.rowCount),
             byteLimit: ShardExecutor.fetchedLimit.byteCount,
             tombstoneLimit: statement.run?.tombstoneLimit.remaining(after: 0))
         // With a column filter, replicas may stop at different SSTables, and their digests would differ.
@@ -110,7 +113,7 @@ extension ShardExecutor {
     ) -> (RowRead, RowReads.Parameters, alive: UInt64)? {
         let (group, alive) = (plan.readGroup(request.parameters.consistency), coordination.view.alive(of: plan))
         guard group.isMet(by: alive), let pending = coordination.rowReads.take() else { return nil }
-        pending.request.write(request.body)
+        if request.partCount == 0 { pending.request.write(request.body) }
         let parameters = RowReads.Parameters(
             table: statement.table.definition.id, token: token, group: group,
             speculation: statement.speculation, slot: statement.slot, timeoutMilliseconds: readTimeoutMilliseconds)

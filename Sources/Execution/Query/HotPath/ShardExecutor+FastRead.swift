@@ -16,9 +16,11 @@ extension ShardExecutor {
         _ statement: FastStatement, _ request: FastRequest, observer: any FastObserver, into output: inout ByteWriter
     ) throws -> FastOutcome {
         guard request.isSupported, statement.isRead else { return .notFast }
-        guard statement.isOneRow else { return readSlice(statement, request, observer, into: &output) }
+        guard statement.isOneRow, !request.parameters.pagingState.hasBytes else {
+            return readSlice(statement, request, observer, into: &output)
+        }
         let level: Consistency = request.parameters.consistency
-        try buffers.locate(request, expecting: statement.prepared.markerNames.count)
+        try buffers.locate(request, statement)
         try ConsistencyCheck.validateRead(level)
         guard try buffers.encodeKeys(of: statement) else { return .notFast }
         let token = buffers.token
@@ -29,7 +31,7 @@ extension ShardExecutor {
             return try readWithPeers(statement, request, plan, token, observer)
         }
         let result: SingleRowResult = try readRow(statement, token)
-        if case .needsCursor = result { return .notFast }
+        guard mayRespond(result, request) else { return outcome(ofDeclined: result) }
         guard store.isLastReadDurable else {
             return try replyWhenDurable(store.lastReadPosition, request, plan, observer) {
                 try respond(result, statement, request, now: nil, into: &$0)
@@ -48,6 +50,47 @@ extension ShardExecutor {
             scratch: &buffers.row)
     }
 
+    /// Returns whether a response of this size may be built now, without waiting for memory.
+    @inline(__always)
+    func mayRespond(byteCount: Int, _ request: FastRequest) -> Bool {
+        if byteCount <= ReadMemory.smallByteCount { return true }
+        return byteCount * request.partCount <= 4 << 20 && !store.reads.coordinators.isExhausted
+    }
+
+    @inline(__always)
+    private func mayRespond(_ result: SingleRowResult, _ request: FastRequest) -> Bool {
+        switch result {
+        case .none: return true
+        case .needsCursor: return false
+        case .row(let row):
+            turnStepCount &+= row.count >> 10
+            return mayRespond(byteCount: row.count, request)
+        }
+    }
+
+    @inline(never)
+    private func outcome(ofDeclined result: SingleRowResult) -> FastOutcome {
+        guard case .needsCursor = result, store.loader.hasMissingBlock else { return .notFast }
+        turnStepCount &+= 32
+        return .blocked
+    }
+
+    /// Loads the block that a read has just missed, as `BlockLoader` does. Returns false if it needs the general path.
+    ///
+    /// - Parameter attempt: how many blocks the read has loaded so far.
+    package func loadMissingBlock(
+        of statement: FastStatement, attempt: Int, completion: @escaping @Sendable (Bool) -> Void
+    ) -> Bool {
+        guard attempt < BlockLoader.attemptLimit else {
+            statement.pages.recordMiss()
+            return false
+        }
+        let isSequential: Bool = attempt > 0 && !statement.isOneRow && statement.read?.plan.isReversed == false
+        return store.loader.load(
+            for: statement.store, readAheadByteCount: isSequential ? 8_192 << min(attempt, 4) : 0,
+            completion: completion)
+    }
+
     /// Holds back the response until the data that was read is durable. Otherwise a client could see a row that a power
     /// failure then loses.
     @inline(never)
@@ -62,7 +105,7 @@ extension ShardExecutor {
             coordination.rowReads.giveBack(pending)
             throw error
         }
-        pending.request.write(request.body)
+        if request.partCount == 0 { pending.request.write(request.body) }
         coordination.rowReads.wait(pending, for: position, plan, observer: observer, tag: request.tag)
         return .pending
     }
@@ -80,10 +123,11 @@ extension ShardExecutor {
             throw CQLError.unavailable(level, required: group.needed, alive: (alive & group.members).nonzeroBitCount)
         }
         let result: SingleRowResult = try readRow(statement, token)
-        if case .needsCursor = result { return .notFast }
+        guard mayRespond(result, request) else { return outcome(ofDeclined: result) }
         guard !store.isLastReadNeverDurable, let pending = coordination.rowReads.take() else { return .notFast }
         let buffers: FastBuffers = self.buffers
-        let now: Int64 = time.wallMicroseconds / 1_000_000
+        let nowMicroseconds: Int64 = time.wallMicroseconds
+        let now: Int64 = nowMicroseconds / 1_000_000
         let frame = RowDigest.Frame(
             columns: statement.comparedColumns, nowSeconds: now,
             graceStart: statement.table.definition.options.graceStart(at: now))
@@ -91,8 +135,8 @@ extension ShardExecutor {
             table: statement.table.definition.id, token: token, group: group,
             speculation: statement.speculation, slot: statement.slot, timeoutMilliseconds: readTimeoutMilliseconds)
         do {
-            try respond(result, statement, request, now: now, into: &pending.reply)
-            pending.request.write(request.body)
+            try respond(result, statement, request, now: nowMicroseconds, into: &pending.reply)
+            if request.partCount == 0 { pending.request.write(request.body) }
             var localRow: UnsafeRawBufferPointer?
             if case .row(let row) = result { localRow = row }
             try coordination.rowReads.begin(
@@ -108,7 +152,7 @@ extension ShardExecutor {
 
     /// Appends the body of the response.
     ///
-    /// - Parameter now: seconds since 1970, or nil to read the clock only if the row needs it.
+    /// - Parameter now: microseconds since 1970, or nil to read the clock only if the row needs it.
     @inline(never)
     func respond(
         _ result: SingleRowResult, _ statement: FastStatement, _ request: FastRequest, now: Int64?,
@@ -121,20 +165,33 @@ extension ShardExecutor {
         let isLive: Bool =
             try statement.projection?.write(
                 key: buffers.key.unsafeBytes, clustering: buffers.clustering.unsafeBytes, row, to: &output) ?? false
-            || writeNonUniformRow(row, statement, now: now ?? time.wallSeconds, &output)
+            || evaluateRow(row, statement, request, now: now ?? time.wallMicroseconds, &output)
         output.endRows(count, rowCount: isLive ? 1 : 0)
     }
 
-    /// Appends a row that is not uniform. Returns false if it is not live.
+    /// Appends a row that cannot be copied. Returns false if it is not live.
     @inline(never)
-    private func writeNonUniformRow(
-        _ row: UnsafeRawBufferPointer, _ statement: FastStatement, now: Int64, _ output: inout ByteWriter
+    private func evaluateRow(
+        _ row: UnsafeRawBufferPointer, _ statement: FastStatement, _ request: FastRequest, now: Int64,
+        _ output: inout ByteWriter
     ) throws -> Bool {
         guard let run = statement.run else { return false }
+        run.setTime(now)
         run.position.enterKeys(buffers.key.unsafeBytes, buffers.clustering.unsafeBytes)
-        try run.position.regulars.fill(row, now: now)
-        guard run.position.regulars.isLive else { return false }
-        try run.writeColumns(to: &output)
+        try run.position.regulars.fill(row, now: run.now)
+        let isLive: Bool = run.position.regulars.isLive
+        if request.partCount > 0,
+            !isBelowTombstoneWarning(run.position.regulars.tombstoneCount + (isLive ? 0 : 1), request)
+        {
+            throw CQLError.invalid(message: "The general path counts the tombstones of all partitions")
+        }
+        guard isLive else { return false }
+        defer { turnStepCount &+= run.bindings.meter.reset() >> 9 }
+        try run.writeOutputs(to: &output)
         return true
+    }
+
+    func isBelowTombstoneWarning(_ count: Int, _ request: FastRequest) -> Bool {
+        count == 0 || count * max(1, request.partCount) <= node.limits.tombstoneWarnCount
     }
 }

@@ -6,7 +6,7 @@ import Environment
 import Primitives
 public import Storage
 
-/// Reads the first page of one partition without a task. Either the local data is in memory, and is sufficient or is
+/// Reads a page of one partition without a task. Either the local data is in memory, and is sufficient or is
 /// compared with other replicas' digests, or this node is not a replica (`FetchedRead`).
 ///
 /// It never fails. Errors, long reads and warnings fall back to the general path, which repeats the read.
@@ -20,50 +20,41 @@ extension ShardExecutor {
     @inlinable
     package func beginTurn() { turnStepCount = 0 }
 
-    /// Whether the group's slice reads have taken about a millisecond, so that its remaining requests must wait.
+    /// Whether the group's requests have taken about a millisecond, so that its remaining requests must wait.
     @inlinable
     package var isTurnOver: Bool { turnStepCount >= ReadCursor.stepsPerYield }
 
     @inline(never)
     func readSlice(
-        _ statement: FastStatement, _ request: FastRequest, _ observer: any FastObserver,
-        into output: inout ByteWriter
+        _ statement: FastStatement, _ request: FastRequest, _ observer: any FastObserver, into output: inout ByteWriter
     ) -> FastOutcome {
         let level: Consistency = request.parameters.consistency
-        guard level != .any, let run = statement.run, let read = statement.prepared.fastRead,
-            (try? buffers.locate(request, expecting: statement.prepared.markerNames.count)) != nil,
+        guard level != .any, let run = statement.run, (try? buffers.locate(request, statement)) != nil,
             (try? buffers.encodeKeys(of: statement)) == true
         else { return .notFast }
         let token = buffers.token
         let plan: ReplicaPlan = statement.ring.plan(of: token)
         let isLocalRead: Bool = plan.canReadLocally(at: level)
         guard isLocalRead || plan.canCompareLocally(at: level) || plan.isFetched(at: level) else { return .notFast }
-        if slices.shard(of: token) != index { return .elsewhere(slices.shard(of: token)) }
+        // The session's shard declines too, so that a refusal under overload needs no other shard.
         guard statement.pages.isWorthTrying() else { return .notFast }
         turnStepCount &+= 16
-        guard let slice = slice(of: read, statement.table), let limit = limit(of: read) else { return .notFast }
-        let command = ReadCommand(
-            partitions: .one(token: token, key: buffers.key.array()), slices: [slice], isReversed: run.plan.isReversed,
-            columns: statement.fetchedColumnIDs)
-        if plan.localPosition < 0 { return fetchPage(statement, request, plan, command, limit: limit, observer) }
+        if slices.shard(of: token) != index { return .elsewhere(slices.shard(of: token)) }
+        guard let (command, page) = try? bindSlice(statement, request, token) else { return .notFast }
+        if plan.localPosition < 0 { return fetchPage(statement, request, plan, command, page, observer) }
         let cursor: ReadCursor = statement.store.cursor(command)
         lendRows(to: run)
         defer { reclaimRows(from: run) }
-        run.restart(
-            nowMicroseconds: time.wallMicroseconds, limit: limit, pageSize: Int(request.parameters.pageSize))
+        run.restart(page, nowMicroseconds: time.wallMicroseconds)
         let turns: (local: Int, compared: Int) = ShardExecutor.sliceTurnLimit
-        guard let hasMore = drive(run, cursor, turnLimit: isLocalRead ? turns.local : turns.compared) else {
+        guard let hasMore = drive(run, cursor, request, turnLimit: isLocalRead ? turns.local : turns.compared) else {
             cursor.abandon()
+            // Repeating a long read would cost more than a task.
+            if cursor.needsDisk, store.loader.hasMissingBlock, run.rows.count < 64 << 10 { return .blocked }
             statement.pages.recordMiss()
             return .notFast
         }
-        func reply(_ output: inout ByteWriter) {
-            output.writeRows(
-                statement.result, version: request.version,
-                pagingState: hasMore ? run.pagingState.encoded : nil,
-                isSkipped: request.parameters.skipsMetadata, isChanged: request.hasOwnMetadata, rowCount: run.rowCount,
-                rows: run.rows)
-        }
+        func reply(_ output: inout ByteWriter) { writeRows(of: run, statement, request, hasMore: hasMore, to: &output) }
         var outcome: FastOutcome = .replied
         if !isLocalRead {
             outcome = compare(run, of: statement, command, cursor.lastPosition, request, plan, observer, reply)
@@ -82,27 +73,68 @@ extension ShardExecutor {
         return outcome
     }
 
-    /// Writes the response from a replica's page. Returns false if that page does not cover the client's page.
-    func respond(
-        _ page: ReadPage, _ statement: FastStatement, _ request: FastRequest, limit: Int, nowMicroseconds: Int64,
-        into output: inout ByteWriter
-    ) -> Bool {
-        guard let run = statement.run, !page.isDigest else { return false }
-        lendRows(to: run)
-        defer { reclaimRows(from: run) }
-        run.restart(nowMicroseconds: nowMicroseconds, limit: limit, pageSize: Int(request.parameters.pageSize))
-        run.tombstones.add(page.omitted.tombstoneCount)
-        let cursor: ReadCursor = MergedPage(pages: [page], covered: nil).cursor(isReversed: run.plan.isReversed)
-        guard let hasMore = drive(run, cursor, turnLimit: ShardExecutor.sliceTurnLimit.local) else { return false }
-        if let last = page.covered?.clustering {
-            guard run.isDone || run.isPageFull, last.elementsEqual(run.last.clustering.unsafeBytes) else {
-                return false
-            }
+    /// Evaluates which rows a request reads, and the limits of its page. Its keys must be in the buffers.
+    private func bindSlice(_ statement: FastStatement, _ request: FastRequest, _ token: Token) throws -> (
+        ReadCommand, PageOptions
+    )? {
+        guard let read = statement.read, let limit = limit(of: read) else { return nil }
+        let (plan, key): (SelectPlan, [UInt8]) = (read.plan, buffers.key.array())
+        var page: PageOptions = PageOptions(limit: limit, pageSize: Int(request.parameters.pageSize))
+        if read.evaluatesValues || !read.keys.isOneSlice {
+            buffers.copyValues(0..<statement.markerCount, nowMicroseconds: time.wallMicroseconds)
         }
+        defer { countEvaluation() }
+        if read.evaluatesValues {
+            page.values = buffers.bindings.values
+            page.perPartitionLimit = try SelectRead.limit(plan.perPartitionLimit, buffers.bindings)
+            for filter in plan.restrictions.filters { try filter.checkValues(buffers.bindings) }
+        }
+        var slices: [ClusteringSlice] =
+            read.keys.isOneSlice
+            ? buffers.slice(of: read.keys, statement.table).map { [$0] } ?? []
+            : try plan.restrictions.slices(statement.table, buffers.bindings)
+        if request.parameters.pagingState.hasBytes {
+            let bytes: UnsafeRawBufferPointer = buffers.bytes(request.parameters.pagingState)
+            let state: PagingState = try PagingState(decoding: bytes.bytes)
+            guard state.partitionKey == key, !state.rowMark.isEmpty else { return nil }
+            (slices, page.resuming) = (plan.rest(of: slices, after: state.rowMark), state)
+        }
+        guard (1...1_024).contains(slices.count) else { return nil }
+        return (
+            ReadCommand(
+                partitions: .one(token: token, key: key), slices: slices, isReversed: plan.isReversed,
+                columns: statement.fetchedColumnIDs), page
+        )
+    }
+
+    private func writeRows(
+        of run: SelectRun, _ statement: FastStatement, _ request: FastRequest, hasMore: Bool,
+        to output: inout ByteWriter
+    ) {
         output.writeRows(
             statement.result, version: request.version, pagingState: hasMore ? run.pagingState.encoded : nil,
             isSkipped: request.parameters.skipsMetadata, isChanged: request.hasOwnMetadata, rowCount: run.rowCount,
             rows: run.rows)
+    }
+
+    /// Writes the response from a replica's page. Returns false if that page does not cover the client's page.
+    func respond(
+        _ page: ReadPage, _ statement: FastStatement, _ request: FastRequest, _ options: PageOptions,
+        nowMicroseconds: Int64, into output: inout ByteWriter
+    ) -> Bool {
+        guard let run = statement.run, !page.isDigest else { return false }
+        lendRows(to: run)
+        defer { reclaimRows(from: run) }
+        run.restart(options, nowMicroseconds: nowMicroseconds)
+        run.tombstones.add(page.omitted.tombstoneCount)
+        let cursor: ReadCursor = MergedPage(pages: [page], covered: nil).cursor(isReversed: run.plan.isReversed)
+        guard let hasMore = drive(run, cursor, request, turnLimit: ShardExecutor.sliceTurnLimit.local) else {
+            return false
+        }
+        if let last = page.covered?.clustering {
+            guard run.hasStoppedAtLastRow, last.elementsEqual(run.last.clustering.unsafeBytes) else { return false }
+        }
+        writeRows(of: run, statement, request, hasMore: hasMore, to: &output)
         return true
     }
 
@@ -116,15 +148,15 @@ extension ShardExecutor {
     }
 
     /// Fills the page. Returns whether another page may follow, or nil if the read needs the general path.
-    private func drive(_ run: SelectRun, _ cursor: ReadCursor, turnLimit: Int) -> Bool? {
+    private func drive(_ run: SelectRun, _ cursor: ReadCursor, _ request: FastRequest, turnLimit: Int) -> Bool? {
         defer { turnStepCount &+= run.rowCount / 4 &+ run.rows.count >> 10 &+ run.tombstoneCount }
         for _ in 0..<turnLimit {
-            guard let progress = try? run.drive(cursor), run.tombstoneCount <= node.limits.tombstoneWarnCount else {
-                break
-            }
+            guard let progress = try? run.drive(cursor), isBelowTombstoneWarning(run.tombstoneCount, request),
+                mayRespond(byteCount: run.rows.count, request)
+            else { break }
             switch progress {
-            case .finished: return false
-            case .pageIsFull: return !run.isDone
+            case .finished: return (try? run.finish()) == nil ? nil : false
+            case .pageIsFull: return run.isDone ? false : request.partCount == 0 ? true : nil
             case .yielding where run.rows.count < 2 << 20: turnStepCount &+= SelectRun.stepsPerYield
             case .yielding, .blocked: return nil
             }
@@ -140,11 +172,14 @@ extension ShardExecutor {
     ) -> FastOutcome {
         let (group, alive) = (plan.readGroup(request.parameters.consistency), coordination.view.alive(of: plan))
         guard group.isMet(by: alive), store.log.failure == nil else { return .notFast }
-        let hasStopped: Bool = run.isDone || run.isPageFull
+        let hasStopped: Bool = run.hasStoppedAtLastRow
         var pageRequest = PageRequest(
             table: statement.table.definition.id, command: command, nowSeconds: run.now,
             graceStart: statement.table.definition.options.graceStart(at: run.now),
-            rowLimit: hasStopped ? run.rowCount : run.rowCount + 1, isDigest: true,
+            rowLimit: hasStopped
+                ? run.rowCount
+                : run.plan.returnsEveryRow && run.plan.perPartitionLimit == nil
+                    ? run.rowCount + 1 : SelectRun.maximumInnerPageSize, isDigest: true,
             tombstoneLimit: run.tombstoneLimit.remaining(after: 0))
         // With a column filter, replicas may stop at different SSTables, and their digests would differ.
         pageRequest.command.columns = nil
@@ -164,7 +199,7 @@ extension ShardExecutor {
         }
         guard let pending = coordination.rowReads.take() else { return .notFast }
         reply(&pending.reply)
-        pending.request.write(request.body)
+        if request.partCount == 0 { pending.request.write(request.body) }
         let parameters = RowReads.Parameters(
             table: pageRequest.table, token: command.partitions.start.token, group: group,
             speculation: statement.speculation, slot: statement.slot, timeoutMilliseconds: readTimeoutMilliseconds)
@@ -174,24 +209,7 @@ extension ShardExecutor {
         return .pending
     }
 
-    /// Returns the requested slice, under the clustering prefix that is in the buffer.
-    private func slice(of read: FastRead, _ table: CompiledTable) -> ClusteringSlice? {
-        if read.clustering.count == table.clustering.count { return .row(buffers.clustering.array()) }
-        if read.clustering.isEmpty, read.start == nil, read.end == nil { return .everything }
-        func encodedBound(_ bound: FastRead.Bound?, isEnd: Bool) -> [UInt8]? {
-            let prefixByteCount: Int = buffers.clustering.count
-            defer { buffers.clustering.truncate(to: prefixByteCount) }
-            if let bound, (try? buffers.appendClustering(bound.value)) == nil { return nil }
-            if (bound?.isInclusive ?? true) == isEnd { buffers.clustering.write(ClusteringBound.afterEverything) }
-            return buffers.clustering.array()
-        }
-        guard let start = encodedBound(read.start, isEnd: false), let end = encodedBound(read.end, isEnd: true),
-            ByteOrder.precedes(start, end)
-        else { return nil }
-        return ClusteringSlice(start: start, end: end)
-    }
-
-    private func limit(of read: FastRead) -> Int? {
+    func limit(of read: FastRead) -> Int? {
         guard let source = read.limit else { return Int(Int32.max) }
         let limit: Int32? = try? buffers.withBytes(of: source) { bytes in
             bytes.byteCount == 4 ? Int32(bigEndian: unsafe bytes.unsafeLoadUnaligned(as: Int32.self)) : 0

@@ -2,9 +2,9 @@ package import CQL
 import Cluster
 import DataModel
 import Primitives
+import Storage
 
-/// A BATCH of prepared simple writes, as one mutation per partition. Its rows are encoded by the hot path, and it then
-/// executes like any other batch.
+/// A BATCH of prepared simple writes, or a write with a list of partitions, as one mutation per partition.
 ///
 /// Hot: runs once per statement. It allocates per partition, not per row.
 package struct SimpleBatch: Sendable {
@@ -13,17 +13,23 @@ package struct SimpleBatch: Sendable {
     /// Indexes into `workItems`, by a hash of table and token. The first partition, usually the only one, is omitted.
     private var workIndexes: [UInt64: Int] = [:]
     private var firstHash: UInt64?
+    /// The indexes of the mutations that have more than rows, to which no row can be appended.
+    private var closedIndexes: Set<Int> = []
+    let schemaEpoch: UInt64
     private let statementCount: Int
 
     private static let reservedByteLimit: Int = 16 << 10
 
-    fileprivate init(statementCount: Int) {
+    init(statementCount: Int, schemaEpoch: UInt64) {
+        self.schemaEpoch = schemaEpoch
         self.statementCount = statementCount
         statements.reserveCapacity(statementCount)
     }
 
     /// Adds one statement's mutation. Returns false if it cannot be merged with its partition's existing mutation.
-    fileprivate mutating func add(_ buffers: FastBuffers, _ table: CompiledTable, _ token: Token) -> Bool {
+    mutating func add(_ buffers: FastBuffers, _ statement: FastStatement, _ token: Token) -> Bool {
+        let table: CompiledTable = statement.table
+        let isOneRow: Bool = statement.copiesOneRow || statement.write?.isOneRow == true
         let mutation: UnsafeRawBufferPointer = buffers.mutation.unsafeBytes
         let hash: UInt64 = token.ordinal ^ table.definition.id.low ^ table.definition.id.high
         guard let workIndex = hash == firstHash ? 0 : workIndexes[hash] else {
@@ -35,9 +41,11 @@ package struct SimpleBatch: Sendable {
                 workIndexes[hash] = workItems.count
             }
             bytes.append(contentsOf: mutation)
+            if !isOneRow { closedIndexes.insert(workItems.count) }
             workItems.append(PartitionWork(table: table, key: buffers.key.array(), token: token, mutation: bytes))
             return true
         }
+        guard isOneRow, !closedIndexes.contains(workIndex) else { return false }
         return workItems[workIndex].mutation?.joinRow(mutation, keyByteCount: buffers.key.count) ?? false
     }
 }
@@ -70,10 +78,14 @@ extension ShardExecutor {
         _ request: BatchRequest, _ body: UnsafeRawBufferPointer, _ version: ProtocolVersion, _ context: RequestContext
     ) -> SimpleBatch? {
         var statementRequest = FastRequest(request.parameters, body: body, version: version)
-        guard statementRequest.isSupported, request.type != .counter else { return nil }
+        guard statementRequest.isSupported, request.type != .counter, !request.parameters.hasNames,
+            context.login?.needsGeneralPath(isRead: false) != true
+        else { return nil }
         let timestamp: Int64 = context.timestamp ?? nextTimestamp()
         if context.timestamp == nil, dataClock.needsSlowPath { return nil }
-        var batch = SimpleBatch(statementCount: request.statementCount)
+        var batch = SimpleBatch(statementCount: request.statementCount, schemaEpoch: catalog.epoch)
+        // All statements together have one limit on their work, which the general path enforces.
+        let stepLimit: Int = turnStepCount + 4 * ReadCursor.stepsPerYield
         var cursor: BatchCursor = request.statements(version: version)
         let bytes = unsafe RawSpan(_unsafeBytes: body)
         var last: (id: StatementID, statement: FastStatement)?
@@ -90,9 +102,12 @@ extension ShardExecutor {
             guard let statement = last?.statement else { return nil }
             statementRequest.body = UnsafeRawBufferPointer(rebasing: body[entry.valuesOffset..<cursor.offset])
             (statementRequest.parameters.valuesOffset, statementRequest.parameters.valueCount) = (0, entry.valueCount)
+            guard turnStepCount < stepLimit, !statement.computesValues || bind(&statementRequest, statement) else {
+                return nil
+            }
             if hasGuardrails, mayViolateGuardrails(statement, statementRequest, context.login) { return nil }
             guard let token = try? encodeWrite(statement, statementRequest, timestamp: timestamp),
-                batch.add(buffers, statement.table, token)
+                batch.add(buffers, statement, token)
             else { return nil }
             batch.statements.append(statement.prepared)
         }

@@ -53,7 +53,7 @@ final class TextStatements {
         entry.isPrepared = true
         if let text = String(validating: entry.outline, as: UTF8.self),
             let prepared = try? StatementPreparer(catalog(), keyspace: keyspace).prepare(text),
-            prepared.fastRead != nil || prepared.fastWrite != nil, prepared.markerNames.count == outline.gaps.count
+            prepared.mayRunInline, prepared.markerNames.count == outline.gaps.count
         {
             entry.statement = prepared
         }
@@ -100,9 +100,9 @@ extension ShardExecutor {
     public func fastStatement(text: UnsafeRawBufferPointer, keyspace: String?, _ request: inout FastRequest)
         -> FastStatement?
     {
-        guard request.isSupported, request.body.count <= TextStatements.byteLimit,
+        guard request.isSupported, !request.parameters.hasNames, request.body.count <= TextStatements.byteLimit,
             let prepared = texts.statement(text, keyspace: keyspace, catalog), let statement = fastStatement(prepared),
-            texts.bind(&request, text, prepared)
+            statement.acceptsLiterals, texts.bind(&request, text, prepared)
         else { return nil }
         guard !statement.isRead, request.parameters.timestamp == QueryParameters.noTimestamp else { return statement }
         // Assign the timestamp here, so that a script's statements keep their order across shards.

@@ -46,11 +46,19 @@ extension Restrictions {
     ) throws(CQLError) -> (all: [ClusteringPrefix], columnCount: Int) {
         var prefixes: [ClusteringPrefix] = [ClusteringPrefix(values: keepsValues ? [] : nil)]
         var position = 0
-        for part in clustering.map(ClusteringPart.column) + (clusteringTuples?.parts ?? []) {
+        // Leading equalities have a single combination.
+        while position < clustering.count, case .equal(let expression) = clustering[position] {
+            let column: CompiledColumn = table.clustering[position]
+            try prefixes[0].append(
+                try Restrictions.required(expression, bindings, named: column.name), column, bindings.meter)
+            position += 1
+        }
+        for part in clustering[position...].map(ClusteringPart.column) + (clusteringTuples?.parts ?? []) {
             let columns: ArraySlice<CompiledColumn> = table.clustering[position..<(position + part.columnCount)]
             let choices: [[[UInt8]]] = try Restrictions.choices(part, columns, bindings)
             try Restrictions.checkCombinations(prefixes.count, choices.count)
             var extended: [ClusteringPrefix] = []
+            extended.reserveCapacity(prefixes.count * choices.count)
             var byteCount: Int = 0
             for prefix in prefixes {
                 for choice in choices {
@@ -81,12 +89,14 @@ extension Restrictions {
             -> ClusteringPrefix
         {
             var longer: ClusteringPrefix = self
-            for (value, column) in zip(values, columns) {
-                longer.key = try Restrictions.appended(value, column, to: longer.key, meter)
-                longer.valueByteCount += value.count
-                longer.values?.append(value)
-            }
+            for (value, column) in zip(values, columns) { try longer.append(value, column, meter) }
             return longer
+        }
+
+        mutating func append(_ value: [UInt8], _ column: CompiledColumn, _ meter: WorkMeter) throws(CQLError) {
+            key = try Restrictions.appended(value, column, to: key, meter)
+            valueByteCount += value.count
+            values?.append(value)
         }
     }
 
@@ -107,7 +117,9 @@ extension Restrictions {
     }
 
     private static func ascending(_ keys: [[UInt8]]) -> [[UInt8]] {
+        if keys.count < 2 { return keys }
         var unique: [[UInt8]] = []
+        unique.reserveCapacity(keys.count)
         for key in keys.sorted(by: { ByteOrder.precedes($0, $1) }) where unique.last != key { unique.append(key) }
         return unique
     }

@@ -1,50 +1,61 @@
 import DataModel
 
-/// A read of plain columns from one row, or from one slice of a partition, by bound or constant values. Most SELECTs
-/// have this shape.
-public final class FastRead: Sendable {
-    /// One end of the slice, in clustering order.
-    struct Bound: Sendable {
-        let value: FastValue
-        let isInclusive: Bool
-    }
-
-    let partitionKey: [FastValue]
-    /// The clustering prefix. The bounds apply to the next column.
-    let clustering: [FastValue]
-    let start: Bound?
-    let end: Bound?
+/// The steps of a SELECT that names its partitions, and needs no index, sorting or mask.
+final class FastRead: Sendable {
+    let plan: SelectPlan
+    let keys: FastKeys
     let limit: FastSource?
+    let computed: ComputedValues
+    /// Whether `SelectRun` needs the bound values, for filters or selectors.
+    let evaluatesValues: Bool
     /// Whether the statement reads single-cell columns of one row by its full primary key, which needs no cursor.
     let isOneRow: Bool
 
-    init?(table: CompiledTable, restrictions: Restrictions, outputs: [CompiledColumn], limit: Expression?) {
-        guard restrictions.clusteringTuples == nil, !restrictions.hasTokenRange, restrictions.namesOnePartition,
-            let partitionKey = FastValue.keys(restrictions.partitionKey, table.partitionKey),
-            let clustering = FastValue.keys(restrictions.clustering, table.clustering)
-        else { return nil }
-        var bounds: [Bound?] = [nil, nil]
-        if let range = restrictions.clusteringRange {
-            guard range.position == clustering.count, range.position < table.clustering.count else { return nil }
-            let column: CompiledColumn = table.clustering[range.position]
-            for case (let side, let bound?) in [range.lower, range.upper].enumerated() {
-                guard bound.values.count == 1, let source = FastSource(bound.values[0]) else { return nil }
-                bounds[side] = Bound(value: FastValue(source, column), isInclusive: bound.isInclusive)
-            }
-            if column.definition.isDescending { bounds.reverse() }
-        }
-        self.limit = limit.flatMap(FastSource.init)
-        guard limit == nil || self.limit != nil else { return nil }
-        self.partitionKey = partitionKey
-        self.clustering = clustering
-        (self.start, self.end) = (bounds[0], bounds[1])
+    static func supports(_ plan: SelectPlan) -> Bool {
+        let restrictions: Restrictions = plan.restrictions
+        return restrictions.namesPartitions && !restrictions.hasTokenRange && plan.indexes.isEmpty && !plan.isRanked
+            && !plan.sortsRows && plan.textCalls.isEmpty && !restrictions.filters.contains(where: \.analyzesText)
+            && plan.grouping.function == nil && (restrictions.namesOnePartition || !plan.isAggregate)
+            && plan.masked == nil && plan.restrictedMasks.isEmpty && plan.warnings.isEmpty
+            && TableFeatures(of: plan.table).isSubset(of: .hotReads)
+    }
+
+    init(_ plan: SelectPlan, markerCount: Int) {
+        var computed: ComputedValues = ComputedValues(markerCount: markerCount)
+        let table: CompiledTable = plan.table
+        let selectors: [CompiledSelector] = plan.outputs.map(\.selector) + plan.aggregates.compactMap(\.argument)
+        let keys: FastKeys = FastKeys(plan.restrictions, table, &computed)
+        let evaluatesValues: Bool =
+            !plan.restrictions.filters.isEmpty || plan.perPartitionLimit != nil
+            || selectors.contains(where: \.mayUseMarkers)
+        self.limit = plan.limit.map { computed.source(of: $0) }
+        (self.plan, self.keys, self.computed, self.evaluatesValues) = (plan, keys, computed, evaluatesValues)
         // With static columns, a row may exist through them alone. Single-row digests omit keys as they were written
         // and the liveness cells of a view, and would treat the old cells of a dropped and re-added column as live.
         self.isOneRow =
-            clustering.count == table.clustering.count && limit == nil && table.statics.isEmpty
+            keys.isOneSlice && keys.clustering.count == table.clustering.count && plan.limit == nil
+            && table.statics.isEmpty
+            && plan.returnsEveryRow && !evaluatesValues
             && table.regulars.allSatisfy { $0.droppedAt == .min } && !table.views.isView
-            && outputs.allSatisfy {
+            && selectors.flatMap(\.columns).allSatisfy {
                 !$0.isMultiCell && $0.type != .counter && !($0.kind == .clustering && $0.form.hasDecimals)
             }
+    }
+
+    /// Whether binding literals to its markers gives the same result as parsing them in place.
+    var acceptsLiterals: Bool {
+        !evaluatesValues
+            && !(plan.restrictions.keyExpressions + computed.expressions).contains(where: \.hasNestedMarkers)
+    }
+}
+
+extension CompiledSelector {
+    fileprivate var mayUseMarkers: Bool {
+        switch self {
+        case .column, .aggregate: false
+        case .cellTimes(let times): !times.steps.isEmpty
+        case .term(let expression): !expression.markers.isEmpty
+        case .call(_, let arguments): arguments.contains(where: \.mayUseMarkers)
+        }
     }
 }

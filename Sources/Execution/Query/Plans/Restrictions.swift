@@ -167,6 +167,17 @@ extension Restrictions {
             let padded: [[UInt8]] = choices[index].map { ViewKeyPadding.padded($0, form: form) }
             choices[index] = Restrictions.sortedUnique(padded, form)
         }
+        if choices.count == 1 {
+            // A single column needs no encoding.
+            try Restrictions.checkCombinations(1, choices[0].count)
+            for key in choices[0] {
+                if !(1...PartitionKey.maximumByteCount).contains(key.count) {
+                    _ = try Restrictions.partitionKey([key], table)
+                }
+                try bindings.meter.add(512 + key.count)
+            }
+            return choices[0]
+        }
         var keys: [[[UInt8]]] = [[]]
         for values in choices {
             try Restrictions.checkCombinations(keys.count, values.count)
@@ -231,12 +242,14 @@ extension Restrictions {
     }
 
     static func sortedUnique(_ values: [[UInt8]], _ form: ByteComparableEncoding) -> [[UInt8]] {
+        if values.count < 2 { return values }
         let sorted: [[UInt8]] = values.sorted {
             // Values that compare equal can have different bytes, such as 1.0 and 1.00.
             let order: Int = form.order($0.span.bytes, $1.span.bytes)
             return order != 0 ? order < 0 : $0.lexicographicallyPrecedes($1)
         }
         var unique: [[UInt8]] = []
+        unique.reserveCapacity(sorted.count)
         for value in sorted where unique.last != value { unique.append(value) }
         return unique
     }

@@ -115,8 +115,6 @@ package final class SelectPlan: Sendable {
     package let plainColumns: [CompiledColumn]?
     /// The IDs of the static and regular columns to read, ascending, or nil for all.
     package let fetchedColumnIDs: [UInt16]?
-    /// The hot-path plan, if the statement reads rows of one partition by bound or constant values.
-    package let fast: FastRead?
     /// Whether every live row is returned, in read order. `countsEveryRow` is whether every live row is only counted.
     let returnsEveryRow: Bool
     let countsEveryRow: Bool
@@ -204,11 +202,6 @@ package final class SelectPlan: Sendable {
             && order.annOrdering == nil
         self.returnsEveryRow = acceptsEveryRow && aggregates.isEmpty
         self.countsEveryRow = acceptsEveryRow && !aggregates.isEmpty && aggregates.allSatisfy { $0.argument == nil }
-        let isSimple: Bool = returnsEveryRow && plainColumns != nil && perPartitionLimit == nil && indexes.isEmpty
-        self.fast =
-            isSimple && masked == nil && restrictedMasks.isEmpty && warnings.isEmpty
-                && TableFeatures(of: table).isSubset(of: .hotReads)
-            ? FastRead(table: table, restrictions: restrictions, outputs: plain ?? [], limit: limit) : nil
     }
 
     /// Whether the plan is a range scan of the base table, without an index.

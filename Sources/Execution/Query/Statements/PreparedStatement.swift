@@ -60,9 +60,8 @@ public final class PreparedStatement: Sendable {
     package let timeouts: [Expression]
     /// The hot path declines statements that call a user-defined function.
     let functions: FunctionUses
-    /// The hot-path plans. Nil if the statement is not simple enough.
-    public let fastWrite: FastWrite?
-    public let fastRead: FastRead?
+    /// Whether the hot path may be able to run it.
+    package let mayRunInline: Bool
     public let table: CompiledTable?
     /// The table permissions that the hot path requires. Empty for statements that it does not execute.
     package let fastPermissions: PermissionSet
@@ -81,18 +80,19 @@ public final class PreparedStatement: Sendable {
         self.timeouts = timeouts
         self.functions = functions
         let isPlain: Bool = timeouts.isEmpty && functions.called.isEmpty
-        var fastWrite: FastWrite?
-        var fastRead: FastRead?
+        var permissions: PermissionSet = []
         let result: ResultMetadata
         switch plan {
         case .select(let select):
             result = select.metadata
             self.table = select.table
-            if isPlain { fastRead = select.fast }
+            if isPlain, FastRead.supports(select) { permissions = .select }
         case .modification(let modification):
             result = .empty
             self.table = modification.table
-            if isPlain { fastWrite = modification.fast }
+            if isPlain, FastWrite.supports(modification) {
+                permissions = modification.table.views.isBase ? [.modify, .select] : .modify
+            }
         case .changes(let changes):
             result = changes.metadata
             self.table = changes.table
@@ -109,10 +109,8 @@ public final class PreparedStatement: Sendable {
         self.result = result
         let resultID: [UInt8] = result.id
         self.resultID = result.columns.isEmpty ? nil : StatementID(resultID.span.bytes)
-        self.fastWrite = fastWrite
-        self.fastRead = fastRead
-        let writePermissions: PermissionSet = table?.views.isBase == true ? [.modify, .select] : .modify
-        self.fastPermissions = fastRead != nil ? .select : fastWrite != nil ? writePermissions : []
+        self.fastPermissions = permissions
+        self.mayRunInline = !permissions.isEmpty
     }
 
     /// Whether the statement is a write, which returns rows only if it has conditions.

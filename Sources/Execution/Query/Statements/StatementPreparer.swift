@@ -95,7 +95,8 @@ package struct StatementPreparer {
             return .schema(statement)
         case .createRole, .alterRole, .dropRole, .createUser, .alterUser, .dropUser, .grantRole, .revokeRole,
             .listRoles,
-            .listUsers, .listSuperusers, .addIdentity, .dropIdentity, .grantPermissions, .revokePermissions,
+            .listUsers, .listSuperusers, .serviceLevel, .addIdentity, .dropIdentity, .grantPermissions,
+            .revokePermissions,
             .listPermissions:
             return .access(statement)
         default:

@@ -8,9 +8,13 @@ package struct AccessRules: Hashable, Sendable {
     /// Named CIDR groups, for `ACCESS FROM CIDRS`.
     package private(set) var networks: [String: [AddressRange]] = [:]
 
+    package var serviceLevels: [String: ServiceLevel] = [:]
+
     package init() {}
 
-    package var isEmpty: Bool { roles.isEmpty && grants.isEmpty && identities.isEmpty && networks.isEmpty }
+    package var isEmpty: Bool {
+        roles.isEmpty && grants.isEmpty && identities.isEmpty && networks.isEmpty && serviceLevels.isEmpty
+    }
 
     /// Adds a role, or replaces the role with the same name.
     package mutating func set(_ role: Role) { roles[role.name] = role }

@@ -14,6 +14,8 @@ package struct Role: Hashable, Sendable {
     package var networks: [String] = []
     /// The metadata epoch in which the role was created. Distinguishes roles that had the same name.
     package var creationEpoch: UInt64 = 0
+    /// The name of its service level (format 15).
+    package var serviceLevel: String?
 
     package static let maximumNameByteCount = 512
 

@@ -1,4 +1,4 @@
-import Primitives
+package import Primitives
 
 /// Converts values to and from JSON, with the mapping that CQL documents for `SELECT JSON` and `toJson`.
 extension CQLType {
@@ -7,6 +7,17 @@ extension CQLType {
     /// `NaN` and the infinities become `null`, and empty values become empty strings. A malformed value becomes a
     /// hexadecimal string.
     public func json(of bytes: RawSpan?) -> String { json(of: bytes, isLossless: false) }
+
+    /// Appends the same text as `json(of:)`. Text that needs no escapes is copied.
+    package func writeJSON(of bytes: RawSpan, to output: inout ByteWriter) {
+        let quote: UInt8 = UInt8(ascii: "\"")
+        guard kind == .text || kind == .ascii,
+            bytes.unsafeBytes.allSatisfy({ (0x20..<0x7F).contains($0) && $0 != quote && $0 != UInt8(ascii: "\\") })
+        else { return output.writeUTF8(json(of: bytes)) }
+        output.write(quote)
+        output.write(bytes)
+        output.write(quote)
+    }
 
     /// - Parameter isLossless: whether `NaN` and the infinities become strings, and a zero duration `0s`.
     package func json(of bytes: RawSpan?, isLossless: Bool) -> String {

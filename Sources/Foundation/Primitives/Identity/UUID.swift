@@ -35,14 +35,7 @@ public struct UUID: Hashable, Sendable, CustomStringConvertible {
     }
 
     /// The 16 bytes, in the order of the text form.
-    public var bytes: [UInt8] {
-        var bytes: [UInt8] = []
-        bytes.reserveCapacity(16)
-        for half in [high, low] {
-            for index in 0..<8 { bytes.append(UInt8(truncatingIfNeeded: half >> UInt64(56 - index * 8))) }
-        }
-        return bytes
-    }
+    public var bytes: [UInt8] { withUnsafeBytes(of: (high.bigEndian, low.bigEndian)) { [UInt8]($0) } }
 
     public var description: String {
         var text = ""

@@ -31,6 +31,13 @@ final class SystemFile: DiskFile {
         }
     }
 
+    func startRead(
+        _ count: Int, at offset: Int, on loop: any Loop,
+        completion: @escaping @Sendable (UnsafeRawBufferPointer) -> Void
+    ) -> Bool {
+        (loop as? SystemLoop)?.reader?.read(descriptor, count, at: offset, completion) ?? false
+    }
+
     func readIfCached(into target: UnsafeMutableRawBufferPointer, at offset: Int) -> Int? {
         guard offset >= 0, descriptor.beginUse() else { return nil }
         defer { descriptor.endUse() }

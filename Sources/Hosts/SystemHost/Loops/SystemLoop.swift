@@ -8,12 +8,14 @@ final class SystemLoop: Loop {
     let eventLoop: any EventLoop
     let stallDetector = StallDetector()
     let queue: LoopQueue
+    let reader: RingReader?
     private let timers: LoopTimers
     private let executor: LoopExecutor
     /// One for each work name. They live as long as the loop, because tasks hold unowned references to them.
     private let executors = Mutex<[UInt: LoopExecutor]>([:])
 
-    init(index: Int, eventLoop: any EventLoop) {
+    init(index: Int, eventLoop: any EventLoop, ring: (any ReadRing.Type)?) {
+        self.reader = ring.map { RingReader($0, on: eventLoop) }
         self.index = index
         self.eventLoop = eventLoop
         let queue = LoopQueue(eventLoop: eventLoop, stallDetector: stallDetector)

@@ -16,7 +16,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
 
     static let receiveAllocator = AdaptiveRecvByteBufferAllocator(minimum: 2_048, initial: 16_384, maximum: 65_536)
     /// Larger buffers are freed, so that one large message does not pin its memory.
-    private static let retainedByteCount = 256 * 1_024
+    private var retainedByteCount: Int = 256 * 1_024
 
     private let systemLoop: SystemLoop
     private var makeHandler: (() -> any ConnectionHandler)?
@@ -87,7 +87,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
 
     private func writeOutput(to context: ChannelHandlerContext) {
         context.write(wrapOutboundOut(sendBuffer), promise: nil)
-        if sendBuffer.capacity > SystemConnection.retainedByteCount { sendBuffer = ByteBuffer() }
+        if sendBuffer.capacity > retainedByteCount { sendBuffer = ByteBuffer() }
         if isReading {
             needsFlush = true
         } else {
@@ -161,6 +161,23 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         context.writeAndFlush(wrapOutboundOut(ByteBuffer()), promise: promise)
     }
 
+    func abort() {
+        isClosing = true
+
+        context?.eventLoop.assumeIsolated().execute { [self] in
+            context?.close(promise: nil)
+        }
+    }
+
+    func limitBuffers(to byteCount: Int) {
+        retainedByteCount = byteCount
+        guard byteCount < SystemConnection.receiveAllocator.maximum else { return }
+        let allocator: AdaptiveRecvByteBufferAllocator = AdaptiveRecvByteBufferAllocator(
+            minimum: 2_048, initial: 2_048, maximum: byteCount)
+        // This fails only on a closed channel.
+        try? options?.setOption(.recvAllocator, value: allocator)
+    }
+
     // MARK: Receiving
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
@@ -200,11 +217,15 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
             "a handler consumes at most the bytes that it received")
         pendingInput.moveReaderIndex(forwardBy: consumedByteCount)
         if pendingInput.readableBytes == 0 {
-            if pendingInput.capacity > SystemConnection.retainedByteCount {
+            if pendingInput.capacity > retainedByteCount {
                 pendingInput = ByteBuffer()
             } else {
                 pendingInput.clear()
             }
+        } else if consumedByteCount > 0, pendingInput.capacity > retainedByteCount,
+            pendingInput.readableBytes <= retainedByteCount
+        {
+            pendingInput = pendingInput.withUnsafeReadableBytes { ByteBuffer(bytes: $0) }
         } else {
             // Discarding consumed bytes copies the unread ones, so do it only when at least half of the buffered bytes
             // are consumed.

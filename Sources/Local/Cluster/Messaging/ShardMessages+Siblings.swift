@@ -1,5 +1,5 @@
 import Environment
-import Primitives
+package import Primitives
 
 /// A batch of requests and responses that one loop passes to another loop of the same node.
 ///
@@ -42,6 +42,36 @@ extension ShardMessages {
         guard let link = beginReply(replyAddress) else { return }
         if !body.isEmpty { link.output.write(body) }
         link.end()
+    }
+
+    /// Like `reply`, but a large response waits up to a second while the send queue is more than half full.
+    package func reply(
+        _ replyAddress: ReplyAddress, byteCount: Int, _ write: @escaping @Sendable (inout ByteWriter) -> Void
+    ) async {
+        guard
+            let owner = ownsConnection(replyAddress) ? self : siblings.first(where: { $0.ownsConnection(replyAddress) })
+        else { return }
+        let attemptCount: Int = byteCount > MessageSettings.largeByteCount ? 250 : 0
+        await withUnsafeContinuation { (waiter: UnsafeContinuation<Void, Never>) in
+            @Sendable func attempt(_ remainingCount: Int) {
+                if remainingCount > 0, owner.isCrowded(replyAddress, byteCount: byteCount) {
+                    _ = owner.loop.schedule(after: .milliseconds(4)) { attempt(remainingCount - 1) }
+                    return
+                }
+                if !owner.isStopped, let link = owner.beginReply(replyAddress) {
+                    write(&link.output)
+                    link.end()
+                }
+                waiter.resume()
+            }
+            if owner === self { attempt(attemptCount) } else { owner.loop.execute { attempt(attemptCount) } }
+        }
+    }
+
+    private func isCrowded(_ replyAddress: ReplyAddress, byteCount: Int) -> Bool {
+        guard !isStopped, let own = links[replyAddress.link], own.serial == replyAddress.serial else { return false }
+        let used: PeerLink = byteCount > own.limits.messageByteCount ? link(to: own.peer, lane: .bulk) : own
+        return used.output.count > used.limits.waitingByteCount / 2
     }
 
     /// Whether this loop owns the connection of a request.

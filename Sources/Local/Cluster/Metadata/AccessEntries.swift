@@ -11,7 +11,7 @@ import Primitives
 enum AccessEntries {
     typealias Entry = (key: String, value: [UInt8])
 
-    private static let kinds: [Substring] = ["role", "grant", "identity", "network"]
+    private static let kinds: [Substring] = ["role", "grant", "identity", "network", "level"]
     /// A larger count in an entry means corruption.
     private static let maximumCount = 1_000_000
 
@@ -41,18 +41,26 @@ enum AccessEntries {
             writer.writeTexts(ranges.map(\.description))
             entries.append(("network/\(name)", writer.array()))
         }
+        for (name, level) in rules.serviceLevels where other.serviceLevels[name] != level {
+            var writer: ByteWriter = ByteWriter()
+            writer.write(UInt16(clamping: level.shares ?? 0))
+            writer.write(UInt32(clamping: level.timeoutMilliseconds ?? 0))
+            writer.writeText(level.workload.rawValue)
+            entries.append(("level/\(name)", writer.array()))
+        }
         return entries
     }
 
     private static func encode(_ role: Role) -> [UInt8] {
         var writer = ByteWriter()
         let bits: UInt8 = (role.isSuperuser ? 1 : 0) | (role.canLogin ? 2 : 0) | (role.passwordHash == nil ? 0 : 4)
-        writer.write(bits)
+        writer.write(bits | (role.serviceLevel == nil ? 0 : 8))
         if let hash = role.passwordHash { writer.writeText(hash) }
         writer.writeTexts(role.memberOf)
         writer.writeTexts(role.datacenters)
         writer.writeTexts(role.networks)
         writer.write(role.creationEpoch)
+        if let level = role.serviceLevel { writer.writeText(level) }
         return writer.array()
     }
 
@@ -87,6 +95,8 @@ enum AccessEntries {
         case "grant":
             guard let resource = AccessResource(path: name[...]) else { throw MetadataEntries.mismatch }
             rules.set(try value.map { (bytes) throws(DecodingError) in try granted(bytes) }, on: resource)
+        case "level":
+            rules.serviceLevels[name] = try value.map { (bytes) throws(DecodingError) in try serviceLevel(bytes) }
         case "identity":
             rules.bind(name, to: try value.map { (bytes) throws(DecodingError) in try text(bytes) })
         default:
@@ -97,13 +107,14 @@ enum AccessEntries {
     private static func role(_ name: String, _ bytes: [UInt8]) throws(DecodingError) -> Role {
         var reader = ByteReader(bytes.span.bytes)
         let bits: UInt8 = try reader.readUInt8()
-        guard bits < 8 else { throw .invalid(offset: 0, what: "an unknown property of a role") }
+        guard bits < 16 else { throw .invalid(offset: 0, what: "an unknown property of a role") }
         var role = Role(name: name, isSuperuser: bits & 1 != 0, canLogin: bits & 2 != 0)
         if bits & 4 != 0 { role.passwordHash = try reader.readText(limit: MetadataEntries.maximumKeyByteCount) }
         role.memberOf = try reader.readTexts(limit: maximumCount)
         role.datacenters = try reader.readTexts(limit: maximumCount)
         role.networks = try reader.readTexts(limit: maximumCount)
         role.creationEpoch = try reader.readUInt64()
+        if bits & 8 != 0 { role.serviceLevel = try reader.readText(limit: MetadataEntries.maximumKeyByteCount) }
         try reader.end()
         return role
     }
@@ -125,6 +136,20 @@ enum AccessEntries {
             throw .invalid(offset: 0, what: "grants with no role or a duplicate role")
         }
         return granted
+    }
+
+    private static func serviceLevel(_ bytes: [UInt8]) throws(DecodingError) -> ServiceLevel {
+        var reader: ByteReader = ByteReader(bytes.span.bytes)
+        let (shares, timeout): (Int, Int) = (Int(try reader.readUInt16()), Int(try reader.readUInt32()))
+        guard let workload = ServiceLevel.Workload(rawValue: try reader.readText(limit: 64)) else {
+            throw .invalid(offset: reader.offset, what: "an unknown workload type")
+        }
+        try reader.end()
+        var level: ServiceLevel = ServiceLevel()
+        (level.shares, level.timeoutMilliseconds, level.workload) = (
+            shares == 0 ? nil : shares, timeout == 0 ? nil : timeout, workload
+        )
+        return level
     }
 
     private static func ranges(_ bytes: [UInt8]) throws(DecodingError) -> [AddressRange] {

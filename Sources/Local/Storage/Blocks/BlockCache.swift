@@ -35,7 +35,7 @@ public final class BlockCache {
         /// Filter parts have `filterFlag` set in the offset, so that they are never mistaken for blocks.
         var offset: Int = 0
         var part: CachedPart?
-        var frequency: UInt8 = 0
+        var frequency: Int8 = 0
         var isInMain = false
         /// The next slot in the same hash bucket or in the free list; -1 for none.
         var nextInBucket: Int32 = -1
@@ -68,10 +68,17 @@ public final class BlockCache {
     private var small = Queue()
     private var main = Queue()
     private var entryCount = 0
+    /// The files that may have entries. Removing one takes a pass over all slots.
+    private var files: Set<UInt64> = []
     /// The ghost entries: hashes of blocks evicted from the small queue, each with its eviction sequence number.
     private var ghosts: [(hash: UInt64, number: Int)]
     private var ghostSequenceNumber = 0
     let decompressor = BlockDecompressor()
+    /// What the last read could find neither here nor in the page cache.
+    var missing: MissingBlock?
+    /// How many more reads go to the disk queue without trying the page cache. A failed try starts a disk request of its own,
+    /// which costs far more than one of a batch.
+    var probesToSkip: Int = 0
     /// A buffer for the on-disk bytes of blocks that are read on the event loop.
     private(set) var scratch = UnsafeMutableRawBufferPointer.allocate(byteCount: 64 * 1_024, alignment: 16)
 
@@ -139,6 +146,14 @@ public final class BlockCache {
         insert(part: block, file, offset)
     }
 
+    /// Keeps the retry of the read that has loaded a block from counting as a second use. Returns whether it is cached.
+    func discountNextHit(_ file: UInt64, _ offset: Int) -> Bool {
+        guard let index = indexOf(file, offset) else { return false }
+        if slots[index].frequency == 0 { slots[index].frequency = -1 }
+        hitCount &-= 1
+        return true
+    }
+
     /// Adds a filter part that `mayContain` did not find.
     func insert(_ filter: PartitionFilter, _ file: UInt64, _ offset: Int) {
         insert(part: filter, file, offset | BlockCache.filterFlag)
@@ -149,6 +164,7 @@ public final class BlockCache {
         // Do not cache an entry that would evict a large share of the cache.
         guard cost <= byteLimit / 4, indexOf(file, offset) == nil else { return }
         if entryCount >= buckets.count { grow() }
+        files.insert(file)
         let hash: UInt64 = BlockCache.hash(file, offset)
         let index: Int32 = allocateSlot()
         let bucket: Int = Int(truncatingIfNeeded: hash) & (buckets.count - 1)
@@ -163,6 +179,7 @@ public final class BlockCache {
 
     /// Removes the blocks of a deleted file.
     public func removeFile(_ file: UInt64) {
+        guard files.remove(file) != nil else { return }
         for index in 0..<slotCount where slots[index].part != nil && slots[index].file == file {
             unlink(Int32(index))
             free(Int32(index))

@@ -24,6 +24,12 @@ package struct CompressionOptions {
     /// The reason to reject a statement with these options. The other properties are usable regardless.
     package private(set) var problem: String?
 
+    /// With the default options, blocks of small partitions end at about one page on disk, which is what a point read then
+    /// costs. Data that compresses well keeps its large blocks and its ratio.
+    package var storedByteTarget: Int? {
+        blockByteCount == 16_384 && (compression == .lz4 || compression == .none) ? 3_840 : nil
+    }
+
     package init(_ options: [String: String]) {
         var reader: OptionReader = OptionReader(options)
         let isEnabled: Bool = reader.text("enabled").map { $0.lowercased() == "true" } ?? true

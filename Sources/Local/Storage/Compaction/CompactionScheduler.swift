@@ -25,6 +25,7 @@ package final class CompactionScheduler: @unchecked Sendable {
     /// Whether nothing has been flushed for a while.
     private(set) var isQuiet = false
     private var idleTimer: (any LoopTimer)?
+    private var reportTimer: (any LoopTimer)?
 
     init(_ shard: ShardStore) {
         self.shard = shard
@@ -96,11 +97,42 @@ package final class CompactionScheduler: @unchecked Sendable {
     }
 
     /// Whether another compaction of this size may start.
-    private func hasFreeSlot(for byteCount: Int) -> Bool {
-        CompactionScheduler.slotLimits.allSatisfy { limit in
-            byteCount < limit.byteCount
-                || runningCompactions.values.count { $0.byteCount >= limit.byteCount } < limit.count
+    /// Reports the shard's backlog and size to `BackgroundRates` in a second, and then for as long as compactions run.
+    func scheduleReport() {
+        guard reportTimer == nil, !shard.isClosed else { return }
+        let earlierByteCount: Int = shard.budget.mutationByteCount
+        reportTimer = shard.schedule(after: .seconds(1)) { [unowned self] shard in
+            reportTimer = nil
+            var (rawByteCount, activeByteCount): (Int, Int) = (0, 0)
+            for table in shard.tables.values {
+                for file in table.sstables { rawByteCount += file.table.scale(file.table.statistics.rawByteCount) }
+                for active in table.compaction.active {
+                    activeByteCount += CompactionResult(of: active.run).inputByteCount
+                }
+            }
+            let isBusy: Bool = activeByteCount > 0 || !runningCompactions.isEmpty
+            shard.rates.reportData(of: shard.index, rawByteCount: rawByteCount)
+            shard.rates.reportCompaction(
+                of: shard.index, backlogByteCount: isBusy ? activeByteCount + backlog.byteCount : 0,
+                writtenBytesPerSecond: isBusy ? shard.budget.mutationByteCount - earlierByteCount : 0,
+                depth: shard.backpressure.compactionDepth)
+            if isBusy { scheduleReport() }
         }
+    }
+
+    private func hasFreeSlot(for byteCount: Int) -> Bool {
+        // A compaction has about 2 MiB of buffers. A small one always gets a slot beside a large one.
+        let affordableCount: Int = max(2, shard.backgroundByteCount >> 21)
+        if byteCount >= 16 << 20,
+            runningCompactions.values.count(where: { $0.byteCount >= 16 << 20 }) >= affordableCount - 1
+        {
+            return false
+        }
+        return runningCompactions.count < affordableCount
+            && CompactionScheduler.slotLimits.allSatisfy { limit in
+                byteCount < limit.byteCount
+                    || runningCompactions.values.count { $0.byteCount >= limit.byteCount } < limit.count
+            }
     }
 
     /// Returns the smallest compaction that a queued table needs and that has a free slot. That table stays queued,
@@ -181,7 +213,7 @@ package final class CompactionScheduler: @unchecked Sendable {
     }
 
     func cancelTimers() {
-        for timer in [recheckTimer, idleTimer] { timer?.cancel() }
+        for timer in [recheckTimer, idleTimer, reportTimer] { timer?.cancel() }
     }
 
     /// Cancels the running compactions of all tables and empties the queue.

@@ -11,7 +11,7 @@ struct CompactionSpace {
 
     private static let smallByteCount: Int = 1 << 20
     private static let leastPieceByteCount: Int = 4 << 20
-    /// The backoff delays while recently replaced SSTables are still being read or removed.
+    /// The backoff delays while recently replaced SSTables of any shard are still being read or removed.
     static let backoffDelays: [Duration] = [1, 10, 100, 400, 1_500].map { .milliseconds($0) }
 
     /// Returns a compaction that fits in the free disk space, omitting the largest inputs if necessary.
@@ -98,7 +98,9 @@ struct CompactionSpace {
     private func freeByteCount(needing neededByteCount: Int) async throws(StorageError) -> Int {
         var free: Int = try await freeByteCount()
         for pause in Self.backoffDelays
-        where neededByteCount > SpaceQueue.usable(of: free) && shard.directory.hasRetiredFiles {
+        where neededByteCount > SpaceQueue.usable(of: free)
+            && (shard.slices.count > 1 || shard.directory.hasRetiredFiles)
+        {
             do { try await shard.host.time.sleep(for: pause) } catch { throw .cancelled }
             free = try await freeByteCount()
         }

@@ -89,6 +89,7 @@ final class Compactor: @unchecked Sendable {
             table.compaction.end(running)
             running.resumeWaiters()
         }
+        shard.maintenance.scheduler.scheduleReport()
         let pass: CompactionPass = running.run.begin(compaction.job)
         var result = CompactionResult(of: running.run)
         try await space.checkFreeSpace(for: compaction, upTo: pass.nextPieceEnd, of: running)
@@ -107,7 +108,8 @@ final class Compactor: @unchecked Sendable {
             if let description = part.output { result.outputs.append(description) }
             table.counters.compactedByteCount += part.output?.byteCount ?? 0
             if part.isLast { break }
-            if yieldsToLockWaiters, table.compactionLock.isAwaited {
+            // Stopping leaves both the output and its inputs on the disk.
+            if yieldsToLockWaiters, table.compactionLock.isAwaited, await !shard.isDiskShort() {
                 result.count(pass)
                 onCompacted?(
                     CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))

@@ -14,6 +14,8 @@ final class SpaceQueue: Sendable {
     private struct Entry {
         let turn: Turn
         var byteCount: Int
+        /// What it may have taken from the free space, and returns when it ends.
+        let initialByteCount: Int
         var state: State = .waiting
     }
 
@@ -22,13 +24,18 @@ final class SpaceQueue: Sendable {
     static func usable(of free: Int) -> Int { free - free / 16 }
 
     /// The most that the turns which have begun will give back.
-    var begunByteCount: Int { entries.withLock { $0.reduce(0) { $0 + ($1.state == .waiting ? 0 : $1.byteCount) } } }
+    var begunByteCount: Int {
+        entries.withLock { $0.reduce(0) { $0 + ($1.state == .waiting ? 0 : $1.initialByteCount) } }
+    }
 
     /// The caller must end the turn, also after an error.
     ///
     /// - Parameter isUrgent: whether to go ahead of all that wait.
     func enqueue(_ turn: Turn, byteCount: Int, isUrgent: Bool = false) {
-        entries.withLock { $0.insert(Entry(turn: turn, byteCount: byteCount), at: isUrgent ? 0 : $0.endIndex) }
+        entries.withLock {
+            $0.insert(
+                Entry(turn: turn, byteCount: byteCount, initialByteCount: byteCount), at: isUrgent ? 0 : $0.endIndex)
+        }
     }
 
     /// Returns whether a waiting turn has begun now.

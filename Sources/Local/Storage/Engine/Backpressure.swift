@@ -1,3 +1,4 @@
+import DataModel
 import Environment
 
 /// Queues the writes that exceed a shard's `WriteBudget`, and lowers their rate while compaction is falling behind.
@@ -63,7 +64,7 @@ package final class Backpressure: @unchecked Sendable {
     }
 
     /// The maximum number of SSTables awaiting compaction that cover one token.
-    private var compactionDepth: Int {
+    var compactionDepth: Int {
         guard shard.options.isCompactionEnabled else { return 0 }
         return shard.tableIDs.reduce(0) { deepest, id in
             // A table with automatic compaction disabled must not throttle writes.
@@ -88,4 +89,9 @@ package final class Backpressure: @unchecked Sendable {
     func cancelTimer() {
         rateTimer?.cancel()
     }
+}
+
+extension ShardStore {
+    /// How much memory the writes of other coordinators may hold while they wait.
+    package var waitingWriteByteLimit: Int { max(8 << 20, options.memtableByteCount / 3 / slices.count) }
 }

@@ -10,7 +10,7 @@ final class MemtableFlusher: @unchecked Sendable {
     private static var rowsPerYield: Int { 64 }
     private static var retryDelay: Duration { .seconds(1) }
     /// The maximum memory size and number of memtables that share one manifest edit.
-    private static var batchLimit: (byteCount: Int, count: Int) { (4 << 20, 256) }
+    private static var batchLimit: (byteCount: Int, count: Int) { (16 << 20, 256) }
 
     private unowned let shard: ShardStore
     /// Held during a flush, and by tasks that must exclude flushes.
@@ -162,6 +162,9 @@ final class MemtableFlusher: @unchecked Sendable {
 
     /// Records the flushed memtables in the manifest and makes their SSTables visible to reads.
     private func commit(_ batch: [(table: TableStore, memtable: FrozenMemtable)]) async throws(StorageError) {
+        do throws(DiskError) { try await shard.host.disk.syncDirectory(shard.directory.folder) } catch {
+            throw StorageError(error)
+        }
         // Keep the SSTables if the edit fails, since it may have reached the disk. The retry repeats only the edit.
         try await shard.directory.editManifest { manifest in
             for (table, frozen) in batch {
@@ -204,7 +207,7 @@ final class MemtableFlusher: @unchecked Sendable {
         let description: SSTableDescription?
         do throws(StorageError) {
             try await copy(frozen, of: table, to: writer)
-            description = try await writer.finish()
+            description = try await writer.finish(syncsDirectory: false)
         } catch {
             await writer.abort()
             await shard.directory.removeUnlisted(options.generation)

@@ -23,6 +23,8 @@ public final class ShardStore: @unchecked Sendable {
     /// Nil only while the engine opens. The old commit log is replayed and flushed before the new one exists.
     private var attachedLog: CommitLogShard?
     let cache: BlockCache
+    package let loader: BlockLoader
+    package let reads: ReadScheduler
     /// Counts requests by partition. Non-nil only while sampling is requested.
     var sampler: PartitionSampler?
     /// Set while continuous archiving is on.
@@ -52,9 +54,12 @@ public final class ShardStore: @unchecked Sendable {
     private(set) var tableIDs: [UUID] = []
 
     /// Limits the combined compaction output rate of all shards.
-    let throttle: ByteThrottle
+    var throttle: ByteThrottle { rates.compaction }
     /// Limits the combined hashing rate of all shards.
-    package let hashThrottle: ByteThrottle
+    package var hashThrottle: ByteThrottle { rates.hashes }
+    let rates: BackgroundRates
+    /// This shard's memory for compaction and index builds.
+    var backgroundByteCount: Int { options.backgroundByteCount / slices.count }
     /// Set by the anchor itself.
     weak var anchor: ShardAnchor?
     private(set) var isClosed = false
@@ -71,14 +76,15 @@ public final class ShardStore: @unchecked Sendable {
 
     /// The limits and files shared by all shards.
     struct Throttles {
-        let compaction: ByteThrottle
-        let hashes: ByteThrottle
+        let rates: BackgroundRates
+        let reads: ReadScheduler
         let space: StreamSpace = StreamSpace()
         let sharedFiles: SharedSSTables = SharedSSTables()
 
-        init(_ options: StorageOptions, _ time: any TimeSource) {
-            compaction = ByteThrottle(bytesPerSecond: options.compactionByteCountPerSecond, pacing: .steady, time: time)
-            hashes = ByteThrottle(bytesPerSecond: options.hashByteCountPerSecond, pacing: .steady, time: time)
+        init(_ options: StorageOptions, _ host: Host) {
+
+            reads = ReadScheduler(byteLimit: options.readByteCount, host: host)
+            rates = BackgroundRates(options, host.time)
         }
     }
 
@@ -92,14 +98,15 @@ public final class ShardStore: @unchecked Sendable {
         self.host = host
         self.time = host.time
         self.options = options
-        self.throttle = throttles.compaction
-        self.hashThrottle = throttles.hashes
+        self.rates = throttles.rates
         self.space = throttles.space
         self.sharedFiles = throttles.sharedFiles
         self.slices = slices
         self.tokens = slices.tokens(of: index)
         self.stripe = slices.stripe(of: index)
         self.cache = BlockCache(byteLimit: options.blockCacheByteCount / slices.count)
+        self.loader = BlockLoader(cache: cache, host: host, loop: loop)
+        self.reads = throttles.reads
         self.budget = WriteBudget(
             MemtableBackpressure(
                 limitByteCount: max(1 << 20, options.memtableByteCount / slices.count),
@@ -324,7 +331,7 @@ public final class ShardStore: @unchecked Sendable {
         if largest.byteCount >= targetByteCount { return maintenance.flusher.requestFlush(largest.table) }
         sizes.sort { $0.byteCount > $1.byteCount }
         var freed = 0
-        for next in sizes where freed < targetByteCount {
+        for next in sizes where freed < 3 * targetByteCount {
             freed += next.byteCount
             maintenance.flusher.requestFlush(next.table)
         }

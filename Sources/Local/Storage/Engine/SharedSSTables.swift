@@ -54,6 +54,12 @@ final class SharedSSTables: Sendable {
         func read(_ count: Int, at offset: Int) async throws(DiskError) -> [UInt8] {
             try await file.read(count, at: offset)
         }
+        func startRead(
+            _ count: Int, at offset: Int, on loop: any Loop,
+            completion: @escaping @Sendable (UnsafeRawBufferPointer) -> Void
+        ) -> Bool {
+            file.startRead(count, at: offset, on: loop, completion: completion)
+        }
         func readIfCached(into target: UnsafeMutableRawBufferPointer, at offset: Int) -> Int? {
             file.readIfCached(into: target, at: offset)
         }

@@ -147,7 +147,7 @@ extension StorageEngine {
 
     /// Sets the compaction throughput in bytes written per second; 0 for no limit.
     package func setCompactionThroughput(_ bytesPerSecond: Int) {
-        shards.first?.throttle.bytesPerSecond = bytesPerSecond
+        rates.setCompactionRate(bytesPerSecond)
     }
 
     package func setAutoCompactionEnabled(_ isEnabled: Bool, tables: [UUID]) async throws(StorageError) {

@@ -53,7 +53,7 @@ extension StorageEngine {
         let origin: DataOrigin? = try await DataOrigin.read(in: options.dataDirectory, host.disk)
         let opened: OpenedFolders = try await openFolders(options, host, tables, origin, logLoss, health)
         let (folders, layout, manifests) = (opened.folders, opened.layout, opened.manifests)
-        let throttles = ShardStore.Throttles(options, host.time)
+        let throttles = ShardStore.Throttles(options, host)
         let anchors: [ShardAnchor] = manifests.map { manifest in
             let shard = ShardStore(
                 index: manifest.shard, host: host, options: options,

@@ -27,6 +27,14 @@ public struct StorageOptions: Sendable, Hashable {
     public var flushThreshold: Double = 0.4
     /// The size of the block cache, across all shards (`file_cache_size`).
     public var blockCacheByteCount: Int = 64 << 20
+    /// The memory for running reads and their responses, across all shards.
+    package var readByteCount: Int = 192 << 20
+    /// The memory for compaction and index builds, across all shards.
+    package var backgroundByteCount: Int = 256 << 20
+    /// Whether the compaction rate is only a minimum, and rises with the backlog.
+    package var adaptsCompactionRate: Bool = false
+    /// If set, the hashing rate is only a minimum, and rises so that repair covers all data within this many seconds.
+    package var repairWindowSeconds: Int?
     /// The combined compaction output of all shards, in bytes per second; 0 for no limit (`compaction_throughput`).
     public var compactionByteCountPerSecond: Int = 64 << 20
     /// The row bytes that all shards hash per second for repair; 0 for no limit (`repair_throughput`).

@@ -96,7 +96,8 @@ extension TableStore {
             if hasNewData, try versions.decides(target, against: sstables[index].maximumTimestamp, in: self) { break }
             hasNewData = false
             let sstable: SSTable = sstables[index].table
-            guard sstable.mightContain(target.token, shard.cache) else { continue }
+            guard let isPossible = sstable.filterResult(target.token, shard.cache) else { return needsCursor() }
+            guard isPossible else { continue }
             if versions.hasData, try versions.decides(target, against: sstables[index].maximumTimestamp, in: self) {
                 break
             }

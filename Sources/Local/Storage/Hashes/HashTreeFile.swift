@@ -43,7 +43,7 @@ extension StorageEngine {
 
     /// Limits the row bytes hashed per second; 0 for no limit.
     package func setHashThroughput(_ bytesPerSecond: Int) {
-        shards.first?.hashThrottle.bytesPerSecond = bytesPerSecond
+        rates.setHashRate(bytesPerSecond)
     }
 
     /// Sets which tombstones compactions keep regardless of age. If nil, only `gc_grace_seconds` applies.

@@ -81,6 +81,7 @@ extension TableStore {
             let scan = HashScan(Array(leaves[index..<end]), frame, deadline: deadline)
             let version: UInt64 = hashCache.version
             let cursor: ReadCursor = fileCursor(scan.command, bypassesCache: end - index > 64)
+            shard.maintenance.scheduler.scheduleReport()
             try await scan.run(cursor, time: shard.host.time, throttle: shard.hashThrottle)
             if mode == .verify {
                 result.wrongCount += scan.hashedLeaves.count { leaf in

@@ -2,9 +2,6 @@ import DataModel
 
 /// Writes vector index files, which group an SSTable's vectors into lists of nearby vectors.
 extension IndexFileWriter {
-    /// The size of the sample from which the list centroids are computed.
-    private static let sampleByteCount = 48 << 20
-
     /// Reads the SSTable twice: to compute the centroids, then to assign the vectors to lists.
     func list(_ file: SSTable, _ runs: inout [SSTable]) async throws(StorageError) -> SSTable {
         let (lists, form): (VectorLists, VectorGroup.Form) = try await makeLists(for: file)
@@ -26,7 +23,7 @@ extension IndexFileWriter {
             }
             guard pacer.shouldYield() else { continue }
             try await pacer.throttleAndYield()
-            guard sorter.byteCount >= IndexFileWriter.spillByteCount else { continue }
+            guard sorter.byteCount >= spillByteCount else { continue }
             runs.append(try await write(&sorter, includesCentroids: false, as: runName(runs.count)))
         }
         if runs.isEmpty { return try await write(&sorter, includesCentroids: true, as: name) }
@@ -54,7 +51,8 @@ extension IndexFileWriter {
             if step == .blocked { try await cursor.load() }
             if let value = try index.target.value(of: cursor, at: step) {
                 if dimension == 0 { dimension = value.count / 4 }
-                let sampleInterval: Int = max(1, vectorCount * value.count / IndexFileWriter.sampleByteCount)
+                let sampleInterval: Int = 1 + vectorCount * value.count / bufferByteCount
+                if seenCount == 0 { sample.reserveCapacity((vectorCount / sampleInterval + 1) * dimension) }
                 if seenCount % sampleInterval == 0, value.count == dimension * 4, isValid(value) {
                     VectorMath.append(value, isNormal: index.target.similarity == .cosine, to: &sample)
                 }

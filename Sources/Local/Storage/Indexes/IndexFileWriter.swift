@@ -5,7 +5,11 @@ import Primitives
 /// Writes the index file for one index and one SSTable.
 struct IndexFileWriter {
     /// The memory that entries may use before they are spilled to a temporary file.
-    static let spillByteCount = 32 << 20
+    var spillByteCount: Int { min(bufferByteCount, 32 << 20) }
+
+    /// The memory of one build. A flush and a compaction often build at the same time.
+    var bufferByteCount: Int { min(max(shard.backgroundByteCount / 2, 4 << 20), 64 << 20) }
+
     /// The number of rows processed between yields to other tasks on the event loop.
     static let rowsPerYield = 128
 
@@ -60,7 +64,7 @@ struct IndexFileWriter {
             if work.shouldYield(cursor, at: step) { await Task.yield() }
             guard pacer.shouldYield() else { continue }
             try await pacer.throttleAndYield()
-            guard sorter.byteCount >= IndexFileWriter.spillByteCount else { continue }
+            guard sorter.byteCount >= spillByteCount else { continue }
             runs.append(try await write(IndexRunCursor(sorter.all()), as: runName(runs.count)))
             sorter = IndexRunSet()
         }

@@ -92,10 +92,10 @@ struct Arena: ~Copyable {
     private mutating func allocateSlowly(_ byteCount: Int) -> UnsafeMutableRawPointer {
         usedByteCount &+= byteCount
         if byteCount >= Arena.dedicatedChunkByteCount || byteCount > nextChunkByteCount { return addChunk(byteCount) }
+        remaining = nextChunkByteCount &- byteCount
         let chunk: UnsafeMutableRawPointer = addChunk(nextChunkByteCount)
         next = unsafe chunk + byteCount
-        remaining = nextChunkByteCount &- byteCount
-        nextChunkByteCount = min(nextChunkByteCount * 4, Arena.largestChunkByteCount)
+
         return chunk
     }
 
@@ -103,6 +103,9 @@ struct Arena: ~Copyable {
         let chunk = UnsafeMutableRawPointer.allocate(byteCount: byteCount, alignment: 16)
         chunks.append(chunk)
         chunkByteCount += byteCount
+        // Unused space counts toward the budget, so growing faster would shrink the flushes of many small tables.
+        nextChunkByteCount = min(
+            max((chunkByteCount / 4) & ~4_095, Arena.firstChunkByteCount), Arena.largestChunkByteCount)
         return chunk
     }
 }

@@ -133,7 +133,7 @@ extension ShardStore {
     }
 
     /// Whether the node's SSTables take more space than is free.
-    private func isDiskShort() async -> Bool {
+    func isDiskShort() async -> Bool {
         (try? await host.disk.freeByteCount(options.dataDirectory)) ?? .max < nodeByteCount
     }
 

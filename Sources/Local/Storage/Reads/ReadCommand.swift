@@ -16,7 +16,11 @@ public struct ClusteringSlice: Sendable, Hashable {
 
     /// The slice of a single row. No other key sorts between a key and that key followed by a zero byte.
     public static func row(_ clustering: [UInt8]) -> ClusteringSlice {
-        ClusteringSlice(start: clustering, end: clustering + [0])
+        var end: [UInt8] = []
+        end.reserveCapacity(clustering.count + 1)
+        end.append(contentsOf: clustering)
+        end.append(0)
+        return ClusteringSlice(start: clustering, end: end)
     }
 
     /// Whether the slice extends to the end of the partition.

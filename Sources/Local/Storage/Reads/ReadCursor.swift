@@ -135,6 +135,14 @@ public final class ReadCursor {
         if isInPartition { leavePartition() }
     }
 
+    /// Whether `load` will read from the disk.
+    package var needsDisk: Bool { blocked != nil }
+
+    /// Like `load`, for a read that yields through its permit.
+    package func load(_ permit: ReadPermit?) async throws(StorageError) {
+        if let permit, !needsDisk, !waitsForTombstoneScan { await permit.yield() } else { try await load() }
+    }
+
     /// Loads the missing block or yields. Call it after `.blocked`.
     public func load() async throws(StorageError) {
         if waitsForTombstoneScan {

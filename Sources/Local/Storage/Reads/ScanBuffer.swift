@@ -72,28 +72,37 @@ package final class ScanBuffer: @unchecked Sendable {
         entries.reserveCapacity(expectedRowCount)
     }
 
+    package var byteCount: Int { bytes.count }
+
     private var isFull: Bool { entries.count >= limits.rowCount || bytes.count >= limits.byteCount }
 
     /// Reads a cursor of the caller's shard.
     ///
     /// - Parameter check: called whenever other work has run. It throws to stop.
-    package func fill(from cursor: ReadCursor, rejecting prefilter: Prefilter?, check: () throws -> Void) async throws {
+    package func fill(
+        from cursor: ReadCursor, rejecting prefilter: Prefilter?, permit: ReadPermit? = nil, check: () throws -> Void
+    ) async throws {
         let batch: RowBatch = RowBatch()
         batch.ordinals = UnsafeMutablePointer<UInt64>.allocate(capacity: RowBatch.capacity)
-        while try !advance(cursor, batch, prefilter) {
-            try await cursor.load()
+        while true {
+            let start: UInt64 = permit?.beginSlice() ?? 0
+            let isFinished: Bool = try advance(cursor, batch, prefilter, isBrief: permit?.hasLowPriority == true)
+            await permit?.pace(since: start, needsDisk: cursor.needsDisk)
+            if isFinished { return }
+            try await cursor.load(permit)
             try check()
         }
     }
 
     /// Returns false if the cursor must load a block or yield.
-    private func advance(_ cursor: ReadCursor, _ batch: RowBatch, _ prefilter: Prefilter?) throws(StorageError) -> Bool
+    private func advance(_ cursor: ReadCursor, _ batch: RowBatch, _ prefilter: Prefilter?, isBrief: Bool)
+        throws(StorageError) -> Bool
     {
         var (stepCount, stepsUntilBatch): (Int, Int) = (0, 1)
-        while stepCount < 256 {
+        while stepCount < (isBrief ? 12 : 256) {
             stepCount &+= 1
             if stepsUntilBatch <= 0, !isFull {
-                try cursor.fill(batch, limit: limits.liveRowCount == .max ? .max : 32, now: now)
+                try cursor.fill(batch, limit: limits.liveRowCount == .max && !isBrief ? .max : 32, now: now)
                 add(batch, prefilter)
                 if !batch.arePartitions, batch.count > 0 { checkPartition(cursor) }
                 stepCount &+= batch.count / 16

@@ -24,6 +24,8 @@ struct BlockFetcher {
     private var readAheadBuffer: [UInt8] = []
     private var readAheadOffset = 0
     private var readAheadByteCount: Int
+    /// The end of the last block that was not in the block cache, and how many such blocks were consecutive.
+    private var sequence: (end: Int, count: Int) = (-1, 0)
     private let decompressor: BlockDecompressor
 
     /// - Parameter isScan: whether consecutive blocks are likely to be read. This is assumed if there is no cache.
@@ -41,6 +43,7 @@ struct BlockFetcher {
         if let cache {
             if let block = cache.find(table.id, location.offset) { return block }
             if let block = try blockFromReadAhead(location) { return block }
+            if readAheadFromPageCache(location), let block = try blockFromReadAhead(location) { return block }
             if let block = try table.readCachedBlock(location, cache) { return block }
         } else if let block = try blockFromReadAhead(location) {
             return block
@@ -49,6 +52,19 @@ struct BlockFetcher {
         if let failedBlock, failedBlock.offset == location.offset { throw failedBlock.error }
         missing = location
         return nil
+    }
+
+    /// Saves a scan a system call for each block. Returns whether it has filled the buffer.
+    private mutating func readAheadFromPageCache(_ location: BlockLocation) -> Bool {
+        let isNext: Bool = location.offset >= sequence.end && location.offset &- sequence.end <= readAheadBuffer.count
+        sequence = (location.offset &+ location.storedByteCount, isNext ? sequence.count + 1 : 0)
+        let count: Int = BlockFetcher.firstReadAhead
+        guard readAheadByteCount > 0, sequence.count >= 2, location.storedByteCount < count / 4 else { return false }
+        readAheadBuffer = [UInt8](unsafeUninitializedCapacity: count) { [file = table.file] buffer, filledCount in
+            filledCount = file.readIfCached(into: UnsafeMutableRawBufferPointer(buffer), at: location.offset) ?? 0
+        }
+        readAheadOffset = location.offset
+        return !readAheadBuffer.isEmpty
     }
 
     /// Like `block`, for an index block. The root's children have depth 0.
@@ -89,6 +105,7 @@ struct BlockFetcher {
 
     /// Reads the missing block, with read-ahead.
     mutating func load() async throws(StorageError) {
+        cache?.missing = nil
         if let missingPart { return try await load(part: missingPart) }
         guard let location = missing else { return }
         let count: Int = min(max(location.storedByteCount, readAheadByteCount), table.byteCount - location.offset)

@@ -77,6 +77,10 @@ final class BlockTreeWriter {
     private let output: BlockOutput
     private let format: SSTableFormat
     private let blockByteCount: Int
+    /// The size on disk at which a block of small partitions should end, or nil to fill every block.
+    private let storedByteTarget: Int?
+    /// The size at which a block ends between two partitions.
+    private var partitionsByteCount: Int
     /// The size at which an index block is finished.
     private let indexByteCount: Int
     private let data: any SegmentBuilder
@@ -95,7 +99,9 @@ final class BlockTreeWriter {
     private(set) var blockCount = 0
 
     /// - Parameter hasRows: whether the bodies are rows rather than range tombstones.
-    init(output: BlockOutput, format: SSTableFormat, blockByteCount: Int, hasRows: Bool) {
+    init(output: BlockOutput, format: SSTableFormat, blockByteCount: Int, storedByteTarget: Int? = nil, hasRows: Bool) {
+        self.storedByteTarget = storedByteTarget
+        self.partitionsByteCount = blockByteCount
         self.output = output
         self.format = format
         self.blockByteCount = blockByteCount
@@ -110,7 +116,7 @@ final class BlockTreeWriter {
     func beginPartition(
         _ ordinal: UInt64, _ key: [UInt8], flags: SegmentFlags, deletion: Deletion, staticRow: UnsafeRawBufferPointer
     ) {
-        if data.byteCount >= blockByteCount { finishDataBlock(continues: false) }
+        if data.byteCount >= partitionsByteCount { finishDataBlock(continues: false) }
         let isTokenNew: Bool = lastOrdinal != ordinal
         self.ordinal = ordinal
         self.key = key
@@ -191,6 +197,9 @@ final class BlockTreeWriter {
             return output.appendData(bytes, isPacked: format != .first)
         }
         blockCount += 1
+        if let storedByteTarget {
+            partitionsByteCount = min(blockByteCount, storedByteTarget * memoryByteCount / location.storedByteCount)
+        }
         add(separator, location, to: 0)
     }
 

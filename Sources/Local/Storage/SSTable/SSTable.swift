@@ -142,11 +142,15 @@ public final class SSTable: Sendable {
     ///
     /// Hot: once per SSTable per point read. For a small SSTable it touches at most one cache line besides the object.
     @inline(__always)
-    public func mightContain(_ token: Token, _ cache: BlockCache) -> Bool {
+    public func mightContain(_ token: Token, _ cache: BlockCache) -> Bool { filterResult(token, cache) ?? true }
+
+    /// Like `mightContain`, but nil if the filter part is not in memory or is corrupt.
+    @inline(__always)
+    func filterResult(_ token: Token, _ cache: BlockCache) -> Bool? {
         let ordinal: UInt64 = token.ordinal
         guard ordinal >= lowOrdinal, ordinal <= highOrdinal else { return false }
         if let filter { return filter.mayContain(ordinal) }
-        return filterParts == nil || partMayContain(ordinal, cache) ?? true
+        return filterParts == nil ? true : partMayContain(ordinal, cache)
     }
 
     /// Checks a token against its filter part. Returns nil if the part is not in memory or is corrupt.
@@ -159,10 +163,20 @@ public final class SSTable: Sendable {
 
     @inline(never)
     private func readCachedPart(_ location: BlockLocation, _ cache: BlockCache) -> PartitionFilter? {
-        guard let scratch = cache.scratch(location.storedByteCount),
-            let count = file.readIfCached(into: scratch, at: location.offset), count == location.storedByteCount
-        else { return nil }
+        guard let scratch = readIfCached(location, isFilter: true, cache) else { return nil }
         return decodeFilterPart(UnsafeRawBufferPointer(scratch), at: location.offset, cache)
+    }
+
+    /// Reads stored bytes from the page cache, or records that they are missing.
+    private func readIfCached(_ location: BlockLocation, isFilter: Bool, _ cache: BlockCache)
+        -> UnsafeMutableRawBufferPointer?
+    {
+        guard let scratch = cache.scratch(location.storedByteCount) else { return nil }
+        let probes: Bool = cache.probesToSkip == 0
+        if !probes { cache.probesToSkip -= 1 }
+        if probes, file.readIfCached(into: scratch, at: location.offset) == location.storedByteCount { return scratch }
+        cache.missing = MissingBlock(file: id, location: location, isFilter: isFilter, wasProbed: probes)
+        return nil
     }
 
     /// Verifies, decodes and caches a filter part. If the part is corrupt, notifies the observer and returns nil. Reads
@@ -253,9 +267,7 @@ public final class SSTable: Sendable {
     @inline(never)
     func readCachedBlock(_ location: BlockLocation, _ cache: BlockCache) throws(StorageError) -> Block? {
         try check(location)
-        guard let scratch = cache.scratch(location.storedByteCount),
-            let count = file.readIfCached(into: scratch, at: location.offset), count == location.storedByteCount
-        else { return nil }
+        guard let scratch = readIfCached(location, isFilter: false, cache) else { return nil }
         let block: Block = try decode(UnsafeRawBufferPointer(scratch), at: location.offset, cache.decompressor)
         cache.insert(block, id, location.offset)
         return block

@@ -26,6 +26,8 @@ package final class SSTableWriter {
         package var compression: BlockCompression
         /// The uncompressed size of a data block.
         package var blockByteCount: Int
+        /// See `CompressionOptions.storedByteTarget`.
+        package var storedByteTarget: Int?
         /// The minimum compression ratio for a block to be stored compressed.
         package var minimumRatio: Double
         /// The amount of data after which a zstd dictionary is trained. The first format has no dictionary.
@@ -53,6 +55,7 @@ package final class SSTableWriter {
             let parsed: CompressionOptions = CompressionOptions(table.options.compression)
             self.compression = parsed.compression
             self.blockByteCount = parsed.blockByteCount
+            self.storedByteTarget = format == .first ? nil : parsed.storedByteTarget
             self.minimumRatio = parsed.minimumRatio
             self.filterChance = table.options.bloomFilterFalsePositiveChance
             self.expectedPartitionCount = expectedPartitionCount
@@ -118,7 +121,8 @@ package final class SSTableWriter {
         let output = BlockOutput(options.compression, minimumRatio: options.minimumRatio, training: training)
         self.output = output
         self.rows = BlockTreeWriter(
-            output: output, format: options.format, blockByteCount: options.blockByteCount, hasRows: true)
+            output: output, format: options.format, blockByteCount: options.blockByteCount,
+            storedByteTarget: options.storedByteTarget, hasRows: true)
         self.deletions = BlockTreeWriter(
             output: output, format: options.format, blockByteCount: options.blockByteCount, hasRows: false)
         let isFirstFormat: Bool = options.format == .first
@@ -277,7 +281,9 @@ package final class SSTableWriter {
     /// Completes the SSTable, syncs it and renames it to its final name.
     ///
     /// - Returns: nil if nothing was added, in which case no file remains.
-    package func finish() async throws(StorageError) -> SSTableDescription? {
+    ///
+    /// - Parameter syncsDirectory: false if the caller makes the name durable.
+    package func finish(syncsDirectory: Bool = true) async throws(StorageError) -> SSTableDescription? {
         require(!isInPartition && !isFinished, "a file is finished once, between partitions")
         guard statistics.partitionCount > 0 else {
             await abort()
@@ -290,7 +296,7 @@ package final class SSTableWriter {
             try await file.sync()
             await file.close()
             try await disk.rename(path + SSTableName.temporarySuffix, to: path)
-            try await disk.syncDirectory(directory)
+            if syncsDirectory { try await disk.syncDirectory(directory) }
         } catch {
             throw StorageError(error)
         }

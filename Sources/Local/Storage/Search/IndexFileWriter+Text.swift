@@ -7,7 +7,7 @@ import Primitives
 extension IndexFileWriter {
     /// Bounds the length of a posting list, which is always read entirely.
     private static var segmentDocumentCount: Int { internalLimit(1 << 17, small: 5) }
-    private static let segmentByteCount: Int = 64 << 20
+    private var segmentByteCount: Int { bufferByteCount }
 
     func writeTextIndex(_ file: SSTable, _ analyzer: Analyzer) async throws(StorageError) -> SSTable {
         try await write(as: name) { (writer) throws(StorageError) in
@@ -26,7 +26,7 @@ extension IndexFileWriter {
                 if pacer.shouldYield() { try await pacer.throttleAndYield() }
                 let isFull: Bool =
                     segment.documentCount >= IndexFileWriter.segmentDocumentCount
-                    || segment.byteCount >= IndexFileWriter.segmentByteCount
+                    || segment.byteCount >= segmentByteCount
                 guard isFull, summaries.count / SegmentSummary.byteCount < TextEntries.maximumSegmentCount - 1 else {
                     continue
                 }

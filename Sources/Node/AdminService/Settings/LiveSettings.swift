@@ -51,10 +51,10 @@ final class LiveSettings: Sendable {
             .counterWriteRequestTimeout: timeouts, .casContentionTimeout: timeouts,
             .truncateRequestTimeout: timeouts, .requestTimeout: timeouts,
             .compactionThroughput: { configuration, services in
-                services.engine.setCompactionThroughput(configuration.storage.compactionByteCountPerSecond)
+                services.engine.rates.configure(configuration.storage)
             },
             .repairThroughput: { configuration, services in
-                services.engine.setHashThroughput(configuration.storage.hashByteCountPerSecond)
+                services.engine.rates.configure(configuration.storage)
             },
             .viewBuildThroughput: views, .viewCheckThroughput: views,
             .sstableVerifyWindow: { configuration, services in

@@ -163,7 +163,7 @@ struct NodeStatistics: Sendable {
         let measurements: [TableRoutes.TableMeasurements] = try await tableRoutes.measurements(of: tables)
         let running: [CompactionProgress] = try await withAdminFailure { try await services.engine.compactions() }
         let work: [ShardWork] = try await withAdminFailure { try await services.engine.work() }
-        let throughput: Int = settings.current[.compactionThroughput]
+        let throughput: Int = services.engine.rates.compactionBytesPerSecond
         let pending: [JSONValue] = measurements.filter { $0.pendingCompactionCount > 0 }.map { measurements in
             .record([
                 "keyspace": .string(measurements.table.keyspace), "table": .string(measurements.table.name),

@@ -224,7 +224,11 @@ struct RestoreDriver {
     }
 
     private func access(in metadata: ClusterMetadata) throws -> RestoredAccess {
-        try RestoredAccess(
+        guard source.catalog.access.serviceLevels.isEmpty || metadata.formats >= .rangeStates else {
+            throw BackupError.invalid(
+                "The backup has service levels, which need formats \(FormatVersion.rangeStates). See nodetool upgrade.")
+        }
+        return try RestoredAccess(
             source.catalog.access, into: metadata.access, overwrites: run.request.overwrites, epoch: metadata.epoch &+ 1
         )
     }

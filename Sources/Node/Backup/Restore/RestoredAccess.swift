@@ -35,6 +35,10 @@ struct RestoredAccess {
             try check("CIDR group \(name)", live.networks[name], ranges)
             rules.set(ranges, for: name)
         }
+        for (name, level) in saved.serviceLevels.sorted(by: { $0.key < $1.key }) {
+            try check("service level \(name)", live.serviceLevels[name], level)
+            rules.serviceLevels[name] = level
+        }
         for (resource, grants) in saved.grants {
             for (role, permissions) in grants {
                 rules.set(permissions.union(live.grants[resource]?[role] ?? []), of: role, on: resource)

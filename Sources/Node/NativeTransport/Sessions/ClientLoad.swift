@@ -20,6 +20,8 @@ package final class ClientLoad: Sendable {
 
     private let counts = Mutex<(total: Int, byAddress: [[UInt8]: Address])>((0, [:]))
     private let bytes = Bytes()
+    /// The size of the large requests that are still being received.
+    let incompleteByteCount: Atomic<Int> = Atomic(0)
 
     package init() {}
 
@@ -38,7 +40,7 @@ package final class ClientLoad: Sendable {
             entry.connectionCount += 1
             counts.total += 1
             counts.byAddress[address] = entry
-            return .admitted(SessionLoad(address: entry.bytes, node: bytes, limits))
+            return .admitted(SessionLoad(address: entry.bytes, node: bytes, limits, connectionCount: counts.total))
         }
     }
 
@@ -64,23 +66,25 @@ final class SessionLoad: @unchecked Sendable {
     private let addressLimit: Int
     private let nodeLimit: Int
     private let step: Int
+    let bufferByteCount: Int
     private(set) var byteCount = 0
     private var publishedByteCount = 0
 
     private static let largestStep = 32 << 10
 
-    init(address: ClientLoad.Bytes, node: ClientLoad.Bytes, _ limits: SessionLimits) {
+    init(address: ClientLoad.Bytes, node: ClientLoad.Bytes, _ limits: SessionLimits, connectionCount: Int) {
+        self.bufferByteCount = SessionLimits.bufferByteCount(connectionCount: connectionCount)
         self.address = address
         self.node = node
         self.addressLimit = limits.inFlightByteCount
         self.nodeLimit = limits.nodeInFlightByteCount
-        self.step = min(SessionLoad.largestStep, min(addressLimit, nodeLimit) / 64)
+        self.step = min(SessionLoad.largestStep, bufferByteCount / 2, min(addressLimit, nodeLimit) / 64)
     }
 
     func add(_ count: Int) {
         byteCount += count
         let difference: Int = byteCount - publishedByteCount
-        if difference > step || difference < -step { publish() }
+        if difference > step || difference < -step || byteCount == 0 && difference != 0 { publish() }
     }
 
     private func publish() {
@@ -90,9 +94,11 @@ final class SessionLoad: @unchecked Sendable {
         publishedByteCount = byteCount
     }
 
-    /// Whether no more requests should be accepted. A connection with nothing in flight may always send one, so that a
-    /// request larger than a limit is still served when it is alone.
+    /// Whether no more requests should be accepted. A request larger than a limit is still served when it is alone.
     @inline(__always) var isFull: Bool { exceeds(addressLimit, nodeLimit) }
+
+    /// Requests of low priority wait long, so they must leave enough for paused connections to resume.
+    var isFullForLowPriority: Bool { byteCount > 0 && exceeds(addressLimit / 4, nodeLimit / 4) }
 
     /// Whether a paused connection should stay paused.
     var isStillFull: Bool { exceeds(addressLimit / 2, nodeLimit / 2) }

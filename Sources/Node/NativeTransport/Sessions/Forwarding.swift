@@ -6,25 +6,34 @@ import Primitives
 import Query
 import Storage
 
-/// A hot path statement that cannot run immediately: another shard owns its partition, or it is a write that must wait
-/// for admission. Requests from one socket read go to a shard as a batch, and those that finish together return as one.
+/// A hot path statement that cannot run immediately: another shard owns its partition, it is a part of a request, or it must wait
+/// for a block or for admission. Requests from one socket read go to a shard as a batch, and those that finish together return as one.
 ///
 /// `Sendable` is unchecked because only one loop uses it at a time: each hop between loops transfers ownership.
 final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendable {
-    fileprivate enum End {
+    enum End {
         case replied
         /// The request must take the general path.
         case needsGeneralPath
         case failed(CQLError)
     }
 
-    fileprivate var statement: PreparedStatement?
-    fileprivate var request = FastRequest(
+    var statement: PreparedStatement?
+    var request = FastRequest(
         QueryParameters(consistency: .one), body: .init(start: nil, count: 0), version: .v4)
-    fileprivate var kind: RequestKind = .read
-    fileprivate var body = ByteWriter(capacity: 512)
-    fileprivate var reply = ByteWriter(capacity: 512)
-    fileprivate var end: End = .replied
+    var kind: RequestKind = .read
+    var body = ByteWriter(capacity: 512)
+    var reply = ByteWriter(capacity: 512)
+    var end: End = .replied
+    /// The request that this is a part of, and its index there. Only the session's loop accesses `whole`.
+    var whole: SplitRequest?
+    var partIndex: Int = 0
+    /// Set for a part of a write, instead of `statement`.
+    var write: SplitWrite?
+    fileprivate var isPostponed: Bool = false
+    private var loadCount: Int = 0
+    /// The account that `reply` counts toward, if it is large.
+    private var replyMemory: ReadMemory?
     private var batch: ForwardedBatch?
 
     /// The size of each shard's pool of reusable requests, and the capacity kept in each buffer.
@@ -32,34 +41,64 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
 
     private var tag: RequestTag { RequestTag(bits: request.tag) }
 
+    deinit {
+        replyMemory?.addBuffered(-reply.count)
+    }
+
+    fileprivate func reset() {
+        replyMemory.take()?.addBuffered(-reply.count)
+        (statement, write, loadCount, isPostponed) = (nil, nil, 0, false)
+        body.removeAll(keepingAtMost: ForwardedRequest.poolLimits.byteCount)
+        reply.removeAll(keepingAtMost: ForwardedRequest.poolLimits.byteCount)
+    }
+
     /// Runs on the shard that owns the partition.
     ///
     /// - Parameter deadline: when a write stops waiting for space; nil until it first has to wait.
     fileprivate func run(_ batch: ForwardedBatch, until deadline: UInt64? = nil) {
         self.batch = batch
         let executor: ShardExecutor = batch.executor
-        guard let statement, let fast = executor.fastStatement(statement) else { return finish(.needsGeneralPath) }
         do {
-            let outcome: FastOutcome =
-                fast.isRead
-                ? try executor.readFast(fast, request, observer: self, into: &reply)
-                : try executor.writeFast(fast, request, observer: self)
+            var outcome: FastOutcome = .notFast
+            if let statement, let fast = executor.fastStatement(statement) {
+                outcome =
+                    fast.isRead
+                    ? try executor.readFast(fast, request, observer: self, into: &reply)
+                    : try executor.writeFast(fast, request, observer: self)
+                if case .blocked = outcome { return loadBlock(of: fast, batch) }
+            } else if let write {
+                outcome = try executor.write(part: partIndex, of: write, observer: self, tag: 0)
+            }
             switch outcome {
             case .replied: finish(.replied)
             case .pending: break
             case .written(let position): if !executor.replica.wait(for: position, self, tag: 0) { finish(.replied) }
             case .noRoom: waitForSpace(batch, until: deadline)
-            case .elsewhere, .notFast: finish(.needsGeneralPath)
+            case .elsewhere, .notFast, .blocked: finish(.needsGeneralPath)
             }
         } catch {
-            finish(.failed(StorageFailure.cqlError(error)))
+            let failure: CQLError = StorageFailure.cqlError(error)
+            // Nothing has been applied, and the general path words the error.
+            if case .invalid = failure, write == nil { finish(.needsGeneralPath) } else { finish(.failed(failure)) }
         }
+    }
+
+    fileprivate func loadBlock(of fast: FastStatement, _ batch: ForwardedBatch) {
+        self.batch = batch
+        let isLoading: Bool = batch.executor.loadMissingBlock(of: fast, attempt: loadCount) { [self] isLoaded in
+            loadCount += 1
+            if isLoaded { run(batch) } else { finish(.needsGeneralPath) }
+        }
+        if !isLoading { finish(.needsGeneralPath) }
     }
 
     private func waitForSpace(_ batch: ForwardedBatch, until existingDeadline: UInt64?) {
         let now: UInt64 = batch.executor.host.time.monotonicNanoseconds
         let deadline: UInt64 = existingDeadline ?? now &+ batch.admissionTimeoutNanoseconds
         guard now < deadline else { return finish(.failed(StorageFailure.cqlError(StorageError.overloaded))) }
+        if case let writes = batch.executor.coordination.writes, writes.mustWait {
+            return writes.waitForWindow(until: deadline) { [self] in run(batch, until: deadline) }
+        }
         batch.executor.store.backpressure.waitForAdmission(byteCount: body.count, until: deadline) { [self] hasTurn in
             batch.executor.store.attempt(hasTurn: hasTurn) { run(batch, until: deadline) }
         }
@@ -69,7 +108,7 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
         switch end {
         case .durable: finish(.replied)
         case .failed(let failure): finish(.failed(StorageFailure.cqlError(failure)))
-        case .timedOut: finish(.failed(tag.timeout))
+        case .timedOut: finish(.failed(write?.timeout ?? tag.timeout))
         }
     }
 
@@ -92,6 +131,10 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
 
     private func finish(_ end: End) {
         self.end = end
+        if reply.count > ReadMemory.smallByteCount {
+            replyMemory = batch?.executor.store.reads.coordinators
+            replyMemory?.addBuffered(reply.count)
+        }
         batch.take()?.add(self)
     }
 }
@@ -105,7 +148,7 @@ private final class ForwardedBatch: @unchecked Sendable {
     let admissionTimeoutNanoseconds: UInt64
     private let session: Session
     private var done: [ForwardedRequest] = []
-    private var isReturnPending = true
+    private var isReturnPending = false
 
     init(_ session: Session, to executor: ShardExecutor) {
         self.session = session
@@ -117,6 +160,7 @@ private final class ForwardedBatch: @unchecked Sendable {
     /// Reads that do not fit into the shard's time slice are returned unexecuted, since only the session knows whether
     /// its client can accept more responses. Writes keep their order.
     func run(_ requests: [ForwardedRequest]) {
+        isReturnPending = true
         done.reserveCapacity(requests.count)
         executor.beginTurn()
         var deferred: [ForwardedRequest] = []
@@ -148,15 +192,26 @@ extension Session {
     /// Queues a request for a shard. It is sent once the current socket read has been processed.
     @inline(never)
     func forward(_ statement: FastStatement, _ request: FastRequest, to shard: Int) {
+        outgoing.append(copy(statement, request), for: shard)
+    }
+
+    /// Keeps a read of this shard until the block that it has just missed is loaded.
+    @inline(never)
+    func waitForBlock(_ statement: FastStatement, _ request: FastRequest) {
+        copy(statement, request).loadBlock(of: statement, ForwardedBatch(self, to: executor))
+    }
+
+    @inline(__always)
+    private func copy(_ statement: FastStatement, _ request: FastRequest) -> ForwardedRequest {
         let forwarded: ForwardedRequest = sessions.spareRequests.popLast() ?? ForwardedRequest()
         forwarded.statement = statement.prepared
         forwarded.kind = statement.isRead ? .read : .write
         forwarded.body.write(request.body)
         forwarded.request = request
         forwarded.request.body = forwarded.body.unsafeBytes
-        outgoing.append(forwarded, for: shard)
         inFlight.begin(byteCount: request.body.count)
         if inFlight.isFull { pauseIfFull() }
+        return forwarded
     }
 
     func sendOutgoing() {
@@ -173,22 +228,32 @@ extension Session {
 
     /// Requeues deferred reads. They are sent again once the pending responses have mostly been sent.
     fileprivate func requeue(_ requests: [ForwardedRequest], for shard: Int) {
-        if !isClosed { outgoing.requeue(requests, for: shard) }
+        if isClosed { return }
+        for request in requests where !request.isPostponed {
+            request.isPostponed = true
+            queues.postponedCount += 1
+        }
+        outgoing.requeue(requests, for: shard)
     }
 
     /// Responds to the requests that a shard has returned.
     fileprivate func completeForwarded(_ requests: [ForwardedRequest]) {
         for forwarded in requests {
+            if forwarded.isPostponed { queues.postponedCount -= 1 }
+            if let whole = forwarded.whole.take() {
+                complete(forwarded, of: whole)
+                continue
+            }
             inFlight.end(byteCount: forwarded.body.count)
             if !isClosed { answer(forwarded) }
-            forwarded.statement = nil
-            forwarded.body.removeAll(keepingAtMost: ForwardedRequest.poolLimits.byteCount)
-            forwarded.reply.removeAll(keepingAtMost: ForwardedRequest.poolLimits.byteCount)
-            if sessions.spareRequests.count < ForwardedRequest.poolLimits.count {
-                sessions.spareRequests.append(forwarded)
-            }
+            recycle(forwarded)
         }
         scheduleFlush()
+    }
+
+    func recycle(_ forwarded: ForwardedRequest) {
+        forwarded.reset()
+        if sessions.spareRequests.count < ForwardedRequest.poolLimits.count { sessions.spareRequests.append(forwarded) }
     }
 
     private func answer(_ forwarded: ForwardedRequest) {
@@ -199,8 +264,8 @@ extension Session {
             if forwarded.kind == .read { output.write(forwarded.reply.unsafeBytes) } else { output.writeVoidResult() }
             frames.end(in: &output)
             recordResponse(forwarded.kind, tag)
-        case .failed(let failure) where refuse(tag, failure, forwarded.kind): break
-        case .failed, .needsGeneralPath: runOnGeneralPath(tag, forwarded.body.unsafeBytes)
+        case .failed(let failure): answer(failure, tag.stream, forwarded.kind)
+        case .needsGeneralPath: runOnGeneralPath(tag, forwarded.body.unsafeBytes)
         }
     }
 }

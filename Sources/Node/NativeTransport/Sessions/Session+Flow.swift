@@ -14,16 +14,23 @@ extension Session {
         guard !output.isEmpty else { return }
         frames.finish(&output)
         connection?.send(&output)
-        output.removeAll(keepingAtMost: SessionLimits.keptOutputByteCount)
+        output.removeAll(keepingAtMost: memory.bufferByteCount)
+        if memory.unsentByteCount > 0 || connection?.unsentByteCount ?? 0 > 0 { countUnsentBytes() }
     }
 
     /// Flushes after the loop's pending work, so that responses are coalesced. A large buffer is flushed immediately.
     func scheduleFlush() {
         guard !isReading else { return }
-        if output.count > SessionLimits.coalescedByteCount { flush() }
+        if output.count > min(SessionLimits.coalescedByteCount, memory.bufferByteCount) { flush() }
         guard flushState == .idle, connection != nil else { return }
         flushState = .scheduled
+        flushLater(roundCount: inFlight.deferredCount &+ executor.writeTaskCount >= 8 ? 4 : 0)
+    }
+
+    /// Tasks finish in different rounds of the loop's queue. Waiting a few saves a system call for most of their responses.
+    private func flushLater(roundCount: Int) {
         executor.loop.execute { [self] in
+            if roundCount > 0, inFlight.count >= 8 { return flushLater(roundCount: roundCount - 1) }
             flushState = .idle
             flush()
             noteActivity()
@@ -34,7 +41,8 @@ extension Session {
 
     /// Resumes reading, or closes the connection if the client sends no more and has all its responses.
     func resumeOrClose() {
-        if outgoing.hasRequests, let connection, connection.unsentByteCount <= limits.unsentByteCount { sendOutgoing() }
+        if outgoing.hasRequests, connection != nil, !isBackedUp { sendOutgoing() }
+        if queues.listedLanes != 0 { dispatcher.wake() }
         switch flow.nextAction(inFlightCount: inFlight.count) {
         case .wait: break
         case .resume: resumeIfPossible()
@@ -52,18 +60,22 @@ extension Session {
     /// Stops reading from a client that sends faster than it is served, or does not read its responses.
     func pauseIfFull() {
         guard !flow.isPaused, !isClosed, let connection else { return }
-        guard inFlight.mustWait || connection.unsentByteCount > limits.unsentByteCount else { return }
+        guard inFlight.mustWait || exceedsLowPriorityShare || isBackedUp || !hasInputMemory() else { return }
         flow.pause()
         connection.pauseReading()
         scheduleRetry()
     }
 
-    /// Defers the rest of the client's input until other work on the loop has run.
+    private var exceedsLowPriorityShare: Bool { hasLowPriority && inFlight.load?.isFullForLowPriority == true }
+
+    /// Lets requests accumulate in the socket for a moment. Refusing many at once costs far less than one at a time.
     @inline(never)
-    func yield() {
+    func restAfterRefusals() {
+        queues.hasRefused = false
+        guard !flow.isPaused, let connection else { return }
         flow.beginYield()
-        connection?.pauseReading()
-        executor.loop.execute { [self] in
+        connection.pauseReading()
+        _ = executor.loop.schedule(after: .milliseconds(10)) { [self] in
             flow.endYield()
             resumeOrClose()
         }
@@ -87,7 +99,7 @@ extension Session {
     /// Resumes reading if there is capacity again. Must not be called while input is being processed.
     func resumeIfPossible() {
         guard flow.mayResume, !isClosed, let connection else { return }
-        guard !inFlight.mustKeepWaiting, connection.unsentByteCount <= limits.unsentByteCount else {
+        guard !inFlight.mustKeepWaiting, !exceedsLowPriorityShare, !isBackedUp, hasInputMemory() else {
             return scheduleRetry()
         }
         flow.resume()
@@ -96,16 +108,9 @@ extension Session {
         if !flow.isPaused { connection.resumeReading() }
     }
 
-    /// The capacity may be used by another connection, which does not notify this one when it is freed. So poll, unless
-    /// an event on this connection will trigger a check anyway.
+    /// The capacity may be used by another connection, which does not notify this one when it is freed.
     private func scheduleRetry() {
-        guard inFlight.count == 0, let connection, connection.unsentByteCount <= limits.unsentByteCount,
-            flow.scheduleRetry()
-        else { return }
-        _ = connection.loop.schedule(after: SessionLimits.retryInterval) { [self] in
-            flow.retryFired()
-            resumeIfPossible()
-        }
+        if waits(in: .input) { dispatcher.add(self, to: .input) }
     }
 
     func noteActivity() {
@@ -124,7 +129,7 @@ extension Session {
             guard !isClosed else { return }
             let idleTime: Duration = timers.idleDuration(at: executor.host.time.monotonicNanoseconds)
             // A client awaiting a response is not idle, however long it waits, unless it has stopped reading responses.
-            if inFlight.count > 0, !outgoing.hasRequests { return waitForIdleness(limits.idleTimeout) }
+            if inFlight.count > 0, !isBackedUp { return waitForIdleness(limits.idleTimeout) }
             if idleTime < limits.idleTimeout { return waitForIdleness(limits.idleTimeout - idleTime) }
             sessions.log.debug("Closing an idle connection")
             close()
@@ -170,6 +175,11 @@ struct RequestTag {
 
     /// True for a QUERY, false for an EXECUTE.
     var isText: Bool { bits >> 16 & 0x10 != 0 }
+
+    /// A batch has no table, and its statement number is one that no other request without a table has.
+    var isBatch: Bool { bits & (0xFFF << 52 | 0x1F << 21) == UInt64(RequestTag.batchNumber) << 21 }
+
+    static var batchNumber: Int { 31 }
 
     var statement: Int { Int(truncatingIfNeeded: bits >> 21 & 0x1F) }
 

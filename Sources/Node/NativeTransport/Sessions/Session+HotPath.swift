@@ -19,20 +19,26 @@ extension Session: DurabilityWaiter, FastObserver {
         return used &+ ahead.offset
     }
 
-    /// Runs an EXECUTE or a QUERY: inline if it is simple, otherwise as a task.
+    /// Runs an EXECUTE, a QUERY or a BATCH: inline if it is simple, otherwise as a task.
     @inline(__always)
     func run(_ header: FrameHeader, _ body: UnsafeRawBufferPointer) throws {
         let isSampled: Bool = executor.traceThreshold != 0 && executor.shouldSampleTrace()
         #if PLANTS
-        if TestSwitches.skipsHotPath { return runOnGeneralPath(header, [UInt8](body), isSampled: isSampled) }
+        if TestSwitches.skipsHotPath { return runOnGeneralPath(header, body, isSampled: isSampled) }
         #endif
         if header.flags.isEmpty, !isSampled, !sessions.auditsRequests,
-            header.opcode == .execute ? try execute(header.stream, body) : query(header.stream, body)
+            try runInline(header, body)
         {
             return
         }
         if !isSampled, !sessions.auditsRequests, try runWithPayload(header, body) { return }
-        runOnGeneralPath(header, [UInt8](body), isSampled: isSampled)
+        runOnGeneralPath(header, body, isSampled: isSampled)
+    }
+
+    @inline(__always)
+    private func runInline(_ header: FrameHeader, _ body: UnsafeRawBufferPointer) throws -> Bool {
+        if header.opcode == .execute { return try execute(header.stream, body) }
+        return header.opcode == .query ? query(header.stream, body) : batch(header.stream, body)
     }
 
     /// Returns false if the request must take the general path.
@@ -41,7 +47,7 @@ extension Session: DurabilityWaiter, FastObserver {
         guard let body = keepPayload(header, fullBody) else { return false }
         var isHandled = false
         defer { if !isHandled { payloads.remove(for: header.stream) } }
-        isHandled = header.opcode == .execute ? try execute(header.stream, body) : query(header.stream, body)
+        isHandled = try runInline(header, body)
         return isHandled
     }
 
@@ -71,7 +77,9 @@ extension Session: DurabilityWaiter, FastObserver {
     private func query(_ stream: Int16, _ body: UnsafeRawBufferPointer) -> Bool {
         let span = unsafe RawSpan(_unsafeBytes: body)
         // Do not overtake queued requests: the statements of a script must start in order.
-        guard inFlight.unstartedCount == 0, let decoded = try? QueryRequest(decoding: span, version: version) else {
+        guard inFlight.unstartedCount == 0, !waits(in: .task),
+            let decoded = try? QueryRequest(decoding: span, version: version)
+        else {
             return false
         }
         var keyspace: String? = self.keyspace
@@ -93,19 +101,30 @@ extension Session: DurabilityWaiter, FastObserver {
 
     private func run(_ statement: FastStatement, _ request: FastRequest) -> Bool {
         // The general path reports missing permissions and overload.
-        if let login = loginState.login, !login.permits(statement.prepared) { return false }
+        if let login = loginState.login,
+            !login.permits(statement.prepared) || login.needsGeneralPath(isRead: statement.isRead)
+        {
+            return false
+        }
         if inFlight.mustShed { return false }
         if replica.mayBeStale(at: clockNanoseconds), !statement.isRead || loginState.login != nil { return false }
-        return executor.hasGuardrails ? runWithGuardrails(statement, request) : perform(statement, request)
+        if executor.hasGuardrails || statement.computesValues || statement.hasPartitionList {
+            return prepareAndPerform(statement, request)
+        }
+        return perform(statement, request)
     }
 
     @inline(never)
-    private func runWithGuardrails(_ statement: FastStatement, _ request: FastRequest) -> Bool {
-        let tag: RequestTag = RequestTag(bits: request.tag)
+    private func prepareAndPerform(_ statement: FastStatement, _ sent: FastRequest) -> Bool {
+        let tag: RequestTag = RequestTag(bits: sent.tag)
+        var request: FastRequest = sent
+        guard executor.bind(&request, statement) else { return false }
         do throws(CQLError) {
-            guard try executor.admit(statement, request, loginState.login) else { return false }
+            if executor.hasGuardrails, try !executor.admit(statement, request, loginState.login) { return false }
         } catch { return refuse(tag, error, statement.isRead ? .read : .write) }
-        if !perform(statement, request) { runOnGeneralPath(tag, request.body) }
+        if !(statement.hasPartitionList ? split(statement, request) : perform(statement, request)) {
+            runOnGeneralPath(tag, sent.body)
+        }
         return true
     }
 
@@ -136,6 +155,7 @@ extension Session: DurabilityWaiter, FastObserver {
             executor.requests.forwardedCount &+= 1
             forward(statement, request, to: shard)
         case .noRoom: forward(statement, request, to: executor.index)
+        case .blocked: waitForBlock(statement, request)
         case .notFast:
             inFlight.end()
             return false
@@ -155,10 +175,10 @@ extension Session: DurabilityWaiter, FastObserver {
         return outcome
     }
 
-    /// Responds with an error. For an invalid QUERY it does nothing and returns false, so that the parser reports it.
+    /// Responds with an error. For an invalid request it does nothing and returns false: the general path words that.
     @inline(never)
     func refuse(_ tag: RequestTag, _ failure: CQLError, _ kind: RequestKind) -> Bool {
-        if tag.isText, case .invalid = failure { return false }
+        if case .invalid = failure { return false }
         answer(failure, tag.stream, kind)
         return true
     }
@@ -167,14 +187,14 @@ extension Session: DurabilityWaiter, FastObserver {
     func runOnGeneralPath(_ tag: RequestTag, _ body: UnsafeRawBufferPointer) {
         let opcode: Opcode = tag.isText ? .query : .execute
         let payload: [UInt8]? = payloads.isEmpty ? nil : payloads.remove(for: tag.stream)
-        let fullBody: [UInt8] = (payload ?? []) + body
-        runOnGeneralPath(
-            FrameHeader(
-                version: version, flags: payload == nil ? [] : .customPayload, stream: tag.stream, opcode: opcode,
-                bodyByteCount: fullBody.count), fullBody, isCharged: true)
+        let header: FrameHeader = FrameHeader(
+            version: version, flags: payload == nil ? [] : .customPayload, stream: tag.stream, opcode: opcode,
+            bodyByteCount: (payload?.count ?? 0) + body.count)
+        guard let payload else { return runOnGeneralPath(header, body, isCharged: true) }
+        (payload + body).withUnsafeBytes { runOnGeneralPath(header, $0, isCharged: true) }
     }
 
-    private func replyVoid(_ stream: Int16) {
+    func replyVoid(_ stream: Int16) {
         beginResult(stream)
         output.writeVoidResult()
         frames.end(in: &output)
@@ -263,7 +283,7 @@ extension Session: DurabilityWaiter, FastObserver {
 
     private func recordResponse(_ kind: RequestKind, _ tag: RequestTag, now: UInt64) {
         let duration: UInt64 = tag.elapsedNanoseconds(now)
-        executor.requests.recordStatement(isPrepared: !tag.isText)
+        if !tag.isBatch { executor.requests.recordStatement(isPrepared: !tag.isText) }
         executor.requests.record(
             kind, level: tag.level, slot: tag.slot, nanoseconds: duration)
         clockNanoseconds = now

@@ -6,7 +6,7 @@ import Query
 /// Slow request records and server-pushed events.
 extension Session {
     func noteSlow(_ kind: RequestKind, _ tag: RequestTag, _ duration: UInt64) {
-        let shape: String? = executor.shape(slot: tag.slot, number: tag.statement)
+        let shape: String? = tag.isBatch ? "BATCH" : executor.shape(slot: tag.slot, number: tag.statement)
         statements.slowRequests?.note(
             shape ?? (kind == .read ? "a read of one partition" : "a write of one row"),
             table: shape == nil ? executor.requests.table(at: tag.slot) : nil, client: connection?.remoteAddress,

@@ -22,6 +22,8 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     let limits: SessionLimits
     let time: any TimeSource
     let statements: StatementService
+    let dispatcher: RequestDispatcher
+    let reads: ReadScheduler
     private(set) var connection: (any Connection)?
     private(set) var splitter: FrameSplitter
     var frames: FrameWriter
@@ -35,6 +37,10 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     var inFlight = InFlightRequests()
     var outgoing = ForwardingQueue()
     var payloads = CustomPayloads()
+    var queues: RequestQueues = RequestQueues()
+    var memory: ConnectionMemory = ConnectionMemory()
+    /// The number of pending requests at which the current time slice ends.
+    var pendingLimit: Int = 0
     /// The monotonic start time of the current request: when the previous one finished, or when its bytes arrived.
     var clockNanoseconds: UInt64 = 0
     var loginState = LoginState()
@@ -52,6 +58,8 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         self.executor = executor
         self.replica = executor.replica
         self.sessions = sessions
+        self.dispatcher = sessions.dispatcher(on: executor.loop)
+        self.reads = executor.store.reads
         self.limits = limits
         self.time = executor.host.time
         self.timers = SessionTimers(limits)
@@ -68,6 +76,12 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
             return
         }
         inFlight.opened(with: load)
+        memory.bufferByteCount = load.bufferByteCount
+        connection.limitBuffers(to: load.bufferByteCount)
+        frames.keptScratchByteCount = load.bufferByteCount
+        splitter = FrameSplitter(
+            side: .server,
+            limits: FrameLimits(frameByteCount: limits.frameByteCount, keptScratchByteCount: load.bufferByteCount))
         watchIdleness()
         timers.handshake = connection.loop.schedule(after: limits.handshakeTimeout) { [self] in
             if !loginState.isReady { close() }
@@ -78,26 +92,26 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         executor.loop.mustBeCurrent()
         isReading = true
         clockNanoseconds = time.monotonicNanoseconds
-        executor.beginTurn()
+        beginTurn()
+        if clockNanoseconds >= queues.nextPriorityCheck { applyPriority() }
+        if queues.listedLanes & RequestLane.inline.bit != 0 { pendingLimit = 0 }
         var (used, prefetchedOffset): (Int, Int) = (0, 0)
         while !isClosed, !flow.isPaused, used < bytes.count || !splitter.isAtRest {
-            if executor.isTurnOver {
-                yield()
-                break
-            }
+
             if let envelope = splitter.nextUsual(bytes, &used) {
-                if used >= prefetchedOffset, used < bytes.count {
+                if used >= prefetchedOffset, used < bytes.count, pendingLimit > 0 {
                     prefetchedOffset = prefetchRequests(after: used, in: bytes)
                 }
                 handle(envelope)
             } else if !handleNextInput(bytes, &used) {
                 break
             }
-            if output.count > SessionLimits.outputByteCount {
+            if output.count > 4 &* memory.bufferByteCount {
                 flush()
                 pauseIfFull()
             }
         }
+        if memory.awaitedByteCount > 0, memory.awaitedRequest != requestCount { releaseInput() }
         flow.consumed(used, of: bytes.count)
         if outgoing.hasRequests { sendOutgoing() }
         return isClosed ? bytes.count : used
@@ -110,6 +124,9 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         switch splitter.next(rest) {
         case .needMore(let consumed):
             used += consumed
+            if !bytes.isEmpty {
+                awaitInput(byteCount: splitter.awaitedByteCount(UnsafeRawBufferPointer(rebasing: bytes[used...])))
+            }
             return false
         case .envelope(let envelope, let consumed):
             handle(envelope)
@@ -162,24 +179,33 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         var isOverLimit: Bool = inFlight.count > SessionLimits.streamLimit
         if !output.isEmpty, let connection {
             flush(to: connection)
-            if connection.unsentByteCount > limits.unsentByteCount { isOverLimit = true }
+            if memory.unsentByteCount > 0, isBackedUp { isOverLimit = true }
         }
         if isOverLimit { pauseIfFull() }
+        if queues.hasRefused { restAfterRefusals() }
         if flow.isInterrupted { resumeOrClose() }
     }
 
     package func drained() {
+        countUnsentBytes()
         noteActivity()
         resumeOrClose()
     }
 
     package func closed(_ error: NetworkError?) {
         isClosed = true
-        connection = nil
+        detach()
         timers.cancel()
         inFlight.closed()
         outgoing = ForwardingQueue()
         sessions.remove(self)
+    }
+
+    /// Frees what the session holds for its connection. Queued requests are dropped.
+    func detach() {
+        connection = nil
+        releaseMemory()
+        queues.lanes = InlineArray(repeating: WaitQueue())
     }
 
     package func close() {
@@ -195,9 +221,13 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     private func handle(_ envelope: Envelope) {
         requests.addOne()
         do {
-            guard loginState.isReady, envelope.header.opcode == .execute || envelope.header.opcode == .query else {
+            guard loginState.isReady,
+                envelope.header.opcode == .execute || envelope.header.opcode == .query
+                    || envelope.header.opcode == .batch
+            else {
                 return try handleOther(envelope)
             }
+            if isTurnOver { return postpone(envelope.header, envelope.body) }
             try run(envelope.header, envelope.body)
         } catch {
             fail(envelope.header.stream, error)
@@ -247,9 +277,11 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
             reply(.ready, header.stream) { _ in }
         case .authResponse:
             try checkPassword(header, unsafe RawSpan(_unsafeBytes: try envelope.requestBody()))
+        // The statement may depend on a queued USE.
+        case .prepare where queues.isChangingKeyspace || waits(in: .inline): postpone(header, envelope.body)
         default:
             let isSampled: Bool = executor.traceThreshold != 0 && executor.shouldSampleTrace()
-            runOnGeneralPath(header, [UInt8](envelope.body), isSampled: isSampled)
+            runOnGeneralPath(header, envelope.body, isSampled: isSampled)
         }
     }
 
@@ -278,38 +310,6 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
 
     static let overloaded = CQLError.overloaded(
         message: "Server is in overloaded state. Cannot accept more requests at this point")
-
-    /// Runs a request as a task on the general path. Its bytes count as in flight until the response.
-    ///
-    /// - Parameter isSampled: whether the request was sampled for tracing.
-    func runOnGeneralPath(_ header: FrameHeader, _ body: [UInt8], isSampled: Bool = false, isCharged: Bool = false) {
-        if inFlight.mustShed {
-            executor.requests.shedCount &+= 1
-            return fail(header.stream, Session.overloaded)
-        }
-        inFlight.begin(byteCount: body.count)
-        let deadline = Deadline(limits.queueTimeout, executor.host.time)
-        let kind: RunningRequest.Kind =
-            switch header.opcode {
-            case .prepare: .prepare
-            case .batch: .batch
-            default: .statement
-            }
-        let request: RunningRequest = statements.arrived(kind, from: connection?.remoteAddress)
-        request.recipient = (self, header.stream)
-        request.isCharged = isCharged
-        inFlight.taskQueued()
-        executor.host.background.run("request", on: executor.loop) { [self] in
-            inFlight.taskStarted()
-            let answer: Answer = await RequestRun(self, header, body, isSampled: isSampled).answer(
-                request, beginningBy: deadline)
-            inFlight.end(byteCount: body.count)
-            // A cancelled request already has its response. Flush anyway, to resume a session that was waiting for the
-            // request to finish.
-            if request.recipient.take() == nil { scheduleFlush() } else { finish(header.stream, answer) }
-        }
-        pauseIfFull()
-    }
 
     enum Answer {
         case result(Reply)
@@ -344,7 +344,8 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         }
         let pieces: [UnsafeRawBufferPointer] = frames.finish(&output, followedBy: reply.rows)
         connection?.send(pieces: pieces)
-        output.removeAll(keepingAtMost: SessionLimits.keptOutputByteCount)
+        output.removeAll(keepingAtMost: memory.bufferByteCount)
+        countUnsentBytes()
     }
 
     private func reply(_ opcode: Opcode, _ stream: Int16, _ write: (inout ByteWriter) -> Void) {
@@ -353,7 +354,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         frames.end(in: &output)
     }
 
-    private func fail(_ stream: Int16, _ error: any Error) {
+    func fail(_ stream: Int16, _ error: any Error) {
         answer(StorageFailure.cqlError(error), stream)
         scheduleFlush()
     }

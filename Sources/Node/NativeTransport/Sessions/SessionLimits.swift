@@ -23,17 +23,21 @@ package struct SessionLimits: Sendable {
     package var connectionCount: Int = -1
     package var connectionCountPerAddress: Int = -1
 
-    /// The response bytes buffered before they are passed to the connection.
-    static let outputByteCount = 1 << 20
-    static let keptOutputByteCount = 256 << 10
+    /// How many of a connection's requests may wait for disks and replicas on the hot path; the second applies while the
+    /// shard is congested.
+    static var pendingLimits: (normal: Int, congested: Int) { (2_048, 32) }
     /// Asynchronous responses are coalesced up to this size. More would exceed the retained buffer and the CPU caches.
     static let coalescedByteCount = 96 << 10
-    /// The polling interval of a connection that waits for others to free capacity.
-    static let retryInterval: Duration = .milliseconds(5)
     /// The number of stream IDs in the protocol.
     static let streamLimit = 32_768
 
     package init() {}
+
+    /// Returns the size that each buffer of a new connection may keep. All connections' buffers together then grow only with
+    /// the logarithm of their number, until each has the minimum.
+    static func bufferByteCount(connectionCount: Int) -> Int {
+        1 << (Int.bitWidth - 1 - min(256 << 10, max(4 << 10, (4 << 20) / max(1, connectionCount))).leadingZeroBitCount)
+    }
 }
 
 extension NodeConfiguration {

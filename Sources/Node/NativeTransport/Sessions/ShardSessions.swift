@@ -11,7 +11,8 @@ import Synchronization
 /// The sessions of one shard. Confined to its loop; only `descriptions` may be read from elsewhere.
 package final class ShardSessions: ClientSessions, @unchecked Sendable {
     private let clientDescriptions = Mutex<[UInt64: (client: ClientDescription, requests: RequestCount)]>([:])
-    private let load: ClientLoad
+    let load: ClientLoad
+    private var requestDispatcher: RequestDispatcher?
     private let limits: SessionLimits
     private let time: any TimeSource
     let log: Logger
@@ -43,6 +44,12 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
         self.limits = limits
         self.time = time
         self.log = log
+    }
+
+    func dispatcher(on loop: any Loop) -> RequestDispatcher {
+        let dispatcher: RequestDispatcher = requestDispatcher ?? RequestDispatcher(loop: loop)
+        requestDispatcher = dispatcher
+        return dispatcher
     }
 
     /// Registers a session. Returns nil if a connection limit is reached.

@@ -11,6 +11,9 @@ package struct NodeConfiguration: Sendable {
     /// The newest format version that the node supports. Lower than `.newest` only to simulate an earlier release.
     package var formats: FormatVersion = .newest
 
+    /// What the node runs on. The default suits a node inside another program.
+    package var machine: (memoryByteCount: Int, cpuCount: Int) = (2 << 30, 1)
+
     package init() {
         for setting in Settings.all { values[setting.name] = setting.defaultValue }
     }
@@ -65,7 +68,17 @@ package struct NodeConfiguration: Sendable {
     package subscript<Value>(key: SettingKey<Value>) -> Value { key.parse(text(of: key)) }
 
     /// Returns a value as it would appear in the configuration file.
-    package func text(of setting: Setting) -> String { values[setting.name] ?? "" }
+    package func text(of setting: Setting) -> String {
+        let text: String = values[setting.name] ?? ""
+        return text == "auto" ? memoryBudget.text(of: setting) ?? text : text
+    }
+
+    package var memoryBudget: MemoryBudget {
+        MemoryBudget(
+            configured: SettingText.size(values[Setting.memoryBudget.name] ?? "").map { Int(clamping: $0) },
+            available: machine.memoryByteCount,
+            shardCount: self[.shards] > 0 ? self[.shards] : machine.cpuCount)
+    }
 
     private func milliseconds(_ key: SettingKey<Duration>) -> Int {
         Int(clamping: (SettingText.duration(text(of: key)) ?? 0) / 1_000_000)
@@ -74,6 +87,7 @@ package struct NodeConfiguration: Sendable {
     /// All settings and their values for `system_views.settings`, with secrets masked.
     package var shown: [String: String] {
         var shown: [String: String] = values
+        for setting in Settings.all where values[setting.name] == "auto" { shown[setting.name] = text(of: setting) }
         for (name, value) in values where Settings.isSecret(name, value: value) { shown[name] = "*******" }
         return shown
     }
@@ -99,8 +113,18 @@ package struct NodeConfiguration: Sendable {
         options.memtableByteCount = self[.memtableHeapSpace]
         options.flushThreshold = Double(self[.memtableCleanupThreshold]) / 100
         options.blockCacheByteCount = self[.fileCacheSize]
-        options.compactionByteCountPerSecond = self[.compactionThroughput]
-        options.hashByteCountPerSecond = self[.repairThroughput]
+        options.readByteCount = memoryBudget.reads
+        options.backgroundByteCount = memoryBudget.backgroundWork
+        if let rate = self[.compactionThroughput] {
+            options.compactionByteCountPerSecond = rate
+        } else {
+            options.adaptsCompactionRate = true
+        }
+        if let rate = self[.repairThroughput] {
+            options.hashByteCountPerSecond = rate
+        } else {
+            options.repairWindowSeconds = milliseconds(.continuousRepairWindow) / 1_000
+        }
         options.verifyWindowSeconds = Int64(milliseconds(.sstableVerifyWindow) / 1_000)
         options.isAutoSnapshotEnabled = self[.autoSnapshot]
         let snapshotTTLMilliseconds: Int = milliseconds(.autoSnapshotTTL)

@@ -42,7 +42,8 @@ package class Setting: Hashable, @unchecked Sendable {
 
     /// Returns the normalized value, or nil if the text is invalid.
     package func value(of text: String) -> String? {
-        switch kind {
+        if text == "auto", defaultValue == text { return text }
+        return switch kind {
         case .text: text
         case .oneOf(let choices): choices.first { $0.lowercased() == text.lowercased() }
         case .integer(let range): Int64(text).map(range.contains) ?? false ? text : nil

@@ -25,7 +25,8 @@ extension Settings {
         .preparedStatementsCacheSize, .readRequestTimeout, .rangeRequestTimeout, .writeRequestTimeout,
         .counterWriteRequestTimeout, .casContentionTimeout, .truncateRequestTimeout, .requestTimeout, .commitlogSync,
         .commitlogSyncPeriod, .commitlogSyncGroupWindow, .commitlogSegmentSize, .commitlogTotalSpace,
-        .commitFailurePolicy, .memtableHeapSpace, .memtableCleanupThreshold, .fileCacheSize, .compactionThroughput,
+        .commitFailurePolicy, .memoryBudget, .memtableHeapSpace, .memtableCleanupThreshold, .fileCacheSize,
+        .compactionThroughput,
         .defaultCompaction, .batchSizeWarnThreshold, .batchSizeFailThreshold,
         .unloggedBatchAcrossPartitionsWarnThreshold, .tracingEndpoint, .slowQueryLogTimeout, .tombstoneWarnThreshold,
         .tombstoneFailureThreshold, .incrementalBackups, .backupDestinations, .snapshotLinksPerSecond,
@@ -140,8 +141,8 @@ extension Setting {
     package static let continuousRepairWindow: SettingKey<Duration> = .duration(
         "continuous_repair_window", default: "24h",
         meaning: "The period within which continuous repair covers every range.")
-    package static let repairThroughput: SettingKey<Int> = .rate(
-        "repair_throughput", default: "16MiB/s", meaning: "The read throughput limit of repair; 0 for no limit.")
+    package static let repairThroughput: SettingKey<Int?> = .adaptiveRate(
+        "repair_throughput", default: "auto", meaning: "The read throughput limit of repair; 0 for no limit.")
     package static let viewBuildThroughput: SettingKey<Int> = .rate(
         "view_build_throughput", default: "16MiB/s",
         meaning: "The read throughput limit of materialized view builds; 0 for no limit.")
@@ -212,13 +213,13 @@ extension Setting {
     package static let nativeTransportMaxFrameSize: SettingKey<Int> = .size(
         "native_transport_max_frame_size", default: "16MiB", meaning: "The maximum request size.")
     package static let nativeTransportMaxConcurrentConnections: SettingKey<Int> = .integer(
-        "native_transport_max_concurrent_connections", in: -1...1_000_000, default: "-1",
+        "native_transport_max_concurrent_connections", in: -1...1_000_000, default: "auto",
         meaning: "The maximum number of client connections; -1 for no limit.")
     package static let nativeTransportMaxConcurrentConnectionsPerIP: SettingKey<Int> = .integer(
         "native_transport_max_concurrent_connections_per_ip", in: -1...1_000_000, default: "-1",
         meaning: "The maximum number of connections from one address; -1 for no limit.")
     package static let nativeTransportMaxRequestDataInFlight: SettingKey<Int> = .size(
-        "native_transport_max_request_data_in_flight", default: "128MiB",
+        "native_transport_max_request_data_in_flight", default: "auto",
         meaning: "The maximum bytes of requests in flight.")
     package static let nativeTransportMaxRequestDataInFlightPerIP: SettingKey<Int> = .size(
         "native_transport_max_request_data_in_flight_per_ip", default: "16MiB",
@@ -260,20 +261,23 @@ extension Setting {
         "commitlog_segment_size", default: "32MiB",
         meaning: "The size of a commit log segment; the maximum mutation size is half of it.")
     package static let commitlogTotalSpace: SettingKey<Int> = .size(
-        "commitlog_total_space", default: "1024MiB",
+        "commitlog_total_space", default: "auto",
         meaning: "The commit log size above which the oldest memtables are flushed.")
     package static let commitFailurePolicy: SettingKey<String> = .oneOf(
         "commit_failure_policy", choices: ["stop", "die", "stop_commit", "ignore"], default: "stop",
         meaning: "What the node does when its commit log fails, or is found corrupt at startup.")
+    package static let memoryBudget: SettingKey<Int> = .size(
+        "memory_budget", default: "auto",
+        meaning: "The memory that the node may use; auto is half of that of its container or machine.")
     package static let memtableHeapSpace: SettingKey<Int> = .size(
-        "memtable_heap_space", default: "256MiB", meaning: "The memory limit for memtables.")
+        "memtable_heap_space", default: "auto", meaning: "The memory limit for memtables.")
     package static let memtableCleanupThreshold: SettingKey<Int> = .percentage(
         "memtable_cleanup_threshold", default: "40",
         meaning: "The percentage of memtable_heap_space at which the largest memtable is flushed.")
     package static let fileCacheSize: SettingKey<Int> = .size(
-        "file_cache_size", default: "64MiB", meaning: "The size of the SSTable block cache.")
-    package static let compactionThroughput: SettingKey<Int> = .rate(
-        "compaction_throughput", default: "64MiB/s",
+        "file_cache_size", default: "auto", meaning: "The size of the SSTable block cache.")
+    package static let compactionThroughput: SettingKey<Int?> = .adaptiveRate(
+        "compaction_throughput", default: "auto",
         meaning: "The write throughput limit of compaction; 0 for no limit.")
     package static let defaultCompaction: SettingKey<String> = .text(
         "default_compaction", default: "UnifiedCompactionStrategy",

@@ -52,6 +52,8 @@ package enum AuditKind: String, CaseIterable, Sendable {
     case listSuperusers = "LIST_SUPERUSERS"
     case createIdentity = "CREATE_IDENTITY"
     case dropIdentity = "DROP_IDENTITY"
+    case changeServiceLevel = "CHANGE_SERVICE_LEVEL"
+    case listServiceLevels = "LIST_SERVICE_LEVELS"
     case grant = "GRANT"
     case revoke = "REVOKE"
     case listPermissions = "LIST_PERMISSIONS"
@@ -80,7 +82,7 @@ package enum AuditKind: String, CaseIterable, Sendable {
         case .select: .query
         case .update, .delete, .batch, .transaction: .dml
         case .createRole, .alterRole, .dropRole, .listRoles, .listUsers, .listSuperusers, .createIdentity,
-            .dropIdentity, .grant, .revoke, .listPermissions:
+            .changeServiceLevel, .listServiceLevels, .dropIdentity, .grant, .revoke, .listPermissions:
             .dcl
         case .useKeyspace, .describe, .verifyBackup, .listBackups: .other
         case .prepareStatement: .prepare

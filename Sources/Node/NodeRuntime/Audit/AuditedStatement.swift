@@ -135,6 +135,7 @@ struct AuditedStatement: Equatable {
         case .listRoles: (.listRoles, nil)
         case .listUsers: (.listUsers, nil)
         case .listSuperusers: (.listSuperusers, nil)
+        case .serviceLevel(let level): (level.isList ? .listServiceLevels : .changeServiceLevel, nil)
         case .addIdentity: (.createIdentity, nil)
         case .dropIdentity: (.dropIdentity, nil)
         case .grantRole: (.grant, nil)

@@ -2,6 +2,7 @@ import CQL
 package import DataModel
 package import Environment
 package import Query
+package import Storage
 
 /// A request on the general path, from its arrival until its response.
 ///
@@ -24,6 +25,8 @@ package final class RunningRequest: RunningStatement, @unchecked Sendable {
     package internal(set) var login: Login?
     package internal(set) var consistency: Consistency?
     package internal(set) var cancellation: ReadCancellation?
+    /// Set for a read that a session has admitted.
+    package var permit: ReadPermit?
     /// Whether the hot path has already charged it to the rate limits.
     package var isCharged: Bool = false
     /// Set while the response is pending. Cancelling responds immediately, since the read may be waiting for a replica.

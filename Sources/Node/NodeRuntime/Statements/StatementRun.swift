@@ -146,6 +146,8 @@ package struct StatementRun {
     /// Executes the statements that were added.
     package mutating func execute(_ batch: Batch, _ kind: BatchStatement.Kind) async throws -> QueryResult {
         let executor: ShardExecutor = self.executor
+        var batch: Batch = batch
+        batch.context.applyTimeLimits()
         let isConditional: Bool = batch.entries.contains { $0.plan.condition.isPresent }
         return counted(
             try await executor.measured(nil, batch.context, batchKind: isConditional ? .conditionalWrite : .write) {
@@ -174,6 +176,8 @@ package struct StatementRun {
         context.login = client.login
         context.schemaEpoch = executor.catalog.epoch
         context.staleness = staleness
+        context.permit = running.permit
+        context.queuedNanoseconds = running.startedNanoseconds.map { $0 - running.arrivedNanoseconds } ?? 0
         context.isRateLimited = !running.isCharged
         return context
     }

@@ -46,6 +46,8 @@ package final class StatementService: @unchecked Sendable {
     private var logins: [String: Login] = [:]
     private let running: RunningRequests
     private var nextRequest: UInt64 = 0
+    /// The number of requests that have taken the general path.
+    package var arrivedCount: UInt64 { nextRequest }
     private var failureLogLimiter: LogLimiter = LogLimiter()
 
     package init(_ executor: ShardExecutor, _ authenticator: Authenticator, _ log: Logger) {
@@ -97,9 +99,12 @@ package final class StatementService: @unchecked Sendable {
     }
 
     /// Registers a request, which must then be given to `run`.
-    package func arrived(_ kind: RunningRequest.Kind, from client: SocketAddress?) -> RunningRequest {
+    package func arrived(_ kind: RunningRequest.Kind, from client: SocketAddress?, at nanoseconds: UInt64? = nil)
+        -> RunningRequest
+    {
         nextRequest &+= 1
-        let request: RunningRequest = RunningRequest(nextRequest, kind, arrivedNanoseconds: time.monotonicNanoseconds)
+        let request: RunningRequest = RunningRequest(
+            nextRequest, kind, arrivedNanoseconds: nanoseconds ?? time.monotonicNanoseconds)
         request.client = client
         running.byNumber[nextRequest] = request
         return request

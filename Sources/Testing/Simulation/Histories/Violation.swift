@@ -31,6 +31,7 @@ package enum Rule: String, Sendable, CaseIterable {
     case diskUseFalls = "disk use falls after data has expired"
     case operationsEnd = "every operation ends, or says what it waits for"
     case readIsWholeOrFails = "a read that is being cancelled fails or returns its full result"
+    case memoryIsBounded = "reads stay within their share of the memory budget, and return all of it"
     case cancellingIsExact = "a confirmed cancellation ends its read, and no other"
     case metricHistorySurvives = "stored metric history survives a restart"
     case outageIsAGap = "metric history is in order, and has a gap where its node was down"

@@ -138,6 +138,7 @@ package final class SimulationRun: @unchecked Sendable {
         case .search: return ScanWorkload(clock, .searched, settlingMilliseconds: settling)
         case .columns: return ColumnWorkload(clock, propagationMilliseconds: settling)
         case .access: return AccessWorkload(clock, cluster, settlingMilliseconds: settling + 3_000)
+        case .overload: return OverloadWorkload(clock, cluster)
         case .cancels: return CancelWorkload(clock, cluster)
         case .metrics: return MetricHistoryWorkload(clock, cluster, driver)
         case .changes: return ChangeWorkload(clock, cluster, hasCorrectClocks: plan.hasCorrectClocks)
@@ -162,7 +163,7 @@ package final class SimulationRun: @unchecked Sendable {
         "write_request_timeout": "1000ms", "read_request_timeout": "1000ms", "range_request_timeout": "1500ms",
         "counter_write_request_timeout": "1000ms", "cas_contention_timeout": "1000ms", "request_timeout": "2000ms",
         "memtable_heap_space": "1MiB", "commitlog_segment_size": "1MiB", "file_cache_size": "4MiB",
-        "hints_flush_period": "1s", "truncate_request_timeout": "2000ms",
+        "memory_budget": "256MiB", "hints_flush_period": "1s", "truncate_request_timeout": "2000ms",
     ]
 
     /// Executes the run and returns its report.

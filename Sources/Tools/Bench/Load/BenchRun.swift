@@ -40,9 +40,18 @@ package struct BenchRun: Sendable {
     ///
     /// - Throws: `BenchError`.
     package func run() async throws -> [BenchReport] {
-        var sites: [LoadSite] = []
+        var (plans, sites): ([BenchPlan], [LoadSite]) = (self.plans, [])
+        for plan in plans { try plan.validate(clusterCount: plans.count) }
+        if let first = plans.first, first.workload == .large, first.rows == nil {
+            let count: Int = try await explainingErrors(first) {
+                try await LargeWorkload.rowCount(for: first, on: host)
+            }
+            logProgress(
+                "ten times the memory budget: \(count) rows, \((count * first.columnCount * first.valueSize) >> 20) MiB of values"
+            )
+            for index in plans.indices { plans[index].rows = count }
+        }
         for plan in plans {
-            try plan.validate(clusterCount: plans.count)
             sites.append(try await explainingErrors(plan) { try await .open(plan, on: host, logProgress: logProgress) })
         }
         let differences: [String] = BenchWarnings.differences(sites.map(\.setup))

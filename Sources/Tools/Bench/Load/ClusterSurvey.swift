@@ -113,8 +113,7 @@ struct ClusterSurvey {
     }
 
     /// Returns nil if the server lacks the table or the role may not read it. The report then says "unknown".
-    private static func value<Value: CQLDecodable>(_ query: String, _ connection: CQLConnection) async throws -> Value?
-    {
+    static func value<Value: CQLDecodable>(_ query: String, _ connection: CQLConnection) async throws -> Value? {
         do {
             return try await connection.query(query).rows.compactMap { try $0[0, as: Value.self] }.first
         } catch is CQLError {

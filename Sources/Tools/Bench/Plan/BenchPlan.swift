@@ -47,6 +47,8 @@ package struct BenchPlan: Sendable {
         case ycsbE = "ycsb-e"
         case ycsbF = "ycsb-f"
         case wide, series, counter, conditional, bank, batch, scan, index, inbox
+        /// Single rows of a table that is far larger than memory.
+        case large
         /// Tables and statements of a profile.
         case user
         /// Statements supplied by the user.
@@ -162,7 +164,7 @@ package struct BenchPlan: Sendable {
     /// The contact points, as `HOST:PORT`.
     package var targetNames: [String] { ([(host, port)] + otherTargets).map { "\($0.0):\($0.1)" } }
 
-    var usesReadPercent: Bool { [.mixed, .wide, .series, .counter, .index].contains(workload) }
+    var usesReadPercent: Bool { [.mixed, .large, .wide, .series, .counter, .index].contains(workload) }
     var usesPartitionRows: Bool { workload == .wide || workload == .inbox }
     /// Whether `connections` is raised to the number of nodes, because the threads of cassandra-stress use them all.
     var connectsToAllNodes: Bool { concurrency != nil && isTokenAware }
@@ -175,6 +177,7 @@ package struct BenchPlan: Sendable {
         case .read: 100
         case .write: 0
         case .series: readPercent ?? 10
+        case .large: readPercent ?? 90
         default: readPercent ?? 50
         }
     }
@@ -203,7 +206,8 @@ package struct BenchPlan: Sendable {
     }
 
     var valueSize: Int {
-        workload == .counter || workload == .bank ? 8 : valueByteCount ?? (workload.isYCSB ? 100 : 34)
+        workload == .counter || workload == .bank
+            ? 8 : valueByteCount ?? (workload.isYCSB ? 100 : workload == .large ? 200 : 34)
     }
     var rowDistribution: RowDistribution {
         distribution ?? (workload == .ycsbD ? .latest : workload.isYCSB ? .scrambled : .uniform)
@@ -340,7 +344,7 @@ package struct BenchPlan: Sendable {
     package static let largestVerifiedCount = 100_000_000
 
     private func validateVerification(_ runCount: Int) throws(BenchError) {
-        guard workload.isYCSB || [.read, .write, .mixed].contains(workload) else {
+        guard workload.isYCSB || [.read, .write, .mixed, .large].contains(workload) else {
             throw BenchError("--verify applies only to the read, write, mixed and YCSB workloads.")
         }
         guard valueSize >= VerifiedValue.minimumByteCount else {

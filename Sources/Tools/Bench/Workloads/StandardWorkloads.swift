@@ -19,7 +19,7 @@ extension WorkloadPlan {
     /// - Throws: `BenchError` for the user-defined workloads.
     init(standard plan: BenchPlan) throws(BenchError) {
         switch plan.workload {
-        case .read, .write, .mixed: self = Self.keyValue(plan)
+        case .read, .write, .mixed, .large: self = Self.keyValue(plan)
         case .batch: self = Self.batches(plan)
         case .scan: self = Self.scans(plan)
         case .ycsbA, .ycsbB, .ycsbC, .ycsbD, .ycsbE, .ycsbF: self = Self.ycsb(plan)

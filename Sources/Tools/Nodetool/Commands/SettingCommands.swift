@@ -76,6 +76,10 @@ enum SettingCommands {
         let subject: String
     }
 
+    private static let automaticMinimums: [String: Int] = [
+        "compaction_throughput": 64, "repair_throughput": 16, "stream_throughput_outbound": 24,
+    ]
+
     private static let rates: [NodetoolCommand] = [
         Rate(
             commandName: "compactionthroughput", setting: "compaction_throughput", unit: "MiB/s",
@@ -113,7 +117,9 @@ enum SettingCommands {
                     setting["value"].plainText, rate.unit, isPrecise: call.has("-d"))
                 let unit: String = rate.unit.isEmpty ? "links/s" : rate.unit
                 let limit: String = valueText == "0" ? "unlimited" : "\(valueText) \(unit)"
-                let text: String = setting["value"].plainText == "auto" ? "24 MiB/s or more (auto)" : limit
+                let text: String =
+                    setting["value"].plainText == "auto"
+                    ? "\(automaticMinimums[rate.setting] ?? 0) MiB/s or more (auto)" : limit
                 return NodetoolOutput(setting, "\(rate.title): \(text)\n")
             },
             NodetoolCommand(

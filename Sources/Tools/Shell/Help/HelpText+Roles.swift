@@ -56,6 +56,31 @@ extension HelpText {
         HelpTopic("LIST USERS", syntax: "LIST USERS", "Lists the roles that can log in."),
         HelpTopic("LIST SUPERUSERS", syntax: "LIST SUPERUSERS", "Lists the roles with superuser status."),
         HelpTopic(
+            "CREATE SERVICE LEVEL",
+            syntax: """
+                CREATE SERVICE LEVEL [IF NOT EXISTS] <name> [WITH <option> [AND ...]]
+                <option>: shares = <1 to 1000> | timeout = <duration>
+                    | workload_type = 'interactive' | workload_type = 'batch'
+                """,
+            "Defines a priority and a timeout for roles. Without one, a role has 1000 shares."),
+        HelpTopic(
+            "ALTER SERVICE LEVEL", syntax: "ALTER SERVICE LEVEL <name> WITH <option> [AND ...]",
+            "Changes a service level. Null resets an option."),
+        HelpTopic(
+            "DROP SERVICE LEVEL", syntax: "DROP SERVICE LEVEL [IF EXISTS] <name>",
+            "Detaches a service level from all roles, and removes it."),
+        HelpTopic(
+            "ATTACH", syntax: "ATTACH SERVICE LEVEL <name> TO <role>",
+            "Applies a service level to a role and its members."),
+        HelpTopic("DETACH", syntax: "DETACH SERVICE LEVEL FROM <role>", "Removes a role's service level."),
+        HelpTopic(
+            "LIST SERVICE LEVEL",
+            syntax: """
+                LIST SERVICE LEVEL <name> | LIST ALL [ATTACHED] SERVICE LEVELS
+                LIST { ATTACHED | EFFECTIVE } SERVICE LEVEL OF <role>
+                """,
+            "Lists service levels, or the roles that have them."),
+        HelpTopic(
             "ADD IDENTITY",
             syntax: "ADD IDENTITY [IF NOT EXISTS] '<identity>' TO ROLE <role>",
             "Binds the identity in a client certificate to a role."),

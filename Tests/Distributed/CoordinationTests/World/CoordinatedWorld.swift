@@ -175,7 +175,7 @@ final class CoordinatedNode: @unchecked Sendable {
             readers.append(ReadCoordinator(view: view, node: replica, host: host, loop: host.loops[index]))
             counters.append(CoordinatedNode.counter(view, shards[index], writer, host))
         }
-        let writes = PartitionWrites(node: replica, writers: writers, host: host)
+        let writes = PartitionWrites(node: replica, writers: writers)
         let log = BatchLog(
             table: BatchTable(id: CoordinatedNode.batchTable, mutations: 1, version: 2), node: replica, writes: writes,
             clock: clock, host: host, tables: lookup, truncatedAt: { times.time(of: $0) })

@@ -9,6 +9,7 @@ enum StatementKind: CaseIterable {
     case createType, alterType, dropType, createIndex, dropIndex, createView, alterView, dropView
     case createFunction, dropFunction, createAggregate, dropAggregate, createTrigger, dropTrigger
     case createRole, alterRole, dropRole, createUser, alterUser, dropUser, grantRole, revokeRole
+    case serviceLevel
     case listRoles, listUsers, listSuperusers, addIdentity, dropIdentity
     case grantPermissions, revokePermissions, listPermissions
 
@@ -63,6 +64,7 @@ enum StatementKind: CaseIterable {
         case .revokeRole: self = .revokeRole
         case .listRoles: self = .listRoles
         case .listUsers: self = .listUsers
+        case .serviceLevel: self = .serviceLevel
         case .listSuperusers: self = .listSuperusers
         case .addIdentity: self = .addIdentity
         case .dropIdentity: self = .dropIdentity

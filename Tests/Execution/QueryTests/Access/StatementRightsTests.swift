@@ -101,6 +101,7 @@ import Testing
         ("LIST ROLES OF bob", [(.describe, .allRoles)]),
         ("LIST USERS", []),
         ("LIST SUPERUSERS", []),
+        ("LIST EFFECTIVE SERVICE LEVEL OF ann", []),
         ("ADD IDENTITY 'new' TO ROLE 'bob'", [(.create, .allRoles)]),
         ("DROP IDENTITY 'known'", [(.drop, .allRoles)]),
         ("GRANT MODIFY ON t TO bob", [(.authorize, t), (.modify, t)]),

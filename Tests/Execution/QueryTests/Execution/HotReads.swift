@@ -86,9 +86,12 @@ extension HotReads {
             let bounds: [String] = [
                 "", " AND c = \(random.below(12))", " AND c >= \(random.below(8))", " AND c < \(4 + random.below(8))",
             ]
+            let filter: String = random.oneIn(3) ? " AND v > 40" : ""
             let text =
-                "SELECT c, v\(random.oneIn(2) ? ", s" : "") FROM t WHERE k = \(random.below(3))\(bounds[random.below(4)]) "
+                "SELECT \(["c, v", "c, v", "count(*), max(v)", "c, writetime(v)"][random.below(4)])\(random.oneIn(2) ? ", s" : "") "
+                + "FROM t WHERE k = \(random.below(3))\(bounds[random.below(4)])\(filter) "
                 + "ORDER BY c \(random.oneIn(2) ? "ASC" : "DESC")\(random.oneIn(2) ? " LIMIT \(1 + random.below(4))" : "")"
+                + " ALLOW FILTERING"
             let hot = try hotRows(text, cluster, on: reader)
             let wanted: [String] = try cluster.rows(text, .all)
             if let hot { #expect(texts(hot.rows) == wanted, "seed \(seed): \(text)") }

@@ -151,8 +151,8 @@ import Testing
 
     @Test func onlyWhatConcernsMaskedColumnsLeavesTheHotPath() throws {
         let sandbox = try PlanSandbox("CREATE TABLE t (k int PRIMARY KEY, v int MASKED WITH DEFAULT, w int)")
-        #expect(try sandbox.prepare("SELECT w FROM t WHERE k = ?").fastRead != nil)
-        #expect(try sandbox.prepare("SELECT v FROM t WHERE k = ?").fastRead == nil)
-        #expect(try sandbox.prepare("SELECT * FROM t WHERE k = ?").fastRead == nil)
+        #expect(try sandbox.prepare("SELECT w FROM t WHERE k = ?").mayRunInline)
+        #expect(try sandbox.prepare("SELECT v FROM t WHERE k = ?").mayRunInline == false)
+        #expect(try sandbox.prepare("SELECT * FROM t WHERE k = ?").mayRunInline == false)
     }
 }

@@ -161,6 +161,28 @@ import Testing
         }
     }
 
+    @Test(arguments: [
+        "UPDATE e SET m[?] = ?, v = 3 WHERE k = 1 AND c = 2 AND d = 3",
+        "UPDATE e SET m[?] = 1, m[?] = null, m = m - {7} WHERE k = 1 AND c = 2 AND d = 3",
+        "UPDATE e USING TTL 50 SET x = x - {?}, x = x + {?} WHERE k = 1 AND c = 2 AND d = 3",
+        "DELETE m[?], v, x FROM e WHERE k = ? AND c = 2 AND d = 3",
+        "INSERT INTO e (k, c, d, v, s) VALUES (abs(?), 2, 3, null, ?)", "INSERT INTO e (k, s) VALUES (?, ?)",
+        "UPDATE e SET s = ?, v = ? WHERE k = 1 AND c IN (3, 2) AND d = 3",
+        "DELETE s FROM e USING TIMESTAMP 5 WHERE k = (int) ? + (int) ?", "DELETE FROM e WHERE k = ? AND c = ?",
+        "DELETE FROM e WHERE k = 1 AND c > ? AND c <= ?",
+        "DELETE FROM e WHERE k = 1 AND c = ? AND d >= ?", "DELETE FROM e WHERE k = 1 AND (c, d) < (?, ?)",
+        "DELETE FROM e WHERE k = 1 AND c IN (?, ?) AND d = 1",
+        #"INSERT INTO e JSON '{"k": 1, "c": 2, "d": 3, "s": 4, "m": {"1": 2}}'"#,
+        #"INSERT INTO e JSON '{"k": 1, "c": 2, "d": 3}' DEFAULT UNSET"#,
+    ])
+    func evaluatedChangesHaveTheSameBytes(text: String) throws {
+        let node = try NodeUnderTest(
+            shards: 1,
+            "CREATE TABLE e (k int, c int, d int, v int, s int STATIC, m map<int, int>, x set<int>, PRIMARY KEY (k, c, d)) "
+                + "WITH CLUSTERING ORDER BY (c ASC, d DESC)")
+        try compare(text, text.contains("?") ? [.bytes([0, 0, 0, 4]), .bytes([0, 0, 0, 9])] : [], node)
+    }
+
     private func compare(_ text: String, _ values: [BoundValue], _ node: NodeUnderTest) throws {
         let group: ShardGroup = node.group
         let (fast, general): ([UInt8], [UInt8]) = try node.world.run {
@@ -193,7 +215,8 @@ extension ShardExecutor {
         let parameters = try QueryParameters(reading: &reader, version: .v5)
         guard let fast = fastStatement(statement) else { return [] }
         let outcome: FastOutcome = try body.withUnsafeBytes {
-            try writeFast(fast, FastRequest(parameters, body: $0, version: .v5), observer: NobodyWaits())
+            var request = FastRequest(parameters, body: $0, version: .v5)
+            return bind(&request, fast) ? try writeFast(fast, request, observer: NobodyWaits()) : .notFast
         }
         switch outcome {
         case .written, .pending: return buffers.mutation.array()

@@ -52,8 +52,8 @@ import Testing
     }
 
     @Test func theHotPathTakesNoCalls() throws {
-        #expect(try plan("SELECT v FROM t WHERE k = f(?) AND c = 1").fastRead == nil)
-        #expect(try plan("INSERT INTO t (k, c, v) VALUES (?, ?, f(1))").fastWrite == nil)
+        #expect(try plan("SELECT v FROM t WHERE k = f(?) AND c = 1").mayRunInline == false)
+        #expect(try plan("INSERT INTO t (k, c, v) VALUES (?, ?, f(1))").mayRunInline == false)
     }
 
     @Test func nativeFunctionsAndAggregatesShareTheirNames() throws {

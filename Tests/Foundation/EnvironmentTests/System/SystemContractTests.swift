@@ -3,6 +3,7 @@ import Glibc
 import Synchronization
 import SystemHost
 import Testing
+import UringHost
 
 @Suite struct SystemContractTests {
     @Test(arguments: allRules) func theOperatingSystemKeepsThePromise(rule: Rule) async throws {
@@ -27,6 +28,41 @@ import Testing
             #expect(host.time.monotonicNanoseconds < end)
             await pair.end()
         }
+    }
+
+    @Test(.enabled(if: Uring(capacity: 1) != nil)) func queuedReadsReturnTheirOwnBytes() async throws {
+        try await withOperatingSystem { host, folder in
+            let (loop, content) = (host.loops[0], (0..<1_050).map { UInt8($0 % 251) })
+            let file = try await host.disk.open(folder + "/blocks", .create)
+            try await file.write(content, at: 0)
+            // The first read opens the queue.
+            while await !loop.value({ file.startRead(1, at: 0, on: loop) { _ in } }) {}
+            let done = Notes(loop)
+            let wrongCount = Mutex(0)
+            let startedCount = await loop.value {
+                (0..<1_000).reversed().count { offset in
+                    file.startRead(100, at: offset, on: loop) { bytes in
+                        if !bytes.elementsEqual(content[offset...].prefix(100)) { wrongCount.withLock { $0 += 1 } }
+                        done.add(offset)
+                    }
+                }
+            }
+            await file.close()
+            await done.wait(count: startedCount)
+            #expect((511...512).contains(startedCount))
+            #expect(wrongCount.withLock { $0 } == 0)
+            #expect(await !loop.value { file.startRead(1, at: 0, on: loop) { _ in } })
+        }
+    }
+
+    @Test func memoryIsTrimmedAfterABurstAndNearTheBudget() {
+        var trimmer = MemoryTrimmer(budgetByteCount: 1 << 30, residentByteCount: 30 << 20)
+        let decisions = [(31, 0.0), (400, 2), (700, 2), (701, 2), (701, 0), (701, 0)].map { size, cores in
+            guard trimmer.shouldTrim(residentByteCount: size << 20, cores: cores) else { return false }
+            trimmer.trimmed(to: size << 20)
+            return true
+        }
+        #expect(decisions == [false, false, true, false, true, false])
     }
 
     @Test func secretsAreForTheirOwnerAlone() async throws {
@@ -56,7 +92,7 @@ import Testing
 
 /// Runs `body` with a host of two loops and an empty folder, and takes both away afterwards.
 func withOperatingSystem(_ body: (Host, String) async throws -> Void) async throws {
-    let system = OperatingSystem(loopCount: 2, diskThreadCount: 2)
+    let system = OperatingSystem(loopCount: 2, diskThreadCount: 2, ring: Uring.self)
     let folder: String = try makeTemporaryFolder()
     do {
         try await body(system.host, folder)

@@ -96,7 +96,7 @@ import Testing
             let shard = ShardStore(
                 index: 0, host: host, options: second, folder: folders.folder(of: 0, in: layout),
                 manifest: manifests[0], slices: ShardSlices(count: 1),
-                throttles: ShardStore.Throttles(second, host.time),
+                throttles: ShardStore.Throttles(second, host),
                 health: StorageHealth())
             shard.addTable(TableStore(EngineChange.definition, isLogged: true, shard: shard))
             let recovery = Recovery(shards: [shard], layout: layout, host: host)

@@ -33,14 +33,4 @@ import Testing
         #expect(flow.nextAction(inFlightCount: 0) == .close)
     }
 
-    @Test func oneRetryIsScheduledAtATimeAndNoneAfterReadingStops() {
-        var flow = FlowControl()
-        var results: [Bool] = [flow.scheduleRetry(), flow.scheduleRetry()]
-        flow.retryFired()
-        results.append(flow.scheduleRetry())
-        flow.retryFired()
-        flow.stopReading()
-        results.append(flow.scheduleRetry())
-        #expect(results == [true, false, true, false])
-    }
 }

@@ -117,6 +117,9 @@ extension RunTests {
                 "default_compaction": "UnifiedCompactionStrategy; min_sstable_size=0B; base_shard_count=16"
             ]),
         Planted(
+            plant: .ignoreReadMemory, work: [.overload], faults: [], rules: [.memoryIsBounded],
+            lengthMilliseconds: 1_000),
+        Planted(
             plant: .cancelReturnsPartialResult, work: [.cancels],
             // Reads wait for replicas much longer than a cancellation takes.
             faults: [(0, 1), (1, 2), (0, 2)].map { event(0, 2_000, .slowLink($0, $1, milliseconds: 20)) },

@@ -46,6 +46,7 @@ enum StatementExample: String, CaseIterable {
     case listRoles = "LIST ROLES OF r NORECURSIVE"
     case listUsers = "LIST USERS"
     case listSuperusers = "LIST SUPERUSERS"
+    case serviceLevel = "CREATE SERVICE LEVEL IF NOT EXISTS l WITH shares = 5 AND timeout = null"
     case addIdentity = "ADD IDENTITY 'i' TO ROLE r"
     case dropIdentity = "DROP IDENTITY IF EXISTS 'i'"
     case grantPermissions = "GRANT SELECT , MODIFY ON ALL TABLES IN KEYSPACE k TO r"
@@ -98,6 +99,7 @@ enum StatementExample: String, CaseIterable {
         case .revokeRole: self = .revokeRole
         case .listRoles: self = .listRoles
         case .listUsers: self = .listUsers
+        case .serviceLevel: self = .serviceLevel
         case .listSuperusers: self = .listSuperusers
         case .addIdentity: self = .addIdentity
         case .dropIdentity: self = .dropIdentity

@@ -2,6 +2,7 @@
 extension StatementParser {
     mutating func statement() throws(CQLSyntaxError) -> Statement {
         if let backup = try backupStatement() { return .backup(backup) }
+        if let level = try serviceLevelStatement() { return .serviceLevel(level) }
         guard let keyword = current.keyword else { throw noViableAlternative() }
         switch keyword {
         case .select: return .select(try selectStatement())

@@ -91,6 +91,26 @@ extension CQLPrinter {
         return "LIST ROLES" + member + (statement.isRecursive ? "" : " NORECURSIVE")
     }
 
+    func serviceLevel(_ statement: ServiceLevelStatement) -> String {
+        func text(_ options: [ServiceLevelStatement.Option]) -> String {
+            let parts: [String] = options.map { name($0.name) + " = " + ($0.value.map { string($0) } ?? "null") }
+            return parts.isEmpty ? "" : " WITH " + parts.joined(separator: " AND ")
+        }
+        return switch statement {
+        case .create(let level, let isOptional, let options):
+            "CREATE SERVICE LEVEL \(ifNotExists(isOptional))\(string(level))\(text(options))"
+        case .alter(let level, let options): "ALTER SERVICE LEVEL \(string(level))\(text(options))"
+        case .drop(let level, let isOptional): "DROP SERVICE LEVEL \(ifExists(isOptional))\(string(level))"
+        case .attach(let level, let role): "ATTACH SERVICE LEVEL \(string(level)) TO \(string(role))"
+        case .detach(let role): "DETACH SERVICE LEVEL FROM \(string(role))"
+        case .list(let level?): "LIST SERVICE LEVEL \(string(level))"
+        case .list(nil): "LIST ALL SERVICE LEVELS"
+        case .listAttached(let role?): "LIST ATTACHED SERVICE LEVEL OF \(string(role))"
+        case .listAttached(nil): "LIST ALL ATTACHED SERVICE LEVELS"
+        case .listEffective(let role): "LIST EFFECTIVE SERVICE LEVEL OF \(string(role))"
+        }
+    }
+
     func addIdentity(_ statement: AddIdentityStatement) -> String {
         "ADD IDENTITY " + ifNotExists(statement.ifNotExists) + string(statement.identity) + " TO ROLE "
             + string(statement.role)

@@ -58,6 +58,7 @@ extension CQLPrinter {
         case .revokeRole(let statement): membership("REVOKE ", " FROM ", statement)
         case .listRoles(let statement): listRoles(statement)
         case .listUsers: "LIST USERS"
+        case .serviceLevel(let statement): serviceLevel(statement)
         case .listSuperusers: "LIST SUPERUSERS"
         case .addIdentity(let statement): addIdentity(statement)
         case .dropIdentity(let statement): dropIdentity(statement)

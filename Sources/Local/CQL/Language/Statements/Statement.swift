@@ -45,6 +45,7 @@ package enum Statement: Hashable, Sendable {
     case listSuperusers
     case addIdentity(AddIdentityStatement)
     case dropIdentity(DropIdentityStatement)
+    case serviceLevel(ServiceLevelStatement)
     case grantPermissions(PermissionStatement)
     case revokePermissions(PermissionStatement)
     case listPermissions(ListPermissionsStatement)

@@ -137,6 +137,17 @@ public struct FrameSplitter: ~Copyable {
         }
     }
 
+    /// Returns about how much memory the incomplete input needs until its message has arrived.
+    ///
+    /// - Parameter rest: the bytes that `next` has left unconsumed when it asked for more.
+    package func awaitedByteCount(_ rest: UnsafeRawBufferPointer) -> Int {
+        guard rest.count >= FrameHeader.byteCount, let base = rest.baseAddress else { return assemblyByteCount }
+        guard isSegmented else {
+            return min(limits.frameByteCount, max(0, Int(RawFrameHeader(loadingFrom: base).length)))
+        }
+        return max(assemblyByteCount, Int(UInt32(littleEndian: base.loadUnaligned(as: UInt32.self)) & 0x1FFFF))
+    }
+
     // MARK: Unsegmented envelopes
 
     private mutating func nextUnsegmented(_ buffer: UnsafeRawBufferPointer) -> FrameStep {

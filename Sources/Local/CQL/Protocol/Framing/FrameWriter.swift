@@ -24,7 +24,7 @@ public struct FrameWriter: ~Copyable {
 
     /// Bodies smaller than this gain nothing from compression.
     private static let minimumCompressedByteCount: Int = 128
-    private static let keptScratchByteCount: Int = 256 * 1024
+    package var keptScratchByteCount: Int = 256 * 1024
 
     public init(version: ProtocolVersion) {
         self.version = version
@@ -283,8 +283,8 @@ public struct FrameWriter: ~Copyable {
     }
 
     private mutating func releaseScratch() {
-        if scratch.capacityByteCount > FrameWriter.keptScratchByteCount {
-            scratch.removeAll(keepingAtMost: FrameWriter.keptScratchByteCount)
+        if scratch.capacityByteCount > keptScratchByteCount {
+            scratch.removeAll(keepingAtMost: keptScratchByteCount)
         }
     }
 }

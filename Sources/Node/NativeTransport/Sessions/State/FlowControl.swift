@@ -11,7 +11,7 @@ package struct FlowControl {
 
     private enum Input {
         case reading
-        /// Paused until other work on the loop has run.
+        /// Paused for a moment.
         case yielding
         case paused
     }
@@ -29,7 +29,7 @@ package struct FlowControl {
     private var shutdown: Shutdown = .notStarted
     /// Whether the client has half-closed the connection. It closes after the last response.
     private var hasInputEnded = false
-    private var isRetryScheduled = false
+
     /// Whether reading paused with unconsumed bytes, which the connection will deliver again.
     package private(set) var hasUnconsumedBytes = false
 
@@ -70,12 +70,4 @@ package struct FlowControl {
 
     package mutating func beginDraining() { shutdown = .draining }
 
-    /// Returns false if a retry is already scheduled, or reading never resumes.
-    package mutating func scheduleRetry() -> Bool {
-        guard !isRetryScheduled, shutdown == .notStarted else { return false }
-        isRetryScheduled = true
-        return true
-    }
-
-    package mutating func retryFired() { isRetryScheduled = false }
 }

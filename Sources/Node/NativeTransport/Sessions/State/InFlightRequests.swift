@@ -5,6 +5,8 @@ struct InFlightRequests {
     private(set) var count = 0
     /// The number of requests whose tasks have not started.
     private(set) var unstartedCount = 0
+    /// The number of requests on the general path or in a queue.
+    var deferredCount: Int = 0
     /// Whether the client wants overload errors instead of backpressure.
     var throwsOnOverload = false
     /// Nil unless the connection is admitted and open.
@@ -15,6 +17,9 @@ struct InFlightRequests {
 
     /// Whether to reject a new request with an overload error.
     @inline(__always) var mustShed: Bool { throwsOnOverload && isFull }
+
+    /// The number of hot path requests that wait for another shard, a disk or replicas.
+    @inline(__always) var pendingCount: Int { count &- deferredCount }
 
     /// Whether to apply backpressure.
     @inline(__always) var mustWait: Bool { isFull && !throwsOnOverload }

@@ -1,0 +1,97 @@
+import CQL
+import DataModel
+import Primitives
+
+/// A statement of an ordinary application. Every marker is an int, and each partition of `bench.app` has 20 rows.
+struct MeasuredStatement: Sendable {
+    enum Form: Sendable {
+        case plain, named, oldProtocol, secondPage
+        /// Each statement has another partition.
+        case batch(BatchType, count: Int)
+    }
+
+    let text: String
+    let form: Form
+
+    static let partitionCount: Int = 1_024
+
+    static let schema: [String] = [
+        "CREATE TABLE bench.app (k int, c int, v text, at timeuuid, tags set<int>, m map<int, int>, s int STATIC, PRIMARY KEY (k, c))",
+        "CREATE TABLE bench.one (k int PRIMARY KEY, v text)", "CREATE TABLE bench.hits (k int PRIMARY KEY, n counter)",
+        "CREATE TABLE bench.base (k int PRIMARY KEY, g int)", "CREATE TABLE bench.found (k int PRIMARY KEY, g int)",
+        "CREATE MATERIALIZED VIEW bench.by_g AS SELECT * FROM bench.base WHERE g IS NOT NULL AND k IS NOT NULL PRIMARY KEY (g, k)",
+        "CREATE INDEX ON bench.found (g) USING 'sai'",
+    ]
+
+    static let fills: [MeasuredStatement] = [
+        Self(
+            "UPDATE bench.app SET v = 'value' WHERE k = ? AND c IN (\((0..<20).map(String.init).joined(separator: ", ")))"
+        ),
+        Self(insert), Self("INSERT INTO bench.found (k, g) VALUES (?, ?)"),
+    ]
+
+    private static let select: String = "SELECT v FROM bench.one WHERE k = ?"
+    private static let insert: String = "INSERT INTO bench.one (k, v) VALUES (?, 'value')"
+    private static let slice: String = "SELECT c, v FROM bench.app WHERE k = ?"
+
+    static let byName: [String: MeasuredStatement] = [
+        "select": Self(select), "select-named": Self(select, .named), "select-v3": Self(select, .oldProtocol),
+        "select-writetime": Self("SELECT v, writetime(v), ttl(v) FROM bench.one WHERE k = ?"),
+        "select-json": Self("SELECT JSON v FROM bench.one WHERE k = ?"),
+        "select-in-10": Self("SELECT v FROM bench.one WHERE k IN (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"),
+        "select-index": Self("SELECT k FROM bench.found WHERE g = ?"),
+        "slice": Self(slice), "slice-in-5": Self(slice + " AND c IN (1, 4, 8, 9, 15)"),
+        "slice-second-page": Self(slice, .secondPage), "slice-filter": Self(slice + " AND v > 'h' ALLOW FILTERING"),
+        "slice-count": Self("SELECT count(*) FROM bench.app WHERE k = ?"),
+        "insert": Self(insert), "insert-v3": Self(insert, .oldProtocol),
+        "insert-now": Self("INSERT INTO bench.app (k, c, at) VALUES (?, 1, now())"),
+        "insert-json": Self("INSERT INTO bench.one JSON '{\"k\": 1, \"v\": \"value\"}'"),
+        "insert-static": Self("INSERT INTO bench.app (k, c, v, s) VALUES (?, 2, 'value', ?)"),
+        "insert-view": Self("INSERT INTO bench.base (k, g) VALUES (?, ?)"),
+        "update-map": Self("UPDATE bench.app SET m[1] = ? WHERE k = ? AND c = 3"),
+        "update-set": Self("UPDATE bench.app SET tags = tags - {1} WHERE k = ? AND c = 4"),
+        "update-counter": Self("UPDATE bench.hits SET n = n + 1 WHERE k = ?"),
+        "update-if": Self("UPDATE bench.one SET v = 'other' WHERE k = ? IF EXISTS"),
+        "delete-range": Self("DELETE FROM bench.app WHERE k = ? AND c > 30"),
+        "unlogged-1": Self(insert, .batch(.unlogged, count: 1)),
+        "unlogged-10": Self(insert, .batch(.unlogged, count: 10)),
+        "logged-2": Self(insert, .batch(.logged, count: 2)),
+    ]
+
+    private init(_ text: String, _ form: Form = .plain) {
+        (self.text, self.form) = (text, form)
+    }
+
+    var opcode: Opcode { if case .batch = form { .batch } else { .execute } }
+
+    /// Appends the body of a request.
+    func write(
+        _ number: Int, _ prepared: PreparedResult, pagingState: [UInt8]?, _ version: ProtocolVersion,
+        to output: inout ByteWriter
+    ) {
+        func value(_ index: Int) -> BoundValue {
+            .bytes(withUnsafeBytes(of: Int32((number + 37 * index) % Self.partitionCount).bigEndian) { [UInt8]($0) })
+        }
+        var options: QueryOptions = QueryOptions(consistency: .localOne)
+        if case .batch(let type, let count) = form {
+            let rows: [BatchedStatement] = (0..<count).map {
+                BatchedStatement(.prepared(prepared.statementID), values: [value($0)])
+            }
+            return output.writeBatch(type, statements: rows, options: options, version: version)
+        }
+        if case .named = form {
+            output.writeExecuteStart(
+                statementID: prepared.statementID, resultMetadataID: prepared.resultMetadataID, version: version)
+            // LOCAL_ONE; the flags for values, their names and no metadata; one value with the name k.
+            output.write([0, 10, 0, 0, 0, 0x43, 0, 1, 0, 1, UInt8(ascii: "k"), 0, 0, 0, 4])
+            return output.write(Int32(number))
+        }
+        options.skipsMetadata = true
+        if case .secondPage = form {
+            (options.pageSize, options.pagingState) = (pagingState == nil ? 1 : 100, pagingState)
+        }
+        output.writeExecute(
+            statementID: prepared.statementID, resultMetadataID: prepared.resultMetadataID, options: options,
+            values: (0..<text.count { $0 == "?" }).map(value), version: version)
+    }
+}

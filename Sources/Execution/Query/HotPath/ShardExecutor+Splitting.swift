@@ -1,0 +1,166 @@
+package import CQL
+import Cluster
+import Coordination
+import DataModel
+import Environment
+package import Primitives
+import Storage
+
+/// A write that runs as independent parts, on the shards of its partitions.
+package final class SplitWrite: Sendable {
+    fileprivate let batch: SimpleBatch
+    fileprivate let level: Consistency
+    /// Whether it goes through the batchlog. It then has a single part.
+    fileprivate let isLogged: Bool
+    package let byteCount: Int
+
+    fileprivate init(_ batch: SimpleBatch, _ level: Consistency, isLogged: Bool) {
+        (self.batch, self.level, self.isLogged) = (batch, level, isLogged)
+        self.byteCount = batch.workItems.reduce(0) { $0 + ($1.mutation?.count ?? 0) }
+    }
+
+    package var partCount: Int { isLogged ? 1 : batch.workItems.count }
+
+    fileprivate var kind: WriteKind { batch.workItems.count == 1 ? .simple : .unloggedBatch }
+
+    /// The error for a part that does not become durable in time.
+    package var timeout: CQLError { .writeTimeout(kind.writeType, level, received: 0, required: 1) }
+}
+
+/// Splits batches, and statements with a list of partitions, into one request for each partition.
+extension ShardExecutor {
+    private static var partLimit: Int { internalLimit(256, small: 3) }
+
+    /// Returns the partitions of a request in the order of their rows, or nil if it needs the general path.
+    package func partitionKeys(of statement: FastStatement, _ request: FastRequest) -> [[UInt8]]? {
+        guard request.isSupported, !request.parameters.pagingState.hasBytes, request.body.count <= 16 << 10,
+            statement.splits.isWorthTrying(), (try? buffers.locate(request, statement)) != nil
+        else { return nil }
+        defer { countEvaluation() }
+        buffers.copyValues(0..<statement.markerCount, nowMicroseconds: time.wallMicroseconds)
+        let keys: [[UInt8]]? =
+            try? statement.read?.plan.restrictions.partitionKeys(statement.table, buffers.bindings)
+            ?? statement.write?.plan.restrictions.partitionKeys(statement.table, buffers.bindings)
+        guard let keys, (1...ShardExecutor.partLimit).contains(keys.count) else { return nil }
+        if let read = statement.read, limit(of: read) ?? 0 < keys.count { return nil }
+        turnStepCount &+= 4 * keys.count
+        return keys
+    }
+
+    package func shard(ofKey key: [UInt8]) -> Int { slices.shard(of: Token(ofKey: key.span.bytes)) }
+
+    /// Appends the response to a split read. Returns false if the read needs the general path.
+    ///
+    /// - Parameter parts: the parts' responses, without metadata; nil if one of them was declined.
+    package func join(
+        _ parts: [UnsafeRawBufferPointer]?, of statement: FastStatement, _ request: FastRequest,
+        into output: inout ByteWriter
+    ) -> Bool {
+        // The kind, the flags and the column count precede the row count.
+        let rowCount: Int =
+            parts?.reduce(0) { $0 + Int(UInt32(bigEndian: $1.loadUnaligned(fromByteOffset: 12, as: UInt32.self))) } ?? 0
+        guard let parts, request.parameters.pageSize <= 0 || rowCount < request.parameters.pageSize,
+            (try? buffers.locate(request, statement)) != nil, let limit = statement.read.flatMap(limit(of:)),
+            rowCount <= limit
+        else {
+            statement.splits.recordMiss()
+            return false
+        }
+        statement.splits.recordHit()
+        let start = output.beginRows(
+            statement.result, version: request.version, isSkipped: request.parameters.skipsMetadata,
+            isChanged: request.hasOwnMetadata)
+        for part in parts { output.write(UnsafeRawBufferPointer(rebasing: part[16...])) }
+        output.endRows(start, rowCount: rowCount)
+        return true
+    }
+
+    /// Encodes a write for each of its partitions. Returns nil if it needs the general path.
+    package func splitWrite(_ statement: FastStatement, _ request: FastRequest) -> SplitWrite? {
+        guard let keys = partitionKeys(of: statement, request),
+            keys.count * statement.prepared.text.utf8.count <= 1 << 20
+        else { return nil }
+        var (part, timestamp): (FastRequest, Int64) = (request, request.parameters.timestamp)
+        if timestamp == QueryParameters.noTimestamp {
+            timestamp = nextTimestamp()
+            if dataClock.needsSlowPath { return nil }
+        }
+        var batch: SimpleBatch = SimpleBatch(statementCount: 1, schemaEpoch: catalog.epoch)
+        let stepLimit: Int = turnStepCount + 4 * ReadCursor.stepsPerYield
+        for key in keys {
+            let token: Token? = key.withUnsafeBytes { key in
+                part.partitionKey = key
+                return try? encodeWrite(statement, part, timestamp: timestamp)
+            }
+            guard let token, turnStepCount < stepLimit, batch.add(buffers, statement, token) else { return nil }
+        }
+        return split(batch, request.parameters.consistency, isLogged: false)
+    }
+
+    /// Returns nil if a batch needs the general path, which also words its warnings.
+    package func splitBatch(
+        _ request: BatchRequest, _ body: UnsafeRawBufferPointer, _ version: ProtocolVersion, _ login: Login?
+    ) -> SplitWrite? {
+        var context: RequestContext = RequestContext()
+        context.login = login
+        if request.parameters.timestamp != QueryParameters.noTimestamp {
+            context.timestamp = request.parameters.timestamp
+        }
+        guard !hasGuardrails, request.statementCount <= ShardExecutor.partLimit, batchSplits.isWorthTrying() else {
+            return nil
+        }
+        turnStepCount &+= 2 * request.statementCount
+        let kind: BatchStatement.Kind = request.type == .logged ? .logged : .unlogged
+        guard let batch = simpleBatch(request, body, version, context), case let count = batch.workItems.count,
+            let write = split(batch, request.parameters.consistency, isLogged: kind == .logged && count > 1),
+            count == 1
+                || BatchWarnings.isWithinLimits(kind, partitionCount: count, byteCount: write.byteCount, writer.limits)
+        else {
+            batchSplits.recordMiss()
+            return nil
+        }
+        batchSplits.recordHit()
+        requests.recordBatch(kind.statisticsIndex, partitions: count)
+        return write
+    }
+
+    private func split(_ batch: SimpleBatch, _ level: Consistency, isLogged: Bool) -> SplitWrite? {
+        guard !batch.workItems.isEmpty, !writer.writesToFeed(batch.workItems),
+            (try? writer.checkLiveReplicas(batch.workItems, level)) != nil
+        else { return nil }
+        return SplitWrite(batch, level, isLogged: isLogged)
+    }
+
+    package func shard(ofPart part: Int, of write: SplitWrite) -> Int {
+        slices.shard(of: write.batch.workItems[part].token)
+    }
+
+    /// Runs one part on its shard. The outcome is `.written` or `.pending`: other parts may be applied, so it cannot decline.
+    package func write(part: Int, of write: SplitWrite, observer: any FastObserver, tag: UInt64) throws -> FastOutcome {
+        var ticket: WriteTicket = WriteTicket(.client, schemaEpoch: write.batch.schemaEpoch)
+        if write.isLogged {
+            let deadline: Deadline = Deadline(configuration.timeouts.write, time)
+            return startWriteTask(byteCount: write.byteCount, observer, tag) { [writer, ticket] in
+                try await writer.writeLogged(write.batch.workItems, write.level, ticket, deadline, nil)
+            }
+        }
+        let work: PartitionWork = write.batch.workItems[part]
+        let plan: ReplicaPlan = try placements.replicaPlan(of: work.table, work.token)
+        if let table = store.table(work.table.definition.id), let mutation = work.mutation {
+            guard plan.isLocalOnly else {
+                do {
+                    try coordination.writes.write(
+                        mutation.span.bytes, to: table, plan, write.level, write.kind, ticket: ticket,
+                        timeoutMilliseconds: writeTimeoutMilliseconds, observer: observer, tag: tag)
+                } catch { throw coordination.view.translated(error) }
+                return .pending
+            }
+            (ticket.placementEpoch, ticket.isSoleReplica) = (coordination.view.placementEpoch, true)
+            // A rejected write was not applied. The task waits, or reports the error.
+            if let position = try? replica.writeImmediately(mutation.span.bytes, to: table, ticket) {
+                return .written(position)
+            }
+        }
+        return continueInTask(work, write.level, write.kind, schemaEpoch: write.batch.schemaEpoch, observer, tag)
+    }
+}

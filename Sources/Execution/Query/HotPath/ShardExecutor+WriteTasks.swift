@@ -1,0 +1,63 @@
+import CQL
+import Coordination
+import DataModel
+import Environment
+import Primitives
+import Storage
+
+/// Writes that the hot path has encoded, and that need a task because they wait for a read, a lock or the batchlog.
+extension ShardExecutor {
+    /// Continues the write whose mutation is in the buffer, for a table with counters or views.
+    @inline(never)
+    func continueInTask(
+        _ statement: FastStatement, _ token: Token, _ level: Consistency, _ observer: any FastObserver, _ tag: UInt64
+    ) -> FastOutcome {
+        // The general path keeps writes to a table with a change feed from overlapping a truncation.
+        if statement.store.writeStages.contains(.feed) { return .notFast }
+        let work: PartitionWork = PartitionWork(
+            table: statement.table, key: buffers.key.array(), token: token, mutation: buffers.mutation.array())
+        guard statement.isCounter else {
+            return continueInTask(work, level, .simple, schemaEpoch: catalog.epoch, observer, tag)
+        }
+        let deadline: Deadline = Deadline(configuration.timeouts.counterWrite, time)
+        return startWriteTask(byteCount: buffers.mutation.count, observer, tag) { [writer] in
+            try await writer.writeCounters([work], level, deadline, nil)
+        }
+    }
+
+    func continueInTask(
+        _ work: PartitionWork, _ level: Consistency, _ kind: WriteKind, schemaEpoch: UInt64,
+        _ observer: any FastObserver, _ tag: UInt64
+    ) -> FastOutcome {
+        let options: CoordinatedWriteOptions = CoordinatedWriteOptions(
+            level: level, kind: kind, deadline: Deadline(configuration.timeouts.write, time), trace: nil,
+            ticket: WriteTicket(.client, schemaEpoch: schemaEpoch))
+        return startWriteTask(byteCount: work.mutation?.count ?? 0, observer, tag) { [writer] in
+            try await writer.writeOnShard([work], options)
+        }
+    }
+
+    func startWriteTask(
+        byteCount: Int, _ observer: any FastObserver, _ tag: UInt64,
+        _ write: @escaping @Sendable () async throws -> Void
+    ) -> FastOutcome {
+        // The task runs on the loop to which the observer is confined.
+        nonisolated(unsafe) let observer: any FastObserver = observer
+        observer.holds(byteCount: byteCount)
+        writeTaskCount += 1
+        host.background.run("write", on: loop) { [self] in
+            var failure: (any Error)?
+            do { try await write() } catch { failure = error }
+            writeTaskCount -= 1
+            observer.holds(byteCount: -byteCount)
+            observer.coordinatedWriteEnded(tag, failure)
+        }
+        return .pending
+    }
+
+    /// Whether so many requests of the hot path are waiting that further ones should stay in their sessions' queues.
+    package var isCongested: Bool {
+        writeTaskCount > 1_024 || store.loader.activeCount > 256
+            || coordination.rowReads.activeCount &+ coordination.writes.activeCount > 8_192
+    }
+}

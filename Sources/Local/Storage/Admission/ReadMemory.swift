@@ -1,0 +1,67 @@
+import Environment
+import Synchronization
+
+/// A node's account of the memory that reads hold, from their start until their responses have been sent.
+///
+/// Small reads are only counted. Large reads start while less than half of the limit is reserved, which leaves the other half
+/// for them to grow. At the limit, one read at a time may overdraw the account, so that it finishes and frees its share.
+package final class ReadMemory: Sendable {
+    package let limit: Int
+    let reserved: Atomic<Int> = Atomic(0)
+    let smallReadCount: Atomic<Int> = Atomic(0)
+    private let buffered: Atomic<Int> = Atomic(0)
+    private let isOverdrawn: Atomic<Bool> = Atomic(false)
+    private let shortageEnd: Atomic<UInt64> = Atomic(0)
+
+    /// Smaller responses are not counted. The limits on requests and connections bound them.
+    @inlinable package static var smallByteCount: Int { 2_048 }
+
+    /// What a read may hold without a reservation.
+    static var smallReadByteCount: Int { 64 << 10 }
+
+    package init(limit: Int) {
+        self.limit = limit
+    }
+
+    /// The size of the responses that are complete and have not been sent.
+    package var bufferedByteCount: Int { buffered.load(ordering: .relaxed) }
+
+    package var byteCount: Int { reserved.load(ordering: .relaxed) + bufferedByteCount }
+
+    package var isExhausted: Bool {
+        #if PLANTS
+        if InjectedBug.isEnabled(.ignoreReadMemory) { return false }
+        #endif
+        return byteCount >= limit
+    }
+
+    /// Whether another large read may start.
+    package var hasCapacity: Bool { reserved.load(ordering: .relaxed) < limit / 2 && !isExhausted }
+
+    /// Whether a small read may become a large one. It takes precedence over those that have not started.
+    var mayPromote: Bool { reserved.load(ordering: .relaxed) < limit / 8 * 5 && !isExhausted }
+
+    /// What a large read of unknown size reserves.
+    var defaultByteCount: Int { min(limit / 32, 4 << 20) }
+
+    /// Whether another small read may start. The last quarter of the slots is for clients that have few.
+    package func hasSmallSlot(forBusyClient isBusy: Bool = false) -> Bool {
+        let slotCount: Int = limit / 2 / ReadMemory.smallReadByteCount
+        return smallReadCount.load(ordering: .relaxed) < (isBusy ? slotCount / 4 * 3 : slotCount)
+            && bufferedByteCount < limit / 2 * 3
+    }
+
+    /// Records that a read is waiting for memory.
+    package func noteShortage(at now: UInt64) { shortageEnd.store(now + 200_000_000, ordering: .relaxed) }
+
+    package func hasShortage(at now: UInt64) -> Bool { now < shortageEnd.load(ordering: .relaxed) }
+
+    /// Counts a complete response, or subtracts it if `byteCount` is negative.
+    package func addBuffered(_ byteCount: Int) { buffered.add(byteCount, ordering: .relaxed) }
+
+    /// Returns whether the caller may exceed the limit until it calls `endOverdraft`. Finishing a read does not help while
+    /// responses are not being received.
+    func beginOverdraft() -> Bool { bufferedByteCount < limit / 2 && !isOverdrawn.exchange(true, ordering: .relaxed) }
+
+    func endOverdraft() { isOverdrawn.store(false, ordering: .relaxed) }
+}

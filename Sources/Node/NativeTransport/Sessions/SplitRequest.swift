@@ -1,0 +1,127 @@
+import CQL
+import Coordination
+import DataModel
+import Primitives
+import Query
+
+/// A batch, or a statement with a list of partitions, whose parts run on the hot path of their shards. Confined to the
+/// session's loop; the parts only read `body`.
+final class SplitRequest {
+    /// Nil for a write.
+    fileprivate let statement: FastStatement?
+    fileprivate var request: FastRequest
+    fileprivate var body: ByteWriter = ByteWriter.unallocated()
+    fileprivate let byteCount: Int
+    fileprivate var pendingCount: Int
+    /// The finished parts of a read, by index.
+    fileprivate var parts: [ForwardedRequest?] = []
+    fileprivate var failure: CQLError?
+
+    fileprivate init(_ statement: FastStatement?, _ request: FastRequest, partCount: Int, byteCount: Int) {
+        (self.statement, self.request, self.pendingCount, self.byteCount) = (statement, request, partCount, byteCount)
+    }
+}
+
+extension Session {
+    /// Returns false if the batch must take the general path.
+    @inline(never)
+    func batch(_ stream: Int16, _ body: UnsafeRawBufferPointer) -> Bool {
+        guard !inFlight.mustShed, !replica.mayBeStale(at: clockNanoseconds),
+            let request = try? BatchRequest(decoding: body.bytes, version: version),
+            let write = executor.splitBatch(request, body, version, loginState.login)
+        else { return false }
+        let tag: RequestTag = RequestTag(
+            stream: stream, consistency: request.parameters.consistency, start: clockNanoseconds,
+            statement: RequestTag.batchNumber)
+        start(write, FastRequest(request.parameters, body: body, version: version, tag: tag.bits))
+        return true
+    }
+
+    /// Starts a statement with a list of partitions. Returns false if it must take the general path.
+    func split(_ statement: FastStatement, _ request: FastRequest) -> Bool {
+        guard statement.isRead else {
+            guard let write = executor.splitWrite(statement, request) else { return false }
+            start(write, request)
+            return true
+        }
+        guard let keys = executor.partitionKeys(of: statement, request) else { return false }
+        let whole: SplitRequest = SplitRequest(
+            statement, request, partCount: keys.count, byteCount: request.body.count + 512 * (keys.count - 1))
+        whole.body.write(request.body)
+        whole.request.body = whole.body.unsafeBytes
+        whole.parts = Array(repeating: nil, count: keys.count)
+        for (index, key) in keys.enumerated() {
+            let part: ForwardedRequest = addPart(index, of: whole, on: executor.shard(ofKey: key))
+            part.statement = statement.prepared
+            part.body.write(key)
+            (part.request.partitionKey, part.request.partCount) = (part.body.unsafeBytes, keys.count)
+            part.request.parameters.flags.insert(.skipMetadata)
+            part.request.hasOwnMetadata = false
+        }
+        begin(whole)
+        return true
+    }
+
+    private func start(_ write: SplitWrite, _ request: FastRequest) {
+        let whole: SplitRequest = SplitRequest(
+            nil, request, partCount: write.partCount, byteCount: write.byteCount + 512 * (write.partCount - 1))
+        whole.request.body = UnsafeRawBufferPointer(start: nil, count: 0)
+        for index in 0..<write.partCount {
+            addPart(index, of: whole, on: executor.shard(ofPart: index, of: write)).write = write
+        }
+        begin(whole)
+    }
+
+    private func begin(_ whole: SplitRequest) {
+        inFlight.begin(byteCount: whole.byteCount)
+        if inFlight.isFull { pauseIfFull() }
+    }
+
+    private func addPart(_ index: Int, of whole: SplitRequest, on shard: Int) -> ForwardedRequest {
+        let part: ForwardedRequest = sessions.spareRequests.popLast() ?? ForwardedRequest()
+        (part.whole, part.partIndex, part.request) = (whole, index, whole.request)
+        part.kind = whole.statement == nil ? .write : .read
+        outgoing.append(part, for: shard)
+        return part
+    }
+
+    /// Records the outcome of a part, and responds after the last.
+    func complete(_ part: ForwardedRequest, of whole: SplitRequest) {
+        if case .failed(let failure) = part.end, whole.failure == nil { whole.failure = failure }
+        if case .replied = part.end, whole.statement != nil {
+            whole.parts[part.partIndex] = part
+        } else {
+            recycle(part)
+        }
+        whole.pendingCount -= 1
+        guard whole.pendingCount == 0 else { return }
+        inFlight.end(byteCount: whole.byteCount)
+        if !isClosed { respond(to: whole) }
+        for case let finished? in whole.parts { recycle(finished) }
+        whole.parts = []
+    }
+
+    private func respond(to whole: SplitRequest) {
+        let tag: RequestTag = RequestTag(bits: whole.request.tag)
+        guard let statement = whole.statement else {
+            if let failure = whole.failure { return answer(failure, tag.stream, .write) }
+            replyVoid(tag.stream)
+            return recordResponse(.write, tag)
+        }
+        // With a LIMIT, the partition that has timed out may not be needed.
+        if let failure = whole.failure, case .readTimeout = failure, !statement.hasLimit {
+            return answer(failure, tag.stream, .read)
+        }
+        let replies: [UnsafeRawBufferPointer] = whole.parts.compactMap { $0?.reply.unsafeBytes }
+        beginResult(tag.stream)
+        guard
+            executor.join(
+                replies.count == whole.parts.count ? replies : nil, of: statement, whole.request, into: &output)
+        else {
+            frames.abandon(in: &output)
+            return runOnGeneralPath(tag, whole.body.unsafeBytes)
+        }
+        frames.end(in: &output)
+        recordResponse(.read, tag)
+    }
+}

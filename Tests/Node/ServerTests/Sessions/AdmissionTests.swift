@@ -1,0 +1,93 @@
+import CQL
+import NodeCore
+import Primitives
+import Storage
+import Testing
+
+@testable import Simulation
+
+@Suite struct AdmissionTests {
+    private static let large = "SELECT \(Array(repeating: "v", count: 32).joined(separator: ", ")) FROM k.b"
+
+    private static func send(_ texts: [String], over wire: WireClient) {
+        wire.send(
+            texts.enumerated().flatMap { stream, text in
+                wire.message(.query, stream: Int16(stream)) {
+                    $0.writeQuery(text, options: QueryOptions(), version: wire.version)
+                }
+            })
+    }
+
+    /// Runs a node with 32 MiB for its coordinator's reads, and a table for which `large` returns 2 MiB.
+    private static func withTable(_ body: @escaping @Sendable (OperatedCluster, WireClient) async throws -> Void) throws
+    {
+        try OperatedCluster.run(["a"], replication: "1", settings: ["memory_budget": "256MiB"], shardCount: 2) {
+            nodes in
+            let wire = try await nodes.cluster.clients.start(on: nodes[0])
+            _ = try await wire.query("CREATE TABLE k.b (k int PRIMARY KEY, v text)")
+            for key in 0..<32 {
+                _ = try await wire.query(
+                    "UPDATE k.b SET v = '\(String(repeating: "v", count: 2_048))' WHERE k = \(key)")
+            }
+            #expect(try await wire.query(large).rows().count == 32)
+            try await body(nodes, wire)
+        }
+    }
+
+    private static func stalledClient(_ nodes: OperatedCluster, readCount: Int) async throws -> WireClient {
+        let wire = try await nodes.cluster.clients.start(on: nodes[0])
+        wire.pause(true)
+        send(Array(repeating: large, count: readCount), over: wire)
+        return wire
+    }
+
+    @Test func aSlowClientBlocksNobodyAndLosesNothing() throws {
+        try Self.withTable { nodes, wire in
+            let slow = try await Self.stalledClient(nodes, readCount: 24)
+            try await nodes.letTimePass(.seconds(8))
+            #expect(try await wire.query(Self.large).rows().count == 32)
+            slow.pause(false)
+            #expect(try await slow.next(24).allSatisfy { $0.error == nil })
+        }
+    }
+
+    @Test func stalledClientsLeaveRoomForSmallReadsAndAreDisconnectedForLargeOnes() throws {
+        try Self.withTable { nodes, wire in
+            var stalled: [WireClient] = []
+            for _ in 0..<24 { stalled.append(try await Self.stalledClient(nodes, readCount: 1)) }
+            try await nodes.letTimePass(.seconds(2))
+            #expect(try await wire.query("SELECT key FROM system.local").rows().count == 1)
+            #expect(try await nodes[0].perform { $0.engine.shards[0].reads.coordinators.isExhausted })
+            let rows = try await wire.query(Self.large).rows()
+            #expect(rows.count == 32)
+            for client in stalled { client.close() }
+        }
+    }
+
+    @Test func aKeyspaceAppliesFromItsUseOnward() throws {
+        try Self.withTable { _, wire in
+            let first = ["USE k"] + Array(repeating: "SELECT k FROM b", count: 100)
+            Self.send(first + ["USE system"] + Array(repeating: "SELECT key FROM local", count: 100), over: wire)
+            let responses = try await wire.next(202)
+            #expect(responses.allSatisfy { $0.error == nil })
+        }
+    }
+
+    @Test(
+        arguments: [
+            (nil, 8 << 30, 2, 4 << 30), (nil, 128 << 20, 2, 256 << 20), (1 << 30, 8 << 30, 2, 1 << 30),
+            (1 << 30, 8 << 30, 128, 2 << 30),
+        ] as [(Int?, Int, Int, Int)])
+    func theBudgetLeavesAQuarterUnassigned(configured: Int?, available: Int, shardCount: Int, expected: Int) {
+        let budget = MemoryBudget(configured: configured, available: available, shardCount: shardCount)
+        let parts = [budget.memtables, budget.blockCache, budget.reads, budget.requests, budget.backgroundWork]
+        #expect(budget.byteCount == expected && parts.reduce(0, +) <= expected / 4 * 3)
+    }
+
+    @Test func statementsThatDifferInValuesHaveOneShape() {
+        func shape(_ text: String) -> UInt64 { Array(text.utf8).withUnsafeBytes(StatementStart.shape) }
+        let values = ["-17", "'it''s'", "0xCAFE", "e13d09a2-3f90-11e7-a919-92ebcb67fe33"]
+        #expect(Set(values.map { shape("SELECT * FROM t1 WHERE k = \($0)") }).count == 1)
+        #expect(shape("SELECT * FROM t1") != shape("SELECT * FROM t2"))
+    }
+}
