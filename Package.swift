@@ -226,8 +226,8 @@ let layers: [Target] = [
         "LiveImport",
         imports: [
             "NodeRuntime", "NodeCore", "SSTableTools", "Definitions", "Query", "Backup", "AdminProtocol", "Views",
-            "AntiEntropy",
-            "Coordination", "CassandraFiles", "Cluster", "Storage", "CQL", "DataModel", "Environment", "Primitives",
+            "AntiEntropy", "Coordination", "CassandraFiles", "Cluster", "Storage", "CQL", "DataModel", "Environment",
+            "Primitives",
         ]),
     layer(
         "AdminService",
@@ -353,8 +353,7 @@ let testTargets: [Target] = [
         "AntiEntropyTests",
         imports: [
             "TestSupport", "CoordinationTests", "RingChanges", "AntiEntropy", "Coordination", "Cluster", "Storage",
-            "SimulatedHost",
-            "Environment", "DataModel", "Primitives",
+            "SimulatedHost", "Environment", "DataModel", "Primitives",
         ]),
     tests("JavaInterpreterTests", imports: ["JavaInterpreter", "DataModel", "Primitives"], excluding: ["Resources"]),
     tests(
@@ -376,9 +375,7 @@ let testTargets: [Target] = [
     tests(
         "BenchTests",
         imports: ["TestSupport", "LoadGeneration", "Driver", "Bench", "CQL", "DataModel", "Primitives", histogram]),
-    tests(
-        "AdminProtocolTests",
-        imports: ["AdminProtocol", "SimulatedHost", "Environment", "DataModel", "Primitives"]),
+    tests("AdminProtocolTests", imports: ["AdminProtocol", "SimulatedHost", "Environment", "DataModel", "Primitives"]),
     tests(
         "NodetoolTests",
         imports: ["Nodetool", "AdminProtocol", "SimulatedHost", "Environment", "DataModel", "Primitives"]),
@@ -426,9 +423,7 @@ let testTargets: [Target] = [
     // What Cassandra answers to the scripts of Tests/Oracle.
     tests(
         "OracleTests",
-        imports: [
-            "Simulation", "SimulatedHost", "Driver", "CQL", "Environment", "DataModel", "Primitives",
-        ]),
+        imports: ["Simulation", "SimulatedHost", "Driver", "CQL", "Environment", "DataModel", "Primitives"]),
     tests("DifferentialTests", imports: ["TestSupport", "Differential", "ReferenceModel", "Environment"]),
     tests("TidyTests", imports: []),
 ]

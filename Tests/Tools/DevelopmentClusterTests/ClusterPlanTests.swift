@@ -36,7 +36,8 @@ import Testing
             line
                 == "node --data-dir /d/node2/data --listen 127.0.0.2 --native-port 9042 --internode-port 7000 "
                 + "--admin-port 7199 --seeds 127.0.0.1,127.0.0.2 --cluster-name c --dc dc1 --rack r2 "
-                + "--set shards=1 --set memtable_heap_space=64MiB --set file_cache_size=32MiB --set shards=4")
+                + "--set shards=1 --set memory_budget=1GiB --set memtable_heap_space=64MiB --set file_cache_size=32MiB --set shards=4"
+        )
     }
 
     @Test(arguments: [("datacenter1:2", true), ("east:2", false), ("datacenter1:1,dc1:1", false)])

@@ -64,14 +64,18 @@ package struct FeedReader {
 
     /// - Parameter stopsWaiting: whether to return as if `request.wait` had elapsed.
     /// - Throws: `FeedFailure` and `CoordinationFailure`.
-    package mutating func read(stopsWaiting: () -> Bool = { false }, willWait: () -> Void = {}) async throws -> FeedPage
-    {
+    package mutating func read(
+        stopsWaiting: () -> Bool = { false }, willWait: () -> Void = {}, willRead: () async throws -> Void = {}
+    ) async throws -> FeedPage {
         var deadline: Duration = now + request.wait
         var eventCount: UInt32 = try feed().eventCount
         var status: FeedStatus = try await fetchStatus()
         var page: FeedPage = FeedPage(after: try await start(&status), limit: request.limit)
         if page.isFull { return page }
-        if page.position.snapshot != nil { return try await readSnapshot(into: page) }
+        if page.position.snapshot != nil {
+            try await willRead()
+            return try await readSnapshot(into: page)
+        }
         var pollInterval: Duration = .milliseconds(5)
         while true {
             if stopsWaiting() { deadline = now }
@@ -81,7 +85,7 @@ package struct FeedReader {
             let history: ChangeRecord.History = ChangeRecord.History(
                 truncation: status.truncation, eventCount: eventCount)
             if max(status.newest, status.horizon) >= next || seen.merged(with: history) != seen || now >= deadline {
-                try await fill(&page, status, history)
+                try await fill(&page, status, history, willRead)
                 if !page.events.isEmpty || !page.isCaughtUp || now >= deadline { return page }
             }
             willWait()
@@ -92,12 +96,16 @@ package struct FeedReader {
         }
     }
 
-    private mutating func fill(_ page: inout FeedPage, _ status: FeedStatus, _ history: ChangeRecord.History)
+    private mutating func fill(
+        _ page: inout FeedPage, _ status: FeedStatus, _ history: ChangeRecord.History,
+        _ willRead: () async throws -> Void
+    )
         async throws
     {
         // A reader with a backlog need not wait for the writes in flight.
         let hasBacklog: Bool = .microseconds(status.settled - page.position.time) > FeedReader.settleTimeout
         var through: Int64 = hasBacklog ? status.settled : try await waitUntilSettled(status)
+        try await willRead()
         guard try await add(to: &page, through: through) else { return }
         if hasBacklog, through < status.newest {
             through = try await waitUntilSettled(status)

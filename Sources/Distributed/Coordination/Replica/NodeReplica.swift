@@ -128,6 +128,9 @@ package final class NodeReplica: Sendable {
         let truncation: Int64 = truncations?.finished(request.table) ?? 0
         let writer = PageWriter(request)
         writer.admission = admission
+        let reservation: Int =
+            shards.first { $0.store.loop.isCurrent }?.store.table(request.table)?.readReservation ?? 0
+        do { try await admission.expect(reservation) } catch { throw ReplicaError.storage(error) }
         var part: PageRequest = request
         part.further = []
         for index in 0...request.further.count {
@@ -159,8 +162,9 @@ package final class NodeReplica: Sendable {
         let scan: ShardScan = ShardScan(
             request.command, of: request.table, on: self, nowSeconds: request.nowSeconds, for: reader)
         // The shards copy about a page of rows before the writer sees any.
-        do { try await writer.admission?.use(min(writer.freeByteCount, min(request.rowLimit, 1 << 20) * 1_024)) } catch
-        {
+        do {
+            try await writer.admission?.expect(min(writer.freeByteCount, min(request.rowLimit, 1 << 20) * 1_024))
+        } catch {
             throw ReplicaError.storage(error)
         }
         while !writer.isFull, !writer.hasTooManyTombstones,

@@ -43,7 +43,9 @@ final class PartitionPages: @unchecked Sendable {
         if currentBatch.nanoseconds != messages.now { currentBatch = (messages.now, 0) }
         let hasFullPriority: Bool = request.shares >= ServiceLevel.fullShares
         if hasFullPriority { replica.store.reads.noteRequest(at: messages.now) }
-        guard hasFullPriority, currentBatch.stepCount < ReadCursor.stepsPerYield else {
+        guard hasFullPriority, currentBatch.stepCount < ReadCursor.stepsPerYield,
+            replica.store.reads.replicas.hasCapacity || replica.store.table(request.table)?.readReservation == 0
+        else {
             return enqueue(request, reply, begun: nil)
         }
         guard let pageRead = begin(request, reply) else { return }
@@ -58,7 +60,9 @@ final class PartitionPages: @unchecked Sendable {
                 return responseBuffer.withUnsafeBytes { messages.reply(reply, $0.bytes) }
             }
         } catch { return fail(reply, .storage(error)) }
-        if queue.hasCapacity { return enqueue(request, reply, begun: pageRead) }
+        if queue.hasCapacity, replica.store.reads.replicas.hasCapacity {
+            return enqueue(request, reply, begun: pageRead)
+        }
         // A waiting read must hold no rows.
         pageRead.cursor.abandon()
         enqueue(request, reply, begun: nil)
@@ -79,6 +83,10 @@ final class PartitionPages: @unchecked Sendable {
 
     private func enqueue(_ request: PageRequest, _ reply: ReplyAddress, begun: PageRead?) {
         queue.run(shares: request.shares, reply) { [self] admission in
+            let reservation: Int = replica.store.table(request.table)?.readReservation ?? 0
+            do throws(StorageError) { if begun == nil { try await admission.expect(reservation) } } catch {
+                return fail(reply, .storage(error))
+            }
             guard let pageRead = begun ?? begin(request, reply) else { return }
             pageRead.writer.admission = admission
             do throws(StorageError) {

@@ -15,6 +15,10 @@ package struct ReplicaAdmission: Sendable {
         try checkDeadline()
     }
 
+    func expect(_ byteCount: Int) async throws(StorageError) {
+        guard await permit.expect(byteCount, until: deadline) else { throw .overloaded }
+    }
+
     func checkDeadline() throws(StorageError) {
         if time.monotonicNanoseconds >= deadline { throw .overloaded }
     }

@@ -25,6 +25,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
     /// Responses that wait for the commit log, indexed by tag.
     private var waiting: ContiguousArray<Waiting?> = []
     private var freeSlots: ContiguousArray<Int> = []
+    private var turn: (nanoseconds: UInt64, byteCount: Int) = (0, 0)
 
     private struct Waiting {
         let digest: RowDigest
@@ -187,6 +188,9 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
                 if wantsRow { encodeResponse(digest, nil) }
                 return .digest(digest, position)
             case .row(let bytes):
+                guard bytes.count <= ReadMemory.smallByteCount || admits(bytes.count, isSent: wantsRow) else {
+                    return .needsPage
+                }
                 let digest = try RowDigest(unsafe RawSpan(_unsafeBytes: bytes), shadow: shadow, frame, scratch: &hashed)
                 if wantsRow { encodeResponse(digest, bytes) }
                 return .digest(digest, position)
@@ -197,6 +201,14 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
             // The general read path reports disk errors.
             return .needsPage
         }
+    }
+
+    /// Large rows, and more than a few megabytes in one iteration of the loop, are left to reads that reserve memory.
+    private func admits(_ byteCount: Int, isSent: Bool) -> Bool {
+        if isSent, byteCount > 128 << 10 { return false }
+        if turn.nanoseconds != messages.now { turn = (messages.now, 0) }
+        turn.byteCount += isSent ? byteCount : byteCount / 8
+        return turn.byteCount <= 2 << 20
     }
 
     private func encodeResponse(_ digest: RowDigest, _ row: UnsafeRawBufferPointer?) {

@@ -1,7 +1,7 @@
 /// Limits the size of a shard's replicated writes in flight while replicas acknowledge them slowly, so that further writes wait
 /// on the coordinator instead of timing out on the replicas (docs/decisions/admission.md). A pure value.
 package struct WriteWindow {
-    private var byteCount: Int = 0
+    private(set) var byteCount: Int = 0
     /// The size of the writes that have ended in the current tick, and a moving average of the earlier ticks.
     private var ended: (current: Int, average: Int) = (0, 0)
     private var limitedTickCount: Int = 0

@@ -2,6 +2,7 @@ import CQL
 import ChangeFeeds
 import Coordination
 import DataModel
+import Environment
 import Primitives
 import Storage
 
@@ -31,7 +32,9 @@ struct ChangesRun {
         request.limit = eventLimit(of: request)
         request.level = try level()
         request.timeout = context.timeout ?? executor.configuration.timeouts.read
-        let page: FeedPage = try await read(request)
+        var permit: ReadPermit?
+        defer { permit?.release() }
+        let page: FeedPage = try await read(request, &permit)
         // Columns and masks may have changed during the wait.
         guard let table = executor.catalog.table(plan.table.keyspace, plan.table.name),
             table.definition.id == plan.table.definition.id
@@ -64,14 +67,23 @@ struct ChangesRun {
         return min(pageLimit, request.limit)
     }
 
-    private func read(_ request: FeedRequest) async throws -> FeedPage {
+    /// Memory is reserved only while changes are fetched, because a reader may wait long for them.
+    private func read(_ request: FeedRequest, _ reserved: inout ReadPermit?) async throws -> FeedPage {
+        var permit: ReadPermit? = context.permit
+        defer { reserved = permit }
         do {
             var reader: FeedReader = try FeedReader(
                 request, of: plan.table.definition, replication: plan.table.tableReplication,
                 executor.group.coordination,
                 executor.coordination, checkCancellation: { _ = try renewedContext() })
             return try await reader.read(
-                stopsWaiting: { context.cancellation?.hasWaitEnded == true }, willWait: { context.permit?.release() })
+                stopsWaiting: { context.cancellation?.hasWaitEnded == true }, willWait: { permit?.release() },
+                willRead: {
+                    permit?.release()
+                    permit = try await executor.store.reads.reserve(
+                        request.limit * 1_024, until: Deadline(request.timeout, executor.host.time).nanoseconds)
+                    if permit == nil { throw CQLError.noReadMemory }
+                })
         } catch let failure as FeedFailure {
             throw clientError(failure)
         } catch { throw executor.coordination.view.translated(error) }

@@ -71,9 +71,11 @@ final class ReplicaPageRead: @unchecked Sendable {
             trace?.add("Computing ranges to query: there are \(parts.count)")
             window = ReadWindow(readsAllParts: !run.endsByCount)
         }
+        // A page has at least one row, whatever its limit.
+        let rowByteCount: Int = proxy.coordination.replica.store.table(table.definition.id)?.expectedRowByteCount ?? 0
         var next = 0
         while next < parts.count {
-            let count: Int = min(window.count, parts.count - next)
+            let count: Int = min(window.count, parts.count - next, 1 + (2 << 20) / max(1, rowByteCount))
             if parts.count > 1 { trace?.add("Reading \(count) of \(parts.count) ranges or partitions at once") }
             switch try await consume(parts[next..<(next + count)]) {
             case .needsMore: next += count
@@ -299,6 +301,7 @@ final class ReplicaPageRead: @unchecked Sendable {
                 run.permit?.mayKeep(byteCount: page.byteCount) ?? true
             {
                 run.inputByteCount += page.byteCount
+                _ = run.reportMemory()
                 return page
             }
             trace?.add("Waiting for memory, and then reading again")

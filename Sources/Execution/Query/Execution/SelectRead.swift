@@ -115,6 +115,12 @@ final class SelectRead: @unchecked Sendable {
         try await waitForMemory()
     }
 
+    func expect(byteCount: Int) async throws(CQLError) {
+        if byteCount > 0, await run.permit?.expect(byteCount, until: deadline.nanoseconds) == false {
+            throw .noReadMemory
+        }
+    }
+
     func waitForMemory() async throws(CQLError) {
         if await run.permit?.waitForMemory(until: deadline.nanoseconds) == false { throw timeout }
     }
@@ -351,5 +357,11 @@ extension SelectPlan {
             ? ClusteringSlice(start: [], end: mark)
             : ClusteringSlice(start: mark + [0], end: ClusteringBound.afterEverything)
         return Restrictions.intersection(slices, [unread])
+    }
+}
+
+extension CQLError {
+    static var noReadMemory: CQLError {
+        .overloaded(message: "The request timed out waiting for memory and was not executed")
     }
 }

@@ -166,10 +166,9 @@ public final class ShardExecutor: @unchecked Sendable {
         case .nothing: return .void
         case .unavailable(_, let error): throw error
         case .describe(let describe):
-            var describeContext: RequestContext = context
-            describeContext.keyspace = keyspace
+            context.keyspace = keyspace
             return try node.schemaChanges.describe(
-                describe, catalog.schema, describeContext, coordination.view.topology,
+                describe, catalog.schema, context, coordination.view.topology,
                 clusterName: node.local.clusterName)
         }
     }

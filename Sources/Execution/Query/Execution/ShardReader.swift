@@ -72,6 +72,7 @@ final class ShardReader: @unchecked Sendable {
             try read.run.finish()
             return QueryResult(.rows(read.result(complete: true)), warnings: plan.warnings)
         }
+        try await read.expect(byteCount: store.table(plan.table.definition.id)?.readReservation ?? 0)
         read.mayScanLocalReplica = mayScanLocally && plan.isScan && context.trace == nil && store.log.failure == nil
         let placement: Placement? = plan.table.isComputed ? nil : try? proxy.placements.entry(of: plan.table).placement
         do {

@@ -29,6 +29,13 @@ extension ShardWriter {
         }
         let options: PaxosOptions = try paxosOptions(context)
         try ConditionDecision.check(first)
+        var permit: ReadPermit?
+        defer { permit?.release() }
+        if let byteCount = store.table(first.table.definition.id)?.readReservation, byteCount > 0 {
+            let deadline: Deadline = Deadline(context.timeout ?? configuration.timeouts.write, host.time)
+            permit = try await store.reads.reserve(byteCount, until: deadline.nanoseconds)
+            if permit == nil { throw CQLError.noReadMemory }
+        }
         return QueryResult(
             .rows(try await decide(try context.visible(first), isBatch: isBatch, options, context.trace)))
     }

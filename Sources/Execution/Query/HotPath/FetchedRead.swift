@@ -38,7 +38,7 @@ private final class FetchedRead: RowReadObserver {
 
     func rowReadEnded(_ read: RowRead, _ end: RowReadOutcome) {
         let end: RowReadOutcome = end == .agreed && (try? writeReply(read)) != true ? .unsettled : end
-        if end == .unsettled { statement.pages.recordMiss() } else { statement.pages.recordHit() }
+        if end != .agreed { statement.pages.recordMiss() } else { statement.pages.recordHit() }
         observer.rowReadEnded(read, end)
     }
 
@@ -59,7 +59,10 @@ private final class FetchedRead: RowReadObserver {
     }
 }
 
-extension ShardExecutor {
+/// Starts the reads of partitions that this node does not store.
+struct ReplicaFetcher {
+    let executor: ShardExecutor
+
     /// The largest page that is fetched without a task. For larger pages the general path's overhead is negligible.
     private static var fetchedLimit: (rowCount: Int, byteCount: Int) { (internalLimit(5_000, small: 4), 256 << 10) }
 
@@ -72,10 +75,10 @@ extension ShardExecutor {
         guard plan.isFetched(at: request.parameters.consistency), statement.pages.isWorthTrying(),
             let (pending, parameters, alive) = startFetch(statement, request, plan, token)
         else { return .notFast }
-        let (read, buffers) = (FetchedRead(self, statement, request, page: nil, observer), self.buffers)
+        let (read, buffers) = (FetchedRead(executor, statement, request, page: nil, observer), executor.buffers)
         let frame = RowDigest.Frame(
             columns: statement.comparedColumns, nowSeconds: read.nowSeconds, graceStart: read.graceStart)
-        coordination.rowReads.fetch(
+        executor.coordination.rowReads.fetch(
             pending, parameters, plan, key: buffers.key.span, clustering: buffers.clustering.span, frame, alive: alive,
             observer: read, tag: request.tag)
         return .pending
@@ -90,19 +93,19 @@ extension ShardExecutor {
     ) -> FastOutcome {
         guard let (pending, parameters, alive) = startFetch(statement, request, plan, command.partitions.start.token)
         else { return .notFast }
-        let read = FetchedRead(self, statement, request, page: page, observer)
+        let read = FetchedRead(executor, statement, request, page: page, observer)
         let neededCount: Int =
             statement.read?.plan.returnsEveryRow == true
             ? min(page.resuming?.remaining ?? page.limit, page.pageSize > 0 ? page.pageSize : .max) : .max
         var pageRequest = PageRequest(
             table: parameters.table, command: command, nowSeconds: read.nowSeconds, graceStart: read.graceStart,
-            rowLimit: min(neededCount, ShardExecutor.fetchedLimit.rowCount),
-            byteLimit: ShardExecutor.fetchedLimit.byteCount,
+            rowLimit: min(neededCount, ReplicaFetcher.fetchedLimit.rowCount),
+            byteLimit: min(ReplicaFetcher.fetchedLimit.byteCount, (4 << 20) / max(1, request.partCount)),
             tombstoneLimit: statement.run?.tombstoneLimit.remaining(after: 0))
         // With a column filter, replicas may stop at different SSTables, and their digests would differ.
         pageRequest.command.columns = nil
-        pageRequest.omitsDeadRows = coordination.view.messages.formats >= .liveRows
-        coordination.rowReads.fetch(
+        pageRequest.omitsDeadRows = executor.coordination.view.messages.formats >= .liveRows
+        executor.coordination.rowReads.fetch(
             pending, parameters, plan, pageRequest, alive: alive, observer: read, tag: request.tag)
         return .pending
     }
@@ -111,12 +114,15 @@ extension ShardExecutor {
     private func startFetch(
         _ statement: FastStatement, _ request: FastRequest, _ plan: ReplicaPlan, _ token: Token
     ) -> (RowRead, RowReads.Parameters, alive: UInt64)? {
-        let (group, alive) = (plan.readGroup(request.parameters.consistency), coordination.view.alive(of: plan))
-        guard group.isMet(by: alive), let pending = coordination.rowReads.take() else { return nil }
+        let (group, alive) = (
+            plan.readGroup(request.parameters.consistency), executor.coordination.view.alive(of: plan)
+        )
+        guard group.isMet(by: alive), let pending = executor.coordination.rowReads.take() else { return nil }
         if request.partCount == 0 { pending.request.write(request.body) }
         let parameters = RowReads.Parameters(
             table: statement.table.definition.id, token: token, group: group,
-            speculation: statement.speculation, slot: statement.slot, timeoutMilliseconds: readTimeoutMilliseconds)
+            speculation: statement.speculation, slot: statement.slot,
+            timeoutMilliseconds: executor.readTimeoutMilliseconds)
         return (pending, parameters, alive)
     }
 }

@@ -117,7 +117,9 @@ extension ShardExecutor {
         _ observer: any FastObserver
     ) throws -> FastOutcome {
         let level: Consistency = request.parameters.consistency
-        guard plan.canCompareLocally(at: level) else { return fetchRow(statement, request, plan, token, observer) }
+        guard plan.canCompareLocally(at: level) else {
+            return ReplicaFetcher(executor: self).fetchRow(statement, request, plan, token, observer)
+        }
         let (group, alive) = (plan.readGroup(level), coordination.view.alive(of: plan))
         guard group.isMet(by: alive) else {
             throw CQLError.unavailable(level, required: group.needed, alive: (alive & group.members).nonzeroBitCount)

@@ -41,7 +41,9 @@ extension ShardExecutor {
         turnStepCount &+= 16
         if slices.shard(of: token) != index { return .elsewhere(slices.shard(of: token)) }
         guard let (command, page) = try? bindSlice(statement, request, token) else { return .notFast }
-        if plan.localPosition < 0 { return fetchPage(statement, request, plan, command, page, observer) }
+        if plan.localPosition < 0 {
+            return ReplicaFetcher(executor: self).fetchPage(statement, request, plan, command, page, observer)
+        }
         let cursor: ReadCursor = statement.store.cursor(command)
         lendRows(to: run)
         defer { reclaimRows(from: run) }
@@ -179,7 +181,7 @@ extension ShardExecutor {
             rowLimit: hasStopped
                 ? run.rowCount
                 : run.plan.returnsEveryRow && run.plan.perPartitionLimit == nil
-                    ? run.rowCount + 1 : SelectRun.maximumInnerPageSize, isDigest: true,
+                    ? max(1, run.rowCount) + 1 : SelectRun.maximumInnerPageSize, isDigest: true,
             tombstoneLimit: run.tombstoneLimit.remaining(after: 0))
         // With a column filter, replicas may stop at different SSTables, and their digests would differ.
         pageRequest.command.columns = nil

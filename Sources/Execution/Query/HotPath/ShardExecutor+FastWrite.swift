@@ -91,7 +91,7 @@ extension ShardExecutor {
         _ tag: UInt64
     ) throws -> FastOutcome {
         let buffers: FastBuffers = self.buffers
-        if coordination.writes.mustWait { return .noRoom }
+        if coordination.writes.mustWait(byteCount: buffers.mutation.count, plan, level) { return .noRoom }
         do {
             try coordination.writes.write(
                 buffers.mutation.span, to: statement.store, plan, level, .simple,

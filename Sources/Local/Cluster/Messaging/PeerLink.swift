@@ -130,7 +130,11 @@ public final class PeerLink: @unchecked Sendable {
     func beginResponse(_ replyAddress: ReplyAddress, _ flags: UInt8) -> Bool {
         let outcome: SendOutcome = admit()
         guard outcome == .ready else {
-            if outcome == .overloaded, replyAddress.verbNumber == Verb.readRange.rawValue { refuseAsFull(replyAddress) }
+            if outcome == .overloaded,
+                [Verb.readRange.rawValue, Verb.readRow.rawValue].contains(replyAddress.verbNumber)
+            {
+                refuseAsFull(replyAddress)
+            }
             return false
         }
         start(replyAddress.verbNumber, flags, replyAddress.id, 0, replyAddress.deadlineNanoseconds)
@@ -200,6 +204,9 @@ public final class PeerLink: @unchecked Sendable {
         traffic.counts.overloadedOutgoing &+= 1
         return .overloaded
     }
+
+    /// Whether the send queue has no space for another message.
+    package var isFull: Bool { output.count >= limits.waitingByteCount }
 
     /// Whether messages are currently queued instead of sent.
     var isWaiting: Bool { isCongested || state == .connecting }

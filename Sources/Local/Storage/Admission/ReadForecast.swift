@@ -14,10 +14,10 @@ package final class ReadForecast: Sendable {
 
     package var isLong: Bool { needsManySlices.load(ordering: .relaxed) }
 
-    /// Nil if the size is unknown. The first read counts as small, so that a new statement does not wait behind large reads.
+    /// Nil if the size is unknown. The first reads count as small, so that a new statement does not wait behind large reads.
     var byteCount: Int? {
         let known: Int = peak.load(ordering: .relaxed)
-        return known >= 0 ? known : runningCount > 0 ? nil : 0
+        return known >= 0 ? known : runningCount >= 64 ? nil : 0
     }
 
     /// Whether the next read needs a reservation.

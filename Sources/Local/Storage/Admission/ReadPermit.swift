@@ -9,6 +9,8 @@ package final class ReadPermit: Sendable {
         var peak: Int = 0
         /// Zero for a small read.
         var reserved: Int
+        /// A small read that waits with more than it may hold takes further slots.
+        var slotCount: Int = 1
         var hasOverdraft: Bool = false
         var isReleased: Bool = false
     }
@@ -58,7 +60,7 @@ package final class ReadPermit: Sendable {
         account.withLock { account in
             if account.isReleased { return }
             if account.reserved == 0 {
-                memory.smallReadCount.subtract(1, ordering: .relaxed)
+                memory.smallReadCount.subtract(account.slotCount, ordering: .relaxed)
             } else {
                 reserve(0, &account)
             }
@@ -80,11 +82,24 @@ package final class ReadPermit: Sendable {
             guard account.used > max(account.reserved, ReadMemory.smallReadByteCount), !account.isReleased else {
                 return false
             }
-            if account.reserved == 0 { return !promote(&account) }
+            if account.reserved == 0 {
+                if promote(&account) { return false }
+                let slotCount: Int = account.used / ReadMemory.smallReadByteCount
+                memory.smallReadCount.add(slotCount - exchange(&account.slotCount, with: slotCount), ordering: .relaxed)
+                return true
+            }
             reserve(account.used, &account)
             forecast?.raise(to: account.used)
             return true
         }
+    }
+
+    /// Counts memory that the read is about to take, after waiting for it. Returns false at the deadline.
+    package func expect(_ byteCount: Int, until deadline: UInt64) async -> Bool {
+        guard byteCount > ReadMemory.smallReadByteCount else { return true }
+        guard await waitForMemory(until: deadline) else { return false }
+        use(min(byteCount, memory.limit / 4))
+        return true
     }
 
     /// Returns whether the read may keep data that has arrived. If not, it must drop the data, call `waitForMemory`, and ask again.
@@ -103,7 +118,7 @@ package final class ReadPermit: Sendable {
         let byteCount: Int = max(account.used, hasLowPriority ? ReadPermit.minimumByteCount : memory.defaultByteCount)
         forecast?.raise(to: byteCount)
         guard memory.mayPromote else { return false }
-        memory.smallReadCount.subtract(1, ordering: .relaxed)
+        memory.smallReadCount.subtract(account.slotCount, ordering: .relaxed)
         reserve(byteCount, &account)
         return true
     }

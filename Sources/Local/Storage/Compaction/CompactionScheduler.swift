@@ -96,7 +96,6 @@ package final class CompactionScheduler: @unchecked Sendable {
         }
     }
 
-    /// Whether another compaction of this size may start.
     /// Reports the shard's backlog and size to `BackgroundRates` in a second, and then for as long as compactions run.
     func scheduleReport() {
         guard reportTimer == nil, !shard.isClosed else { return }
@@ -120,9 +119,10 @@ package final class CompactionScheduler: @unchecked Sendable {
         }
     }
 
+    /// Whether another compaction of this size may start.
     private func hasFreeSlot(for byteCount: Int) -> Bool {
         // A compaction has about 2 MiB of buffers. A small one always gets a slot beside a large one.
-        let affordableCount: Int = max(2, shard.backgroundByteCount >> 21)
+        let affordableCount: Int = max(3, shard.backgroundByteCount >> 21)
         if byteCount >= 16 << 20,
             runningCompactions.values.count(where: { $0.byteCount >= 16 << 20 }) >= affordableCount - 1
         {

@@ -67,7 +67,7 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
                     : try executor.writeFast(fast, request, observer: self)
                 if case .blocked = outcome { return loadBlock(of: fast, batch) }
             } else if let write {
-                outcome = try executor.write(part: partIndex, of: write, observer: self, tag: 0)
+                outcome = try executor.splitter.write(part: partIndex, of: write, observer: self, tag: 0)
             }
             switch outcome {
             case .replied: finish(.replied)
@@ -95,11 +95,14 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
     private func waitForSpace(_ batch: ForwardedBatch, until existingDeadline: UInt64?) {
         let now: UInt64 = batch.executor.host.time.monotonicNanoseconds
         let deadline: UInt64 = existingDeadline ?? now &+ batch.admissionTimeoutNanoseconds
-        guard now < deadline else { return finish(.failed(StorageFailure.cqlError(StorageError.overloaded))) }
+        guard now < deadline else {
+            return finish(.failed(write?.timeout ?? StorageFailure.cqlError(StorageError.overloaded)))
+        }
         if case let writes = batch.executor.coordination.writes, writes.mustWait {
             return writes.waitForWindow(until: deadline) { [self] in run(batch, until: deadline) }
         }
-        batch.executor.store.backpressure.waitForAdmission(byteCount: body.count, until: deadline) { [self] hasTurn in
+        batch.executor.store.backpressure.waitForAdmission(byteCount: max(1, body.count), until: deadline) {
+            [self] hasTurn in
             batch.executor.store.attempt(hasTurn: hasTurn) { run(batch, until: deadline) }
         }
     }
@@ -241,7 +244,7 @@ extension Session {
         for forwarded in requests {
             if forwarded.isPostponed { queues.postponedCount -= 1 }
             if let whole = forwarded.whole.take() {
-                complete(forwarded, of: whole)
+                splits.complete(forwarded, of: whole)
                 continue
             }
             inFlight.end(byteCount: forwarded.body.count)

@@ -60,7 +60,7 @@ extension Session {
     /// Stops reading from a client that sends faster than it is served, or does not read its responses.
     func pauseIfFull() {
         guard !flow.isPaused, !isClosed, let connection else { return }
-        guard inFlight.mustWait || exceedsLowPriorityShare || isBackedUp || !hasInputMemory() else { return }
+        guard inFlight.mustWait || exceedsLowPriorityShare || isBackedUp || !largeInput.hasInputMemory() else { return }
         flow.pause()
         connection.pauseReading()
         scheduleRetry()
@@ -99,7 +99,7 @@ extension Session {
     /// Resumes reading if there is capacity again. Must not be called while input is being processed.
     func resumeIfPossible() {
         guard flow.mayResume, !isClosed, let connection else { return }
-        guard !inFlight.mustKeepWaiting, !exceedsLowPriorityShare, !isBackedUp, hasInputMemory() else {
+        guard !inFlight.mustKeepWaiting, !exceedsLowPriorityShare, !isBackedUp, largeInput.hasInputMemory() else {
             return scheduleRetry()
         }
         flow.resume()

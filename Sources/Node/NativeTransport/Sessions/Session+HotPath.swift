@@ -38,7 +38,7 @@ extension Session: DurabilityWaiter, FastObserver {
     @inline(__always)
     private func runInline(_ header: FrameHeader, _ body: UnsafeRawBufferPointer) throws -> Bool {
         if header.opcode == .execute { return try execute(header.stream, body) }
-        return header.opcode == .query ? query(header.stream, body) : batch(header.stream, body)
+        return header.opcode == .query ? query(header.stream, body) : splits.batch(header.stream, body)
     }
 
     /// Returns false if the request must take the general path.
@@ -122,7 +122,7 @@ extension Session: DurabilityWaiter, FastObserver {
         do throws(CQLError) {
             if executor.hasGuardrails, try !executor.admit(statement, request, loginState.login) { return false }
         } catch { return refuse(tag, error, statement.isRead ? .read : .write) }
-        if !(statement.hasPartitionList ? split(statement, request) : perform(statement, request)) {
+        if !(statement.hasPartitionList ? splits.split(statement, request) : perform(statement, request)) {
             runOnGeneralPath(tag, sent.body)
         }
         return true

@@ -3,9 +3,8 @@ import Environment
 import Logging
 import Query
 import Storage
-import Synchronization
 
-/// Accounts for a connection's unsent responses, and for the large request that it is receiving.
+/// Accounts for a connection's unsent responses, and finds clients that have stalled.
 extension Session {
     /// Whether the client must receive responses before more of its requests run.
     var isBackedUp: Bool {
@@ -23,58 +22,6 @@ extension Session {
         reads.coordinators.addBuffered(counted - memory.unsentByteCount)
         memory.unsentByteCount = counted
         if counted > 0 { dispatcher.watch(self) } else { dispatcher.wake() }
-    }
-
-    // MARK: Large requests
-
-    /// Half of the memory for incomplete requests is for those that turn out to span several segments.
-    var hasInputCapacity: Bool {
-        sessions.load.incompleteByteCount.load(ordering: .relaxed) <= limits.nodeInFlightByteCount / 4
-    }
-
-    /// Stops reading unless there is memory for all of the request that has begun to arrive.
-    @inline(never)
-    func awaitInput(byteCount: Int) {
-        let awaited: Int = byteCount > memory.bufferByteCount ? byteCount : 0
-        if awaited == 0 || memory.awaitedRequest != requestCount { releaseInput() }
-        // Each read extends the time that the client may take.
-        memory.reservedNanoseconds -= min(memory.reservedNanoseconds, 10_000_000)
-        guard awaited > memory.reservedByteCount else { return }
-        (memory.awaitedByteCount, memory.awaitedRequest) = (awaited, requestCount)
-        if memory.reservedByteCount == 0 {
-            if dispatcher.isEmpty(.largeInput), hasInputCapacity {
-                reserveInput()
-            } else {
-                dispatcher.add(self, to: .largeInput)
-            }
-        }
-        pauseIfFull()
-    }
-
-    /// Extends a reservation if it can. Returns whether the awaited request may be received.
-    func hasInputMemory() -> Bool {
-        if memory.awaitedByteCount <= memory.reservedByteCount { return true }
-        let limit: Int = max(
-            limits.nodeInFlightByteCount / 2, limits.nodeInFlightByteCount / 4 + executor.group.executors.count << 17)
-        guard memory.reservedByteCount > 0, sessions.load.incompleteByteCount.load(ordering: .relaxed) <= limit else {
-            return false
-        }
-        reserveInput()
-        return true
-    }
-
-    func reserveInput() {
-        sessions.load.incompleteByteCount.add(memory.awaitedByteCount - memory.reservedByteCount, ordering: .relaxed)
-        memory.reservedByteCount = memory.awaitedByteCount
-        dispatcher.watch(self)
-    }
-
-    func releaseInput() {
-        if memory.reservedByteCount > 0 {
-            sessions.load.incompleteByteCount.subtract(memory.reservedByteCount, ordering: .relaxed)
-            dispatcher.wake()
-        }
-        (memory.awaitedByteCount, memory.reservedByteCount, memory.reservedNanoseconds) = (0, 0, 0)
     }
 
     // MARK: Inspection
@@ -95,7 +42,7 @@ extension Session {
             reads.coordinators.bufferedByteCount >= reads.coordinators.limit / 2
         {
             disconnect(because: "it does not receive its responses")
-        } else if memory.reservedNanoseconds > patience, !hasInputCapacity {
+        } else if memory.reservedNanoseconds > patience, !largeInput.hasInputCapacity {
             disconnect(because: "it does not finish sending a large request")
         } else if flow.isInterrupted || outgoing.hasRequests {
             resumeOrClose()
@@ -116,6 +63,6 @@ extension Session {
     func releaseMemory() {
         reads.coordinators.addBuffered(-memory.unsentByteCount)
         memory.unsentByteCount = 0
-        releaseInput()
+        largeInput.releaseInput()
     }
 }

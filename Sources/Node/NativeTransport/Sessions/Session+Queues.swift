@@ -169,7 +169,7 @@ extension Session {
         case .largeRead:
             dispatcher.unstartedReads.large < Session.runningLimits.unstarted.large && reads.coordinators.hasCapacity
         case .task: dispatcher.runningTaskCount < Session.runningLimits.tasks
-        case .largeInput: hasInputCapacity
+        case .largeInput: largeInput.hasInputCapacity
         }
     }
 
@@ -211,7 +211,7 @@ extension Session {
             }
             return true
         case .largeInput:
-            reserveInput()
+            largeInput.reserveInput()
             resumeIfPossible()
             return true
         case .input:

@@ -111,7 +111,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
                 pauseIfFull()
             }
         }
-        if memory.awaitedByteCount > 0, memory.awaitedRequest != requestCount { releaseInput() }
+        if memory.awaitedByteCount > 0, memory.awaitedRequest != requestCount { largeInput.releaseInput() }
         flow.consumed(used, of: bytes.count)
         if outgoing.hasRequests { sendOutgoing() }
         return isClosed ? bytes.count : used
@@ -125,7 +125,8 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         case .needMore(let consumed):
             used += consumed
             if !bytes.isEmpty {
-                awaitInput(byteCount: splitter.awaitedByteCount(UnsafeRawBufferPointer(rebasing: bytes[used...])))
+                largeInput.awaitInput(
+                    byteCount: splitter.awaitedByteCount(UnsafeRawBufferPointer(rebasing: bytes[used...])))
             }
             return false
         case .envelope(let envelope, let consumed):

@@ -22,36 +22,39 @@ final class SplitRequest {
     }
 }
 
-extension Session {
+/// Starts a session's split requests, and joins the outcomes of their parts.
+struct SplitRequests {
+    let session: Session
+
     /// Returns false if the batch must take the general path.
     @inline(never)
     func batch(_ stream: Int16, _ body: UnsafeRawBufferPointer) -> Bool {
-        guard !inFlight.mustShed, !replica.mayBeStale(at: clockNanoseconds),
-            let request = try? BatchRequest(decoding: body.bytes, version: version),
-            let write = executor.splitBatch(request, body, version, loginState.login)
+        guard !session.inFlight.mustShed, !session.replica.mayBeStale(at: session.clockNanoseconds),
+            let request = try? BatchRequest(decoding: body.bytes, version: session.version),
+            let write = session.executor.splitter.splitBatch(request, body, session.version, session.loginState.login)
         else { return false }
         let tag: RequestTag = RequestTag(
-            stream: stream, consistency: request.parameters.consistency, start: clockNanoseconds,
+            stream: stream, consistency: request.parameters.consistency, start: session.clockNanoseconds,
             statement: RequestTag.batchNumber)
-        start(write, FastRequest(request.parameters, body: body, version: version, tag: tag.bits))
+        start(write, FastRequest(request.parameters, body: body, version: session.version, tag: tag.bits))
         return true
     }
 
     /// Starts a statement with a list of partitions. Returns false if it must take the general path.
     func split(_ statement: FastStatement, _ request: FastRequest) -> Bool {
         guard statement.isRead else {
-            guard let write = executor.splitWrite(statement, request) else { return false }
+            guard let write = session.executor.splitter.splitWrite(statement, request) else { return false }
             start(write, request)
             return true
         }
-        guard let keys = executor.partitionKeys(of: statement, request) else { return false }
+        guard let keys = session.executor.splitter.partitionKeys(of: statement, request) else { return false }
         let whole: SplitRequest = SplitRequest(
             statement, request, partCount: keys.count, byteCount: request.body.count + 512 * (keys.count - 1))
         whole.body.write(request.body)
         whole.request.body = whole.body.unsafeBytes
         whole.parts = Array(repeating: nil, count: keys.count)
         for (index, key) in keys.enumerated() {
-            let part: ForwardedRequest = addPart(index, of: whole, on: executor.shard(ofKey: key))
+            let part: ForwardedRequest = addPart(index, of: whole, on: session.executor.splitter.shard(ofKey: key))
             part.statement = statement.prepared
             part.body.write(key)
             (part.request.partitionKey, part.request.partCount) = (part.body.unsafeBytes, keys.count)
@@ -67,21 +70,21 @@ extension Session {
             nil, request, partCount: write.partCount, byteCount: write.byteCount + 512 * (write.partCount - 1))
         whole.request.body = UnsafeRawBufferPointer(start: nil, count: 0)
         for index in 0..<write.partCount {
-            addPart(index, of: whole, on: executor.shard(ofPart: index, of: write)).write = write
+            addPart(index, of: whole, on: session.executor.splitter.shard(ofPart: index, of: write)).write = write
         }
         begin(whole)
     }
 
     private func begin(_ whole: SplitRequest) {
-        inFlight.begin(byteCount: whole.byteCount)
-        if inFlight.isFull { pauseIfFull() }
+        session.inFlight.begin(byteCount: whole.byteCount)
+        if session.inFlight.isFull { session.pauseIfFull() }
     }
 
     private func addPart(_ index: Int, of whole: SplitRequest, on shard: Int) -> ForwardedRequest {
-        let part: ForwardedRequest = sessions.spareRequests.popLast() ?? ForwardedRequest()
+        let part: ForwardedRequest = session.sessions.spareRequests.popLast() ?? ForwardedRequest()
         (part.whole, part.partIndex, part.request) = (whole, index, whole.request)
         part.kind = whole.statement == nil ? .write : .read
-        outgoing.append(part, for: shard)
+        session.outgoing.append(part, for: shard)
         return part
     }
 
@@ -91,37 +94,41 @@ extension Session {
         if case .replied = part.end, whole.statement != nil {
             whole.parts[part.partIndex] = part
         } else {
-            recycle(part)
+            session.recycle(part)
         }
         whole.pendingCount -= 1
         guard whole.pendingCount == 0 else { return }
-        inFlight.end(byteCount: whole.byteCount)
-        if !isClosed { respond(to: whole) }
-        for case let finished? in whole.parts { recycle(finished) }
+        session.inFlight.end(byteCount: whole.byteCount)
+        if !session.isClosed { respond(to: whole) }
+        for case let finished? in whole.parts { session.recycle(finished) }
         whole.parts = []
     }
 
     private func respond(to whole: SplitRequest) {
         let tag: RequestTag = RequestTag(bits: whole.request.tag)
         guard let statement = whole.statement else {
-            if let failure = whole.failure { return answer(failure, tag.stream, .write) }
-            replyVoid(tag.stream)
-            return recordResponse(.write, tag)
+            if let failure = whole.failure { return session.answer(failure, tag.stream, .write) }
+            session.replyVoid(tag.stream)
+            return session.recordResponse(.write, tag)
         }
         // With a LIMIT, the partition that has timed out may not be needed.
         if let failure = whole.failure, case .readTimeout = failure, !statement.hasLimit {
-            return answer(failure, tag.stream, .read)
+            return session.answer(failure, tag.stream, .read)
         }
         let replies: [UnsafeRawBufferPointer] = whole.parts.compactMap { $0?.reply.unsafeBytes }
-        beginResult(tag.stream)
+        session.beginResult(tag.stream)
         guard
-            executor.join(
-                replies.count == whole.parts.count ? replies : nil, of: statement, whole.request, into: &output)
+            session.executor.splitter.join(
+                replies.count == whole.parts.count ? replies : nil, of: statement, whole.request, into: &session.output)
         else {
-            frames.abandon(in: &output)
-            return runOnGeneralPath(tag, whole.body.unsafeBytes)
+            session.frames.abandon(in: &session.output)
+            return session.runOnGeneralPath(tag, whole.body.unsafeBytes)
         }
-        frames.end(in: &output)
-        recordResponse(.read, tag)
+        session.frames.end(in: &session.output)
+        session.recordResponse(.read, tag)
     }
+}
+
+extension Session {
+    var splits: SplitRequests { SplitRequests(session: self) }
 }

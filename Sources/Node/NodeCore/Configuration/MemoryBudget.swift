@@ -47,7 +47,8 @@ extension NodeConfiguration {
         let budget: MemoryBudget = memoryBudget
         if budget.byteCount > min(self[.memoryBudget], machine.memoryByteCount) + 1 << 20 {
             return
-                "The memory budget is \(budget.byteCount >> 20) MiB, which is more than memory_budget or the machine allows. A node needs 256 MiB, and 16 MiB for each shard"
+                "The memory budget is \(budget.byteCount >> 20) MiB, which is more than memory_budget or the machine allows. "
+                + "A node needs 256 MiB, and 16 MiB for each shard"
         }
         let given: [Int] = [
             self[.memtableHeapSpace], self[.fileCacheSize], self[.nativeTransportMaxRequestDataInFlight],

@@ -58,13 +58,18 @@ extension HelpText {
         HelpTopic(
             "CREATE SERVICE LEVEL",
             syntax: """
-                CREATE SERVICE LEVEL [IF NOT EXISTS] <name> [WITH <option> [AND ...]]
-                <option>: shares = <1 to 1000> | timeout = <duration>
-                    | workload_type = 'interactive' | workload_type = 'batch'
+                CREATE SERVICE LEVEL [IF NOT EXISTS] <name>
+                  [WITH {shares = <number> | timeout = <duration> |
+                  workload_type = '<workload>'} [AND …]]
                 """,
-            "Defines a priority and a timeout for roles. Without one, a role has 1000 shares."),
+            "Sets a priority: 1 to 1000 shares (the default). The workload 'batch' has 100."),
         HelpTopic(
-            "ALTER SERVICE LEVEL", syntax: "ALTER SERVICE LEVEL <name> WITH <option> [AND ...]",
+            "ALTER SERVICE LEVEL",
+            syntax: """
+                ALTER SERVICE LEVEL <name>
+                  WITH {shares = <number> | timeout = <duration> |
+                  workload_type = '<workload>'} [AND …]
+                """,
             "Changes a service level. Null resets an option."),
         HelpTopic(
             "DROP SERVICE LEVEL", syntax: "DROP SERVICE LEVEL [IF EXISTS] <name>",
@@ -76,8 +81,8 @@ extension HelpText {
         HelpTopic(
             "LIST SERVICE LEVEL",
             syntax: """
-                LIST SERVICE LEVEL <name> | LIST ALL [ATTACHED] SERVICE LEVELS
-                LIST { ATTACHED | EFFECTIVE } SERVICE LEVEL OF <role>
+                LIST {SERVICE LEVEL <name> | ALL [ATTACHED] SERVICE LEVELS |
+                  {ATTACHED | EFFECTIVE} SERVICE LEVEL OF <role>}
                 """,
             "Lists service levels, or the roles that have them."),
         HelpTopic(

@@ -100,11 +100,13 @@ import Testing
         let insert: (text: String, values: [[UInt8]?]) = (SimpleBatchTests.simple[0], [one, one, one])
         let others: [(text: String, values: [[UInt8]?])] = [
             (insert.text, [one, one]), (insert.text, [one, nil, one]), (insert.text, [one, one, [1]]),
-            ("UPDATE a SET m = m - {1} WHERE k = ? AND c = 1", [one]), ("SELECT v FROM a WHERE k = ? AND c = 1", [one]),
+            ("SELECT v FROM a WHERE k = ? AND c = 1", [one]),
             (insert.text + " IF NOT EXISTS", insert.values), ("UPDATE counts SET n = n + 1 WHERE k = ?", [one]),
         ]
         for other in others { #expect(try mutations(node, [insert, other]).hot == nil, "\(other)") }
         #expect(try mutations(node, [insert], type: .counter).hot == nil)
-        #expect(try mutations(node, [insert], version: .v3).hot == nil)
+        let found = try mutations(
+            node, [insert, ("UPDATE a SET m = m - {1} WHERE k = ? AND c = 1", [one])], version: .v3)
+        #expect(found.hot != nil && found.hot == found.general)
     }
 }

@@ -94,6 +94,9 @@ import Testing
             let generations = table.sstables.map(\.generation)
             disk.faults.capacityByteCount = disk.usedByteCount + table.sstables.map(\.byteCount).reduce(0, +) * 8 / 7
             if isInterrupted {
+                // A compaction does not yield while the disk is short of space.
+                let capacity = disk.faults.capacityByteCount.take()
+                defer { disk.faults.capacityByteCount = capacity }
                 await table.compactionLock.lockExclusive()
                 let waiter = test.host.background.run("wait", on: table.shard.loop) {
                     await table.compactionLock.lockExclusive()

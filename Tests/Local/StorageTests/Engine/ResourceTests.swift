@@ -22,11 +22,20 @@ import Testing
         #expect(reads.coordinators.byteCount == 0 && reads.coordinators.hasSmallSlot(forBusyClient: true))
     }
 
+    @Test func aReadThatWaitsWithALargeRowTakesSlotsForIt() {
+        let reads = scheduler()
+        reads.replicas.addBuffered(reads.replicas.limit)
+        let permit = ReadPermit(reads, reads.replicas, shares: 1_000)
+        #expect(permit.use(8 << 20) && !reads.replicas.hasSmallSlot())
+        permit.release()
+        #expect(reads.replicas.hasSmallSlot(forBusyClient: true))
+    }
+
     @Test func aForecastRisesAtOnceAndFallsSlowly() {
         let (reads, forecast) = (scheduler(), ReadForecast())
         func start() -> ReadPermit { ReadPermit(reads, reads.coordinators, forecast: forecast, shares: 1_000) }
         let first = start()
-        #expect(first.reservedByteCount == 0 && forecast.isLarge)
+        #expect(first.reservedByteCount == 0 && !forecast.isLarge)
         first.use(3 << 20)
         #expect(start().reservedByteCount == 3 << 20)
         for _ in 0..<10 { start().release() }

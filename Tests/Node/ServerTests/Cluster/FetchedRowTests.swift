@@ -66,7 +66,7 @@ import Testing
             let withOwn = CQLError.readTimeout(.quorum, received: 1, required: 2, isDataPresent: true)
             let without = CQLError.readTimeout(.quorum, received: 0, required: 2, isDataPresent: false)
             #expect(errors.contains(withOwn) && errors.contains(without))
-            #expect(errors.allSatisfy { $0 == withOwn || $0 == without })
+            #expect(errors.allSatisfy { $0 == withOwn || $0 == without }, "\(errors)")
         }
     }
 }

@@ -64,6 +64,26 @@ import Testing
         }
     }
 
+    @Test(arguments: [
+        "SELECT k FROM k.l", "INSERT INTO k.l (k) VALUES (1) IF NOT EXISTS", "SELECT * FROM changes(k.c)",
+    ])
+    func aStatementWithLargeInputWaitsForMemory(text: String) throws {
+        try OperatedCluster.run(["a"], replication: "1") { nodes in
+            let wire = try await nodes.cluster.clients.start(on: nodes[0])
+            _ = try await wire.query("CREATE TABLE k.c (k int PRIMARY KEY) WITH cdc = true")
+            _ = try await wire.query("CREATE TABLE k.l (k int PRIMARY KEY, v text)")
+            _ = try await wire.query("UPDATE k.l SET v = '\(String(repeating: "v", count: 60_000))' WHERE k = 1")
+            let memory = try await nodes[0].perform { node in
+                try await node.engine.flush()
+                return node.engine.shards[0].reads.coordinators
+            }
+            memory.addBuffered(memory.limit)
+            #expect(try await wire.query(text).error?.message.contains("waiting for memory") == true)
+            memory.addBuffered(-memory.limit)
+            #expect(try await wire.query(text).error == nil)
+        }
+    }
+
     @Test func aKeyspaceAppliesFromItsUseOnward() throws {
         try Self.withTable { _, wire in
             let first = ["USE k"] + Array(repeating: "SELECT k FROM b", count: 100)

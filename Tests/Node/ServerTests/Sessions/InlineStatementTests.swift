@@ -65,7 +65,7 @@ import Testing
         "SELECT count(*), sum(v) FROM k.w WHERE k = ?", "SELECT count(*) FROM k.w WHERE k = 9 AND c > ?",
         "SELECT c FROM k.w WHERE k = 1 AND v = ? ALLOW FILTERING",
         "SELECT c, max(v) FROM k.w WHERE k = ? GROUP BY k, c", "SELECT DISTINCT k, s FROM k.w WHERE k = ?",
-        "SELECT c FROM k.w WHERE k = ? PER PARTITION LIMIT 3",
+
     ]
 
     @Test func oneNamedValueCanFillSeveralColumns() throws {
@@ -116,6 +116,7 @@ import Testing
             for (text, count) in [
                 ("SELECT * FROM k.t WHERE id IN (5, ?, 9, 3, 3)", 3),
                 ("SELECT * FROM k.w WHERE k IN (4, ?, 3) AND c > 1", 18),
+                ("SELECT c FROM k.w WHERE k = ? PER PARTITION LIMIT 3", 3),
             ] {
                 let expected = try await client.pages(text, Self.one, isTraced: true)
                 #expect(try await client.pages(text, Self.one) == expected && expected[0].count == count, "\(text)")

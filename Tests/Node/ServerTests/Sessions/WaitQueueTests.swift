@@ -46,8 +46,8 @@ import Testing
 
     @Test(arguments: [2, 10, 100]) func sustainedOverloadIsRefusedOnArrivalAndThenForgotten(factor: Int) {
         var server = Server()
-        server.run(milliseconds: 6_000, arrivals: factor)
-        #expect(server.waits.count == 6_000)
+        server.run(milliseconds: 9_000, arrivals: factor)
+        #expect(server.waits.count == 9_000)
         server.run(milliseconds: 5_000, arrivals: factor)
         #expect(server.waits.count == 5_000 && server.expired == 0 && server.waits.allSatisfy { $0 < 300 })
         server.run(milliseconds: 1_100, arrivals: 0)

@@ -28,26 +28,33 @@ package final class SplitWrite: Sendable {
 }
 
 /// Splits batches, and statements with a list of partitions, into one request for each partition.
-extension ShardExecutor {
+package struct RequestSplitter {
+    let executor: ShardExecutor
+
     private static var partLimit: Int { internalLimit(256, small: 3) }
 
     /// Returns the partitions of a request in the order of their rows, or nil if it needs the general path.
     package func partitionKeys(of statement: FastStatement, _ request: FastRequest) -> [[UInt8]]? {
         guard request.isSupported, !request.parameters.pagingState.hasBytes, request.body.count <= 16 << 10,
-            statement.splits.isWorthTrying(), (try? buffers.locate(request, statement)) != nil
+            statement.splits.isWorthTrying(), (try? executor.buffers.locate(request, statement)) != nil
         else { return nil }
-        defer { countEvaluation() }
-        buffers.copyValues(0..<statement.markerCount, nowMicroseconds: time.wallMicroseconds)
+        defer { executor.countEvaluation() }
+        executor.buffers.copyValues(0..<statement.markerCount, nowMicroseconds: executor.time.wallMicroseconds)
         let keys: [[UInt8]]? =
-            try? statement.read?.plan.restrictions.partitionKeys(statement.table, buffers.bindings)
-            ?? statement.write?.plan.restrictions.partitionKeys(statement.table, buffers.bindings)
-        guard let keys, (1...ShardExecutor.partLimit).contains(keys.count) else { return nil }
-        if let read = statement.read, limit(of: read) ?? 0 < keys.count { return nil }
-        turnStepCount &+= 4 * keys.count
+            try? statement.read?.plan.restrictions.partitionKeys(statement.table, executor.buffers.bindings)
+            ?? statement.write?.plan.restrictions.partitionKeys(statement.table, executor.buffers.bindings)
+        guard let keys, (1...RequestSplitter.partLimit).contains(keys.count) else { return nil }
+        if let read = statement.read,
+            executor.limit(of: read) ?? 0 < keys.count || executor.isCongested
+                || keys.count > 1 && keys.count * statement.store.expectedRowByteCount > 256 << 10
+        {
+            return nil
+        }
+        executor.turnStepCount &+= 4 * keys.count
         return keys
     }
 
-    package func shard(ofKey key: [UInt8]) -> Int { slices.shard(of: Token(ofKey: key.span.bytes)) }
+    package func shard(ofKey key: [UInt8]) -> Int { executor.slices.shard(of: Token(ofKey: key.span.bytes)) }
 
     /// Appends the response to a split read. Returns false if the read needs the general path.
     ///
@@ -60,7 +67,8 @@ extension ShardExecutor {
         let rowCount: Int =
             parts?.reduce(0) { $0 + Int(UInt32(bigEndian: $1.loadUnaligned(fromByteOffset: 12, as: UInt32.self))) } ?? 0
         guard let parts, request.parameters.pageSize <= 0 || rowCount < request.parameters.pageSize,
-            (try? buffers.locate(request, statement)) != nil, let limit = statement.read.flatMap(limit(of:)),
+            (try? executor.buffers.locate(request, statement)) != nil,
+            let limit = statement.read.flatMap(executor.limit(of:)),
             rowCount <= limit
         else {
             statement.splits.recordMiss()
@@ -82,17 +90,19 @@ extension ShardExecutor {
         else { return nil }
         var (part, timestamp): (FastRequest, Int64) = (request, request.parameters.timestamp)
         if timestamp == QueryParameters.noTimestamp {
-            timestamp = nextTimestamp()
-            if dataClock.needsSlowPath { return nil }
+            timestamp = executor.nextTimestamp()
+            if executor.dataClock.needsSlowPath { return nil }
         }
-        var batch: SimpleBatch = SimpleBatch(statementCount: 1, schemaEpoch: catalog.epoch)
-        let stepLimit: Int = turnStepCount + 4 * ReadCursor.stepsPerYield
+        var batch: SimpleBatch = SimpleBatch(statementCount: 1, schemaEpoch: executor.catalog.epoch)
+        let stepLimit: Int = executor.turnStepCount + 4 * ReadCursor.stepsPerYield
         for key in keys {
             let token: Token? = key.withUnsafeBytes { key in
                 part.partitionKey = key
-                return try? encodeWrite(statement, part, timestamp: timestamp)
+                return try? executor.encodeWrite(statement, part, timestamp: timestamp)
             }
-            guard let token, turnStepCount < stepLimit, batch.add(buffers, statement, token) else { return nil }
+            guard let token, executor.turnStepCount < stepLimit, batch.add(executor.buffers, statement, token) else {
+                return nil
+            }
         }
         return split(batch, request.parameters.consistency, isLogged: false)
     }
@@ -106,61 +116,73 @@ extension ShardExecutor {
         if request.parameters.timestamp != QueryParameters.noTimestamp {
             context.timestamp = request.parameters.timestamp
         }
-        guard !hasGuardrails, request.statementCount <= ShardExecutor.partLimit, batchSplits.isWorthTrying() else {
+        guard !executor.hasGuardrails, request.statementCount <= RequestSplitter.partLimit,
+            executor.batchSplits.isWorthTrying()
+        else {
             return nil
         }
-        turnStepCount &+= 2 * request.statementCount
+        executor.turnStepCount &+= 2 * request.statementCount
         let kind: BatchStatement.Kind = request.type == .logged ? .logged : .unlogged
-        guard let batch = simpleBatch(request, body, version, context), case let count = batch.workItems.count,
+        guard let batch = executor.simpleBatch(request, body, version, context), case let count = batch.workItems.count,
             let write = split(batch, request.parameters.consistency, isLogged: kind == .logged && count > 1),
             count == 1
-                || BatchWarnings.isWithinLimits(kind, partitionCount: count, byteCount: write.byteCount, writer.limits)
+                || BatchWarnings.isWithinLimits(
+                    kind, partitionCount: count, byteCount: write.byteCount, executor.writer.limits)
         else {
-            batchSplits.recordMiss()
+            executor.batchSplits.recordMiss()
             return nil
         }
-        batchSplits.recordHit()
-        requests.recordBatch(kind.statisticsIndex, partitions: count)
+        executor.batchSplits.recordHit()
+        executor.requests.recordBatch(kind.statisticsIndex, partitions: count)
         return write
     }
 
     private func split(_ batch: SimpleBatch, _ level: Consistency, isLogged: Bool) -> SplitWrite? {
-        guard !batch.workItems.isEmpty, !writer.writesToFeed(batch.workItems),
-            (try? writer.checkLiveReplicas(batch.workItems, level)) != nil
+        guard !batch.workItems.isEmpty, !executor.writer.writesToFeed(batch.workItems),
+            (try? executor.writer.checkLiveReplicas(batch.workItems, level)) != nil
         else { return nil }
         return SplitWrite(batch, level, isLogged: isLogged)
     }
 
     package func shard(ofPart part: Int, of write: SplitWrite) -> Int {
-        slices.shard(of: write.batch.workItems[part].token)
+        executor.slices.shard(of: write.batch.workItems[part].token)
     }
 
-    /// Runs one part on its shard. The outcome is `.written` or `.pending`: other parts may be applied, so it cannot decline.
+    /// Runs one part on its shard. Other parts may be applied, so it cannot fall back to the general path.
     package func write(part: Int, of write: SplitWrite, observer: any FastObserver, tag: UInt64) throws -> FastOutcome {
         var ticket: WriteTicket = WriteTicket(.client, schemaEpoch: write.batch.schemaEpoch)
         if write.isLogged {
-            let deadline: Deadline = Deadline(configuration.timeouts.write, time)
-            return startWriteTask(byteCount: write.byteCount, observer, tag) { [writer, ticket] in
-                try await writer.writeLogged(write.batch.workItems, write.level, ticket, deadline, nil)
+            if executor.coordination.writes.mustWait { return .noRoom }
+            let deadline: Deadline = Deadline(executor.configuration.timeouts.write, executor.time)
+            return executor.startWriteTask(byteCount: write.byteCount, observer, tag) { [executor, ticket] in
+                try await executor.writer.writeLogged(write.batch.workItems, write.level, ticket, deadline, nil)
             }
         }
         let work: PartitionWork = write.batch.workItems[part]
-        let plan: ReplicaPlan = try placements.replicaPlan(of: work.table, work.token)
-        if let table = store.table(work.table.definition.id), let mutation = work.mutation {
+        let plan: ReplicaPlan = try executor.placements.replicaPlan(of: work.table, work.token)
+        if let table = executor.store.table(work.table.definition.id), let mutation = work.mutation {
             guard plan.isLocalOnly else {
+                if executor.coordination.writes.mustWait(byteCount: mutation.count, plan, write.level) {
+                    return .noRoom
+                }
                 do {
-                    try coordination.writes.write(
+                    try executor.coordination.writes.write(
                         mutation.span.bytes, to: table, plan, write.level, write.kind, ticket: ticket,
-                        timeoutMilliseconds: writeTimeoutMilliseconds, observer: observer, tag: tag)
-                } catch { throw coordination.view.translated(error) }
+                        timeoutMilliseconds: executor.writeTimeoutMilliseconds, observer: observer, tag: tag)
+                } catch { throw executor.coordination.view.translated(error) }
                 return .pending
             }
-            (ticket.placementEpoch, ticket.isSoleReplica) = (coordination.view.placementEpoch, true)
+            (ticket.placementEpoch, ticket.isSoleReplica) = (executor.coordination.view.placementEpoch, true)
             // A rejected write was not applied. The task waits, or reports the error.
-            if let position = try? replica.writeImmediately(mutation.span.bytes, to: table, ticket) {
+            if let position = try? executor.replica.writeImmediately(mutation.span.bytes, to: table, ticket) {
                 return .written(position)
             }
         }
-        return continueInTask(work, write.level, write.kind, schemaEpoch: write.batch.schemaEpoch, observer, tag)
+        return executor.continueInTask(
+            work, write.level, write.kind, schemaEpoch: write.batch.schemaEpoch, observer, tag)
     }
+}
+
+extension ShardExecutor {
+    package var splitter: RequestSplitter { RequestSplitter(executor: self) }
 }
