@@ -29,12 +29,12 @@ estimate() {
 # report_progress FOLDER OWNER: prints the elapsed time, and for a clean build the time left, while the process OWNER lives.
 report_progress() {
     local folder=$1 began=$SECONDS count reached=0 reached_at=0 is_clean line printed=0 elapsed
-    is_clean=$(($(count_milestones "$folder") == 0))
+    is_clean=$(($(count_milestones "$folder" 2>/dev/null) == 0))
     while sleep 1 && kill -0 "$2" 2>/dev/null; do
         elapsed=$((SECONDS - began))
         line="$((elapsed / 60)) min $((elapsed % 60)) s"
         if [ "$is_clean" -eq 1 ]; then
-            count=$(count_milestones "$folder")
+            count=$(count_milestones "$folder" 2>/dev/null)
             [ "$count" -eq "$reached" ] || reached=$count reached_at=$elapsed
             line+=": $(estimate "$elapsed" "$reached" "$reached_at")"
         fi

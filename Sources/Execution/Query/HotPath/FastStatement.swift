@@ -191,4 +191,6 @@ extension ShardExecutor {
 
 extension FastStatement {
     package var hasLimit: Bool { read?.limit != nil }
+
+    package var readsSingleRow: Bool { isOneRow && !hasPartitionList }
 }

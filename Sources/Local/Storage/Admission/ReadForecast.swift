@@ -3,12 +3,14 @@ import Synchronization
 /// What the recent reads of a statement have needed. It rises while a read runs, and falls slowly as smaller ones finish.
 package final class ReadForecast: Sendable {
     /// Negative until a read has finished.
-    private let peak: Atomic<Int> = Atomic(-1)
+    private let peak: Atomic<Int>
     let needsManySlices: Atomic<Bool> = Atomic(false)
 
     let running: Atomic<Int> = Atomic(0)
 
-    package init() {}
+    package init(isSingleRow: Bool = false) {
+        self.peak = Atomic(isSingleRow ? 0 : -1)
+    }
 
     package var runningCount: Int { running.load(ordering: .relaxed) }
 
@@ -17,7 +19,7 @@ package final class ReadForecast: Sendable {
     /// Nil if the size is unknown. The first reads count as small, so that a new statement does not wait behind large reads.
     var byteCount: Int? {
         let known: Int = peak.load(ordering: .relaxed)
-        return known >= 0 ? known : runningCount >= 64 ? nil : 0
+        return known >= 0 ? known : runningCount >= 4 ? nil : 0
     }
 
     /// Whether the next read needs a reservation.

@@ -28,10 +28,10 @@ final class RequestDispatcher: @unchecked Sendable {
     func isEmpty(_ lane: RequestLane) -> Bool { waiting[lane.rawValue].isEmpty }
 
     /// - Parameter statement: a part of its ID, or the hash of its shape.
-    func forecast(for statement: UInt64) -> ReadForecast {
+    func forecast(for statement: UInt64, isSingleRow: Bool) -> ReadForecast {
         if let known = forecasts[statement] { return known }
         if forecasts.count >= 4_096 { forecasts = [:] }
-        let forecast: ReadForecast = ReadForecast()
+        let forecast: ReadForecast = ReadForecast(isSingleRow: isSingleRow)
         forecasts[statement] = forecast
         return forecast
     }

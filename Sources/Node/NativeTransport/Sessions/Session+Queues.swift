@@ -64,8 +64,7 @@ extension Session {
     func runOnGeneralPath(
         _ header: FrameHeader, _ body: UnsafeRawBufferPointer, isSampled: Bool = false, isCharged: Bool = false
     ) {
-        let (start, statement): (StatementStart, UInt64) = classify(header, body)
-        let forecast: ReadForecast? = start == .read ? dispatcher.forecast(for: statement ^ UInt64(shares)) : nil
+        let (start, forecast): (StatementStart, ReadForecast?) = classify(header, body)
         let lane: RequestLane = forecast.map { $0.isLarge ? .largeRead : .read } ?? .task
         let now: UInt64 = time.monotonicNanoseconds
         guard accepts(header.stream, in: lane, at: now) else { return }
@@ -81,20 +80,30 @@ extension Session {
         pauseIfFull()
     }
 
-    /// Returns the kind of a request, and for a read what identifies its statement. A malformed request fails in any lane.
-    private func classify(_ header: FrameHeader, _ fullBody: UnsafeRawBufferPointer) -> (StatementStart, UInt64) {
-        guard let body = try? Envelope(header: header, body: fullBody).requestBody() else { return (.other, 0) }
+    /// Returns the kind of a request, and for a read the forecast of its statement. A malformed request fails in any lane.
+    private func classify(_ header: FrameHeader, _ fullBody: UnsafeRawBufferPointer) -> (StatementStart, ReadForecast?)
+    {
+        guard let body = try? Envelope(header: header, body: fullBody).requestBody() else { return (.other, nil) }
         switch header.opcode {
         case .execute where body.count >= 18:
             let id: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: body[2..<18])
-            let isRead: Bool = StatementID(id.bytes).flatMap(executor.prepared)?.isCancellable == true
-            return (isRead ? .read : .other, id.loadUnaligned(as: UInt64.self))
+            guard let statement = StatementID(id.bytes).flatMap(executor.prepared), statement.isCancellable else {
+                return (.other, nil)
+            }
+            let isSingleRow: Bool = statement.mayRunInline && executor.fastStatement(statement)?.readsSingleRow == true
+            return (
+                .read,
+                dispatcher.forecast(for: id.loadUnaligned(as: UInt64.self) ^ UInt64(shares), isSingleRow: isSingleRow)
+            )
         case .query where body.count >= 4:
             let length: Int = Int(UInt32(bigEndian: body.loadUnaligned(as: UInt32.self)))
             let text: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: body[4...].prefix(length))
             let start: StatementStart = .of(text)
-            return (start, start == .read ? StatementStart.shape(of: text) : 0)
-        default: return (.other, 0)
+            guard start == .read else { return (start, nil) }
+            return (
+                .read, dispatcher.forecast(for: StatementStart.shape(of: text) ^ UInt64(shares), isSingleRow: false)
+            )
+        default: return (.other, nil)
         }
     }
 
