@@ -350,5 +350,5 @@ final class ReplicaPageRead: @unchecked Sendable {
 }
 
 extension MergedPage {
-    fileprivate var byteCount: Int { pages.reduce(0) { $0 + $1.fragments.count } }
+    var byteCount: Int { pages.reduce(0) { $0 + $1.fragments.count } }
 }

@@ -14,6 +14,8 @@ struct PaxosOptions: Sendable {
     let schemaEpoch: UInt64
     /// The value of USING TIMEOUT.
     let timeout: Duration?
+    /// Counts the rows that a condition reads.
+    var permit: ReadPermit?
 }
 
 /// Lightweight transactions.
@@ -33,8 +35,10 @@ extension ShardWriter {
         defer { permit?.release() }
         if let byteCount = store.table(first.table.definition.id)?.readReservation, byteCount > 0 {
             let deadline: Deadline = Deadline(context.timeout ?? configuration.timeouts.write, host.time)
-            permit = try await store.reads.reserve(byteCount, until: deadline.nanoseconds)
-            if permit == nil { throw CQLError.noReadMemory }
+            if context.permit == nil { permit = try await store.reads.reserve(byteCount, until: deadline.nanoseconds) }
+            guard await context.permit?.expect(byteCount, until: deadline.nanoseconds) ?? (permit != nil) else {
+                throw CQLError.noReadMemory
+            }
         }
         return QueryResult(
             .rows(try await decide(try context.visible(first), isBatch: isBatch, options, context.trace)))
@@ -46,7 +50,8 @@ extension ShardWriter {
         }
         return PaxosOptions(
             serial: context.serialConsistency, commit: context.consistency,
-            schemaEpoch: context.schemaEpoch ?? configuration.catalog.epoch, timeout: context.timeout)
+            schemaEpoch: context.schemaEpoch ?? configuration.catalog.epoch, timeout: context.timeout,
+            permit: context.permit)
     }
 
     func decide(_ work: PartitionWork, isBatch: Bool, _ options: PaxosOptions, _ trace: RequestTrace?) async throws
@@ -83,10 +88,13 @@ extension ShardWriter {
             timeouts: configuration.timeouts.paxos(requested: options.timeout), trace: trace)
         var (written, changes): ([UInt8], [PendingChange]) = ([], [])
         defer { for change in changes { change.end() } }
+        var countedByteCount: Int = 0
         do {
             let rows: QueryRows = try await coordination.paxos.decide(request) { pages, ballot in
                 // Contention repeats the evaluation. The repetitions must not add up to exceed the work limit.
                 work.steps.first?.bindings.meter.reset()
+                let byteCount: Int = TransactionBudget.copyCount * pages.reduce(0) { $0 + $1.byteCount }
+                options.permit?.use(byteCount - exchange(&countedByteCount, with: byteCount))
                 let found: StoredPartition = try StoredPartition(pages)
                 let decision = try ConditionDecision(work, found, isBatch: isBatch)
                 trace?.add(

@@ -169,6 +169,9 @@ final class ShardWriter: @unchecked Sendable {
         _ workItems: [PartitionWork], _ kind: BatchStatement.Kind?, _ context: RequestContext
     ) async throws -> QueryResult {
         var workItems: [PartitionWork] = workItems
+        let permit: ReadPermit? =
+            kind == nil && workItems.count > 1 ? try await reserveCopies(of: &workItems, context) : nil
+        defer { permit?.release() }
         var warnings: [String] = []
         if let kind {
             var size = BatchSize(limits)
@@ -186,6 +189,20 @@ final class ShardWriter: @unchecked Sendable {
             try await write(workItems, kind, context)
         }
         return QueryResult(.void, warnings: warnings)
+    }
+
+    /// Reserves memory for a statement with a list of partitions, whose values are copied for each of them and for its replicas.
+    private func reserveCopies(of workItems: inout [PartitionWork], _ context: RequestContext) async throws
+        -> ReadPermit?
+    {
+        try workItems[0].encodeAhead()
+        let byteCount: Int = (workItems[0].mutation?.count ?? 0) * (workItems.count - 1)
+        guard byteCount > 32 << 10 else { return nil }
+        let deadline: Deadline = Deadline(context.timeout ?? configuration.timeouts.write, host.time)
+        guard let permit = try await store.reads.reserve(3 * byteCount, until: deadline.nanoseconds) else {
+            throw CQLError.noReadMemory
+        }
+        return permit
     }
 
     // MARK: Plain writes

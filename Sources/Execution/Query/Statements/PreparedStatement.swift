@@ -129,6 +129,16 @@ public final class PreparedStatement: Sendable {
         }
     }
 
+    /// Whether the statement holds stored rows in memory, so that it needs a read permit.
+    package var readsRows: Bool {
+        switch plan {
+        case .modification(let plan): plan.condition.isPresent
+        case .batch(let batch): batch.plans.contains { $0.condition.isPresent }
+        case .transaction: true
+        default: isCancellable
+        }
+    }
+
     /// Whether the statement starts a backup job, whose outcome becomes that of the statement.
     package var startsJob: Bool {
         if case .backup(let backup) = plan { backup.statement.startsJob } else { false }

@@ -16,7 +16,12 @@ final class TransactionBudget: Sendable {
     private let byteCounts: Mutex<(reads: [Int], total: Int)> = Mutex(([], 0))
     private let time: any TimeSource
 
-    init(_ time: any TimeSource) { self.time = time }
+    private let permit: ReadPermit?
+
+    /// Rows are held as pages, in decoded form, and in the result.
+    static var copyCount: Int { 3 }
+
+    init(_ time: any TimeSource, permit: ReadPermit? = nil) { (self.time, self.permit) = (time, permit) }
 
     /// Returns the deadline for an evaluation starting now. It blocks a shard, so USING TIMEOUT does not extend it.
     func evaluationDeadline() -> Deadline { Deadline(.seconds(2), time) }
@@ -30,6 +35,7 @@ final class TransactionBudget: Sendable {
         return PartitionRead(firstPage) { [self] (pages: [MergedPage]) in
             let count: Int = pages.reduce(0) { $0 + ($1.pages.map(\.fragments.count).max() ?? 0) }
             let total: Int = byteCounts.withLock { counts in
+                permit?.use(TransactionBudget.copyCount * (count - counts.reads[index]))
                 counts.total += count - counts.reads[index]
                 counts.reads[index] = count
                 return counts.total

@@ -57,7 +57,7 @@ final class TransactionRun: @unchecked Sendable {
         }
         (self.plan, self.executor, self.context) = (plan, executor, transactionContext)
         sentContext = context
-        (self.text, budget) = (text, TransactionBudget(executor.time))
+        (self.text, budget) = (text, TransactionBudget(executor.time, permit: context.permit))
         options = PaxosOptions(
             serial: transactionContext.serialConsistency,
             commit: plan.isReadOnly ? .any : transactionContext.consistency,

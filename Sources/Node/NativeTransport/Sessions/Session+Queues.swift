@@ -87,7 +87,7 @@ extension Session {
         switch header.opcode {
         case .execute where body.count >= 18:
             let id: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: body[2..<18])
-            guard let statement = StatementID(id.bytes).flatMap(executor.prepared), statement.isCancellable else {
+            guard let statement = StatementID(id.bytes).flatMap(executor.prepared), statement.readsRows else {
                 return (.other, nil)
             }
             let isSingleRow: Bool = statement.mayRunInline && executor.fastStatement(statement)?.readsSingleRow == true

@@ -66,6 +66,7 @@ import Testing
 
     @Test(arguments: [
         "SELECT k FROM k.l", "INSERT INTO k.l (k) VALUES (1) IF NOT EXISTS", "SELECT * FROM changes(k.c)",
+        "UPDATE k.l SET v = '\(String(repeating: "v", count: 500))' WHERE k IN (\((0..<99).map(String.init).joined(separator: ",")))",
     ])
     func aStatementWithLargeInputWaitsForMemory(text: String) throws {
         try OperatedCluster.run(["a"], replication: "1") { nodes in
@@ -81,6 +82,24 @@ import Testing
             #expect(try await wire.query(text).error?.message.contains("waiting for memory") == true)
             memory.addBuffered(-memory.limit)
             #expect(try await wire.query(text).error == nil)
+        }
+    }
+
+    @Test(arguments: [
+        "INSERT INTO k.b (k) VALUES (1) IF NOT EXISTS",
+        "BEGIN TRANSACTION SELECT * FROM k.b WHERE k = 1; COMMIT TRANSACTION",
+    ])
+    func aSerialStatementThatHasReadMuchWaitsForMemory(text: String) throws {
+        try Self.withTable { nodes, wire in
+            _ = try await wire.query("UPDATE k.b SET v = '\(String(repeating: "v", count: 60_000))' WHERE k = 1")
+            let statement = try await wire.prepare(text)
+            let memory = try await nodes[0].perform { $0.engine.shards[0].reads.coordinators }
+            for byteCount in [0, memory.limit, -memory.limit] {
+                memory.addBuffered(byteCount)
+                wire.send(wire.executions(statement, [[]], options: QueryOptions()))
+                let error = try await wire.next().error
+                #expect((error != nil) == (byteCount > 0))
+            }
         }
     }
 
