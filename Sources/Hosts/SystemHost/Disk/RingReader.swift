@@ -1,6 +1,5 @@
 import Glibc
 import NIOCore
-import NIOPosix
 
 /// A kernel queue of file reads. One thread uses it.
 package protocol ReadRing: AnyObject {
@@ -48,15 +47,9 @@ final class RingReader: ChannelInboundHandler, @unchecked Sendable {
             return
         }
         (reads, freeTags) = (Array(repeating: nil, count: RingReader.capacity), Array(0..<RingReader.capacity))
-        NIOPipeBootstrap(group: eventLoop)
-            .channelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture { try channel.pipeline.syncOperations.addHandler(self) }
-            }
-            .takingOwnershipOfDescriptor(input: input)
-            .assumeIsolated()
-            .whenComplete { result in
-                if case .success = result { self.ring = opened } else { close(input) }
-            }
+        eventLoop.watch(input, with: self) { result in
+            if case .success = result { self.ring = opened } else { close(input) }
+        }
     }
 
     /// Returns false if the read needs a thread.

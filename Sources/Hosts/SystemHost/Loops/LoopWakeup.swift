@@ -1,6 +1,5 @@
 import Glibc
 import NIOCore
-import NIOPosix
 
 /// Runs a callback on a loop after the loop has polled all its sockets, by writing to a self-pipe.
 ///
@@ -25,21 +24,15 @@ final class LoopWakeup: ChannelInboundHandler, @unchecked Sendable {
         let (input, output): (Int32, Int32) = (ends[0], ends[1])
         _ = fcntl(input, F_SETFD, FD_CLOEXEC)
         _ = fcntl(output, F_SETFD, FD_CLOEXEC)
-        NIOPipeBootstrap(group: eventLoop)
-            .channelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture { try channel.pipeline.syncOperations.addHandler(self) }
+        eventLoop.watch(input, with: self) { result in
+            switch result {
+            case .success(let channel) where channel.isActive: self.descriptor = output
+            case .success: close(output)
+            case .failure:
+                close(input)
+                close(output)
             }
-            .takingOwnershipOfDescriptor(input: input)
-            .assumeIsolated()
-            .whenComplete { result in
-                switch result {
-                case .success(let channel) where channel.isActive: self.descriptor = output
-                case .success: close(output)
-                case .failure:
-                    close(input)
-                    close(output)
-                }
-            }
+        }
     }
 
     /// Runs `callback` after the pending socket events have been handled.
