@@ -50,6 +50,7 @@ WITH_FEEDS = [folder for folder in WITH_EXACT_KEYS if not folder.name.startswith
 WITH_TRANSACTIONS = [folder for folder in WITH_FEEDS if not folder.name.startswith(("1.15.", "1.17."))]
 WITH_MODES = [folder for folder in WITH_TRANSACTIONS if not folder.name.startswith("1.18.")]
 WITH_SEARCH = [folder for folder in WITH_MODES if not folder.name.startswith("1.19.")]
+WITH_LEVELS = [folder for folder in WITH_SEARCH if not folder.name.startswith("1.20.")]
 
 
 @pytest.fixture(params=FOLDERS, ids=lambda path: path.name.removesuffix(".tar.gz"))
@@ -95,6 +96,9 @@ def test_roles_of_a_release_may_what_they_might(folder, make_node):
         assert session.execute("SELECT name, note FROM people").all() == [("A****", "clear")]
         with pytest.raises(cassandra.Unauthorized, match="User reader has no MODIFY permission on <table kept.people>"):
             session.execute("INSERT INTO people (id) VALUES (2)")
+    if folder in WITH_LEVELS:
+        with connections.connected(node, auth_provider=OWNER) as session:
+            assert "200" in [row.value for row in session.execute("LIST EFFECTIVE SERVICE LEVEL OF reader")]
 
 
 @pytest.mark.parametrize("folder", WITH_INDEXES, ids=lambda path: path.name.removesuffix(".tar.gz"))

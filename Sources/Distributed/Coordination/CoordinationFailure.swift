@@ -20,6 +20,11 @@ package enum ReplicaFailure: UInt16, Sendable, Hashable {
     case nodeDown = 5
     /// The replica's placement of the partition differs from the coordinator's, which retries. Never sent to clients.
     case placementMismatch = 0x4001
+
+    /// An overloaded replica counts as a slow one.
+    package init(refusal code: UInt16) {
+        self = code == TransportFailure.overloaded ? .timedOut : ReplicaFailure(rawValue: code) ?? .unknown
+    }
 }
 
 extension [NodeID: ReplicaFailure] {

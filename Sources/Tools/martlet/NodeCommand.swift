@@ -68,6 +68,11 @@ struct NodeCommand: AsyncParsableCommand {
         let logs = NodeLog(levels: levels, time: system.host.time, write: write)
         let signalHandler = NodeSignalHandler(logs.logger("node"), system.host)
         for notice in notices { logs.logger("node").warning("\(notice)") }
+        if Uring(capacity: 1) == nil {
+            logs.logger("node").info("io_uring is not available, so uncached reads use threads and more CPU time")
+        }
+        configuration.commitLogFreeByteCount = await freeByteCount(
+            at: configuration.commitLogDirectory, on: system.host.disk)
         ProcessSignals.onTermination(catchesHangUp: true) { signalHandler.react(to: $0) }
         let budget: Int = configuration.memoryBudget.byteCount
         Task.detached { await MemoryTrimmer.run(budgetByteCount: budget) }
@@ -98,6 +103,16 @@ struct NodeCommand: AsyncParsableCommand {
         } while reason == .restart
         await system.shutdown()
         if reason == .failure { throw ExitCode(1) }
+    }
+
+    /// Asks the nearest directory that exists.
+    private func freeByteCount(at path: String, on disk: any Disk) async -> Int {
+        var rest: Substring = (path.hasPrefix("/") ? path : "./" + path)[...]
+        while true {
+            if let byteCount = try? await disk.freeByteCount(rest + "/") { return byteCount }
+            guard let slash = rest.lastIndex(of: "/") else { return 0 }
+            rest = rest[..<slash]
+        }
     }
 
     /// Flags override environment variables, which override the file, which overrides the defaults.

@@ -84,6 +84,8 @@ EARLIER = [
     "CREATE ROLE reader WITH PASSWORD = 'kept' AND LOGIN = true",
     "GRANT SELECT ON people TO staff",
     "GRANT staff TO reader",
+    "CREATE SERVICE LEVEL reports WITH SHARES = 200",
+    "ATTACH SERVICE LEVEL reports TO staff",
     "CREATE TABLE articles (id int PRIMARY KEY, body text)",
     "CREATE INDEX ON articles (body) USING 'sai' WITH OPTIONS = {'index_analyzer': 'english'}",
     "INSERT INTO articles (id, body) VALUES (1, 'Migrating swifts')",

@@ -90,7 +90,7 @@ struct FeedQuorum {
         for (target, result) in results {
             switch result {
             case .success(let bytes): responses[target] = try ChangeReadResponse(bytes)
-            case .failure(.refused(_, let code, _)): failures[target] = ReplicaFailure(rawValue: code) ?? .unknown
+            case .failure(.refused(_, let code, _)): failures[target] = ReplicaFailure(refusal: code)
             case .failure: break
             }
         }

@@ -244,7 +244,7 @@ private final class BatchlogResponseCollector: Awaited<BatchlogWriteOutcome>, Re
     func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
         switch failure {
         case .refused(_, ReplicaFailure.timedOut.rawValue, _): deadlinePassed()
-        case .refused(_, let code, _): fail(node, ReplicaFailure(rawValue: code) ?? .unknown)
+        case .refused(_, let code, _): fail(node, ReplicaFailure(refusal: code))
         // The batch may have been stored before the connection broke.
         case .unreachable: finish(.lost(node))
         default: deadlinePassed()

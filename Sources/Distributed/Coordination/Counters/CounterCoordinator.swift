@@ -147,7 +147,7 @@ package final class CounterCoordinator: @unchecked Sendable {
         case .failure(.refused(_, TransportFailure.stalePlacement, _)):
             throw .unavailable(level, required: rule.needed, alive: 0)
         case .failure(.refused(_, let code, _)):
-            let reason: ReplicaFailure = ReplicaFailure(rawValue: code) ?? .unknown
+            let reason: ReplicaFailure = ReplicaFailure(refusal: code)
             throw .writeFailed(.counter, level, received: 0, required: rule.needed, failures: [leader: reason])
         case .failure: throw unknown
         }

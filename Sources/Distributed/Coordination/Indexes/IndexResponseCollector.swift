@@ -57,7 +57,7 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
         case .refused(_, TransportFailure.stalePlacement, _):
             isStale = true
             finish(.failed)
-        case .refused(_, let code, _): fail(position, ReplicaFailure(rawValue: code) ?? .unknown)
+        case .refused(_, let code, _): fail(position, ReplicaFailure(refusal: code))
         default: fail(position, .nodeDown)
         }
     }

@@ -1,3 +1,4 @@
+import DataModel
 package import Primitives
 package import Storage
 
@@ -5,7 +6,7 @@ package import Storage
 ///
 ///     request  := table UUID · index u64 · row limit u32 · entry limit u32 · flags u8 (1 one partition, 2 after a row,
 ///                 4 nearest, 8 text) · partitions, as in a read · [after: bytes] · [vector: bytes] · u16 count
-///                 · terms * · [text]
+///                 · terms * · [text] · [shares u16]
 ///     terms    := 0 · term | flags u8 (1 range, 2 end, 4 pattern, 8 `IndexPattern.isEnd`) · start · [end] · [pattern]
 ///     response := 0, too many | 0 · 1, index not ready | 1 or 2, complete · u32 count · row key * · [horizon f32]
 ///                 | 3 · ranked | 4 · statistics
@@ -35,6 +36,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         writer.write(UInt16(truncatingIfNeeded: command.terms.count))
         for terms in command.terms { IndexSearchRequest.write(terms, to: &writer) }
         if let text = command.text { IndexSearchRequest.write(text, to: &writer) }
+        if command.shares < ServiceLevel.fullShares { writer.write(UInt16(clamping: command.shares)) }
     }
 
     package init(decoding bytes: RawSpan) throws(DecodingError) {
@@ -55,12 +57,14 @@ package struct IndexSearchRequest: Sendable, Hashable {
         var terms: [IndexTerms] = []
         for _ in 0..<(try reader.readUInt16()) { terms.append(try IndexSearchRequest.readTerms(&reader)) }
         let text: TextSearch? = flags & 8 == 0 ? nil : try IndexSearchRequest.readText(&reader)
+        let shares: Int = reader.isAtEnd ? ServiceLevel.fullShares : Int(try reader.readUInt16())
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after a search") }
         self.command = IndexCommand(
             index: index, terms: terms, partitions: partitions, after: after, placeLimit: placeLimit,
             entryLimit: entryLimit)
         self.command.nearestTo = vector
         self.command.text = text
+        self.command.shares = shares
     }
 
     static func write(_ bytes: [UInt8], to writer: inout ByteWriter) {

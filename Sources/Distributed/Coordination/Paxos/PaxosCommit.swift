@@ -102,7 +102,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
             if code == TransportFailure.stalePlacement || code == ReplicaFailure.placementMismatch.rawValue {
                 isStale = true
             }
-            recordFailure(Int(truncatingIfNeeded: tag), node, ReplicaFailure(rawValue: code) ?? .unknown)
+            recordFailure(Int(truncatingIfNeeded: tag), node, ReplicaFailure(refusal: code))
         default: recordFailure(Int(truncatingIfNeeded: tag), node, .nodeDown)
         }
     }

@@ -31,7 +31,7 @@ final class PaxosResponseCollector<Round: ParticipantResponses>: ReplyReceiver, 
         // The message has the same timeout as the round, whose timer handles it.
         case .timedOut: break
         case .refused(_, let code, _):
-            update { $0.failed(Int(truncatingIfNeeded: tag), node, ReplicaFailure(rawValue: code) ?? .unknown) }
+            update { $0.failed(Int(truncatingIfNeeded: tag), node, ReplicaFailure(refusal: code)) }
         default: update { $0.failed(Int(truncatingIfNeeded: tag), node, .nodeDown) }
         }
     }

@@ -67,7 +67,7 @@ final class PageResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @uncheck
         case .refused(_, TransportFailure.stalePlacement, _):
             isStale = true
             fail(Int(truncatingIfNeeded: tag), .unknown)
-        case .refused(_, let code, _): fail(Int(truncatingIfNeeded: tag), ReplicaFailure(rawValue: code) ?? .unknown)
+        case .refused(_, let code, _): fail(Int(truncatingIfNeeded: tag), ReplicaFailure(refusal: code))
         default: fail(Int(truncatingIfNeeded: tag), .nodeDown)
         }
     }

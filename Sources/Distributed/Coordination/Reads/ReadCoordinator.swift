@@ -249,7 +249,9 @@ package final class ReadCoordinator: @unchecked Sendable {
         guard level != .eachQuorum, level != .all,
             let delay = policy.speculation.delay(&latencies[table, default: LatencyEstimate()])
         else { return nil }
-        return loop.schedule(after: .nanoseconds(Int64(clamping: delay)), body)
+        // Under congestion all replicas are slow, and early retries would add to it.
+        let minimum: UInt64 = node.shards[0].store.reads.isCongested ? 200_000_000 : 0
+        return loop.schedule(after: .nanoseconds(Int64(clamping: max(delay, minimum))), body)
     }
 
     private func querySpare(isDigest: Bool, isRetry: Bool, _ round: Round, _ collector: PageResponseCollector) {

@@ -51,7 +51,7 @@ final class ReplicaReadQueue: @unchecked Sendable {
     /// Whether a read with full priority would start at once.
     var hasCapacity: Bool { lanes[0].waiting.isEmpty && mayStart(in: 0) }
 
-    func run(shares: Int = ServiceLevel.fullShares, _ reply: ReplyAddress, _ read: @escaping Read) {
+    func run(shares: Int, _ reply: ReplyAddress, _ read: @escaping Read) {
         let lane: Int = shares < ServiceLevel.fullShares ? 1 : 0
         guard lanes[lane].waiting.count < ReplicaReadQueue.waitingLimit else {
             return messages.fail(

@@ -42,7 +42,7 @@ extension ReplicaError {
     package static func reason(_ error: any Error) -> ReplicaFailure {
         switch error {
         case ReplicaError.unknownTable, ReplicaError.staleSchema: .incompatibleSchema
-        case ReplicaError.schemaBehind, ReplicaError.lateChange: .timedOut
+        case ReplicaError.schemaBehind, ReplicaError.lateChange, ReplicaError.storage(.overloaded): .timedOut
         case ReplicaError.tooManyTombstones: .tooManyTombstones
         case ReplicaError.otherPlacement: .placementMismatch
         default: .unknown

@@ -228,7 +228,11 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
             return messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "\(error)")
         }
         let node: NodeReplica = self.node
-        reads.run(reply) { [self] _ in
+        reads.run(shares: request.command.shares, reply) { [self] admission in
+            // A row key takes about this much as an object and in the response.
+            do throws(StorageError) { try await admission.expect(128 * request.command.placeLimit) } catch {
+                return fail(reply, ReplicaError.storage(error))
+            }
             do {
                 let response: IndexResponse = try await node.searchIndex(request)
                 guard let link = messages.beginReply(reply) else { return }

@@ -1,11 +1,26 @@
 import Cluster
 package import DataModel
+import Environment
 
 extension WriteCoordinator {
     /// Whether a client's write should wait: for the window, or because full send queues would make it fail.
     @inline(__always)
     package func mustWait(byteCount: Int, _ plan: ReplicaPlan, _ level: Consistency) -> Bool {
         mustWait || window.byteCount > 2 << 20 && lacksSendSpace(byteCount: byteCount, plan, level)
+    }
+
+    /// Suspends a task until it may start a write. Returns false at the deadline.
+    package func waitForWindow(byteCount: Int, until deadline: UInt64) async -> Bool {
+        guard mustWait else { return true }
+        let turn: Awaited<Void> = Awaited()
+        waitForWindow(until: deadline) { [self] in
+            // The space is held until the task runs. Otherwise all waiting tasks would find the window open.
+            window.begin(byteCount: byteCount)
+            turn.finish(())
+        }
+        await turn.wait()
+        window.begin(byteCount: -byteCount)
+        return replica.host.time.monotonicNanoseconds < deadline
     }
 
     @inline(never)

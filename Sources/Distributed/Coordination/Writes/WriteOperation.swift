@@ -274,7 +274,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
 
     private static func reason(_ failure: MessageFailure) -> ReplicaFailure {
         switch failure {
-        case .refused(_, let code, _): ReplicaFailure(rawValue: code) ?? .unknown
+        case .refused(_, let code, _): ReplicaFailure(refusal: code)
         case .unreachable: .nodeDown
         default: .unknown
         }

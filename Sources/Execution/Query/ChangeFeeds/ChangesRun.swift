@@ -80,7 +80,7 @@ struct ChangesRun {
                 stopsWaiting: { context.cancellation?.hasWaitEnded == true }, willWait: { permit?.release() },
                 willRead: {
                     permit?.release()
-                    permit = try await executor.store.reads.reserve(
+                    permit = await executor.store.reads.reserve(
                         request.limit * 1_024, until: Deadline(request.timeout, executor.host.time).nanoseconds)
                     if permit == nil { throw CQLError.noReadMemory }
                 })

@@ -123,6 +123,7 @@ final class ReadProxy: @unchecked Sendable {
         guard plans.count > 1 else { return nil }
         var search: IndexCommand = search
         search.deadlineNanoseconds = read.deadline.nanoseconds
+        search.shares = context.permit?.shares ?? ServiceLevel.fullShares
         return await coordination.reads.searchEachNode(
             IndexSearchRequest(table: table.definition.id, command: search), plans, context.consistency,
             timeoutMilliseconds: read.deadline.remainingMilliseconds(host.time) / 2, trace: context.trace)
@@ -150,6 +151,7 @@ final class ReadProxy: @unchecked Sendable {
         guard remainingMilliseconds > 0 else { throw timeout }
         var search: IndexCommand = search
         search.deadlineNanoseconds = read.deadline.nanoseconds
+        search.shares = context.permit?.shares ?? ServiceLevel.fullShares
         do {
             let response: IndexResponse = try await coordination.reads.searchIndex(
                 IndexSearchRequest(table: table.definition.id, command: search), replicas, context.consistency,

@@ -19,6 +19,8 @@ final class ReplicaPageRead: @unchecked Sendable {
     private let level: Consistency
     private let trace: RequestTrace?
     private let isReversed: Bool
+    /// The largest mean size of the rows of a page. A page has at least one row, whatever its limit.
+    private var rowByteCount: Int = 0
 
     init(_ proxy: ReadProxy, _ read: SelectRead, _ plan: SelectPlan, _ context: RequestContext) {
         self.proxy = proxy
@@ -71,11 +73,12 @@ final class ReplicaPageRead: @unchecked Sendable {
             trace?.add("Computing ranges to query: there are \(parts.count)")
             window = ReadWindow(readsAllParts: !run.endsByCount)
         }
-        // A page has at least one row, whatever its limit.
-        let rowByteCount: Int = proxy.coordination.replica.store.table(table.definition.id)?.expectedRowByteCount ?? 0
+        rowByteCount = proxy.coordination.replica.store.table(table.definition.id)?.expectedRowByteCount ?? 0
         var next = 0
         while next < parts.count {
-            let count: Int = min(window.count, parts.count - next, 1 + (2 << 20) / max(1, rowByteCount))
+            // The table's mean says little about the rows of one statement, so a few are read first.
+            let limit: Int = next == 0 && run.permit?.mayReadMegabytes == true ? 4 : parts.count
+            let count: Int = min(window.count, limit, parts.count - next, 1 + (2 << 20) / max(1, rowByteCount))
             if parts.count > 1 { trace?.add("Reading \(count) of \(parts.count) ranges or partitions at once") }
             switch try await consume(parts[next..<(next + count)]) {
             case .needsMore: next += count
@@ -300,7 +303,11 @@ final class ReplicaPageRead: @unchecked Sendable {
             if case let page = try await proxy.page(request, plan, level, table, read.deadline, trace),
                 run.permit?.mayKeep(byteCount: page.byteCount) ?? true
             {
-                run.inputByteCount += page.byteCount
+                if let first = page.pages.first, first.liveRowCount > 0 {
+                    rowByteCount = max(rowByteCount, page.byteCount / first.liveRowCount)
+                }
+                // A page counts twice, as on its replica, so that both take the same reads for large.
+                run.inputByteCount += 2 * page.byteCount
                 _ = run.reportMemory()
                 return page
             }
@@ -329,7 +336,7 @@ final class ReplicaPageRead: @unchecked Sendable {
                 }
                 if run.isPageFull { return .satisfied }
                 command = rest
-                run.inputByteCount -= page.byteCount
+                run.inputByteCount -= 2 * page.byteCount
                 var sizing: PageSizing = sized.sizing
                 sizing.record(rowCount: run.rowCount - earlierRowCount, skipsRest: run.canSkipRestOfPartition)
                 sized = try await self.page(

@@ -333,7 +333,6 @@ package final class SelectRun: @unchecked Sendable {
             return try analyzed.matches(value, &words)
         }
         return try filters.membership(at: index)?.matches(value) ?? filter.matches(value, bindings)
-
     }
 
     // MARK: Output

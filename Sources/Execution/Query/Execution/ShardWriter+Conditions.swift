@@ -31,15 +31,6 @@ extension ShardWriter {
         }
         let options: PaxosOptions = try paxosOptions(context)
         try ConditionDecision.check(first)
-        var permit: ReadPermit?
-        defer { permit?.release() }
-        if let byteCount = store.table(first.table.definition.id)?.readReservation, byteCount > 0 {
-            let deadline: Deadline = Deadline(context.timeout ?? configuration.timeouts.write, host.time)
-            if context.permit == nil { permit = try await store.reads.reserve(byteCount, until: deadline.nanoseconds) }
-            guard await context.permit?.expect(byteCount, until: deadline.nanoseconds) ?? (permit != nil) else {
-                throw CQLError.noReadMemory
-            }
-        }
         return QueryResult(
             .rows(try await decide(try context.visible(first), isBatch: isBatch, options, context.trace)))
     }

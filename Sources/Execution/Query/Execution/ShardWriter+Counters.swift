@@ -32,14 +32,8 @@ extension ShardWriter {
     ///
     /// - Parameter outcomes: the error of each partition, or nil if it was updated.
     static func counterFailure(_ outcomes: [CQLError?], _ level: Consistency, required: Int) -> CQLError? {
-        func isRetryable(_ outcome: CQLError?) -> Bool {
-            switch outcome {
-            case .overloaded?, .unavailable?: true
-            default: false
-            }
-        }
         guard let first = outcomes.compactMap({ $0 }).first else { return nil }
-        if !isRetryable(first) || outcomes.allSatisfy(isRetryable) { return first }
+        if !first.promisesNoEffect || outcomes.allSatisfy({ $0?.promisesNoEffect == true }) { return first }
         return .writeTimeout(.counter, level, received: 0, required: required)
     }
 

@@ -155,12 +155,15 @@ final class ShardWriter: @unchecked Sendable {
                 try await dispatch(workItems, kind, isConditional: isConditional, context, isBetweenTruncations: true)
             }
         }
+        let permit: ReadPermit? = try await reserveMemory(for: workItems, kind, isConditional: isConditional, context)
+        defer { permit?.release() }
         if isConditional { return try await modifyConditionally(workItems, isBatch: kind != nil, context) }
         if workItems.contains(where: { $0.table.transactionalMode != .off }) {
             return try await writeSerially(workItems, kind, context)
         }
-        var workItems: [PartitionWork] = workItems
-        if context.timestamp == nil { workItems = try await supersedingFutureWrites(workItems, context) }
+        if context.timestamp == nil {
+            return try await writeUnconditionally(try await supersedingFutureWrites(workItems, context), kind, context)
+        }
         return try await writeUnconditionally(workItems, kind, context)
     }
 
@@ -169,9 +172,6 @@ final class ShardWriter: @unchecked Sendable {
         _ workItems: [PartitionWork], _ kind: BatchStatement.Kind?, _ context: RequestContext
     ) async throws -> QueryResult {
         var workItems: [PartitionWork] = workItems
-        let permit: ReadPermit? =
-            kind == nil && workItems.count > 1 ? try await reserveCopies(of: &workItems, context) : nil
-        defer { permit?.release() }
         var warnings: [String] = []
         if let kind {
             var size = BatchSize(limits)
@@ -191,20 +191,6 @@ final class ShardWriter: @unchecked Sendable {
         return QueryResult(.void, warnings: warnings)
     }
 
-    /// Reserves memory for a statement with a list of partitions, whose values are copied for each of them and for its replicas.
-    private func reserveCopies(of workItems: inout [PartitionWork], _ context: RequestContext) async throws
-        -> ReadPermit?
-    {
-        try workItems[0].encodeAhead()
-        let byteCount: Int = (workItems[0].mutation?.count ?? 0) * (workItems.count - 1)
-        guard byteCount > 32 << 10 else { return nil }
-        let deadline: Deadline = Deadline(context.timeout ?? configuration.timeouts.write, host.time)
-        guard let permit = try await store.reads.reserve(3 * byteCount, until: deadline.nanoseconds) else {
-            throw CQLError.noReadMemory
-        }
-        return permit
-    }
-
     // MARK: Plain writes
 
     /// Writes to the replicas of all partitions concurrently.
@@ -217,14 +203,20 @@ final class ShardWriter: @unchecked Sendable {
         let ticket = WriteTicket(.client, schemaEpoch: context.schemaEpoch)
         let deadline = Deadline(configuration.timeouts.write, requested: context.timeout, host.time)
         if kind == .logged, workItems.count > 1 {
+            try await waitForWindow(workItems.reduce(0) { $0 + ($1.mutation?.count ?? 0) }, deadline)
             return try await writeLogged(workItems, level, ticket, deadline, context.trace)
         }
         let kind: WriteKind = workItems.count <= 1 ? .simple : .unloggedBatch
         let options = CoordinatedWriteOptions(
             level: level, kind: kind, deadline: deadline, trace: context.trace, ticket: ticket)
-        if areOnThisShard(workItems) { return try await writeOnShard(workItems, options) }
-        _ = try await group.run(byShard(workItems), from: index) { executor, workItems in
-            try await executor.writer.writeOnShard(workItems, options)
+        do {
+            if areOnThisShard(workItems) { return try await writeOnShard(workItems, options) }
+            _ = try await group.run(byShard(workItems), from: index) { executor, workItems in
+                try await executor.writer.writeOnShard(workItems, options)
+            }
+        } catch let error as CQLError where error.promisesNoEffect && workItems.count > 1 {
+            // Other partitions may have been written.
+            throw CQLError.writeTimeout(kind.writeType, level, received: 0, required: 1)
         }
     }
 
@@ -253,7 +245,11 @@ final class ShardWriter: @unchecked Sendable {
     func writeOnShard(_ workItems: [PartitionWork], _ options: CoordinatedWriteOptions) async throws {
         let completions = WriteCompletionGroup()
         var last: LogPosition = .start
-        for work in workItems {
+        for var work in workItems {
+            if coordination.writes.mustWait {
+                try work.encodeAhead()
+                try await waitForWindow(work.mutation?.count ?? 0, options.deadline)
+            }
             guard let table = store.table(work.table.definition.id) else {
                 throw CQLError.invalid(message: "table \(work.table.name) does not exist")
             }

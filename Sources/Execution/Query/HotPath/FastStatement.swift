@@ -30,6 +30,8 @@ public final class FastStatement {
     package let hasPartitionList: Bool
     /// Decides whether to split the next read.
     var splits: PageForecast = PageForecast()
+    /// The split reads in flight, and how many there may be. The limit starts low, because their rows may be large.
+    var splitReads: (count: Int, limit: Int) = (0, 2)
     /// Whether `TextStatements` may use it.
     let acceptsLiterals: Bool
 

@@ -46,12 +46,21 @@ package struct RequestSplitter {
         guard let keys, (1...RequestSplitter.partLimit).contains(keys.count) else { return nil }
         if let read = statement.read,
             executor.limit(of: read) ?? 0 < keys.count || executor.isCongested
+                || statement.splitReads.count >= statement.splitReads.limit
                 || keys.count > 1 && keys.count * statement.store.expectedRowByteCount > 256 << 10
         {
             return nil
         }
         executor.turnStepCount &+= 4 * keys.count
+        if statement.isRead { statement.splitReads.count += 1 }
         return keys
+    }
+
+    /// Call once for each read for which `partitionKeys` has returned keys.
+    package func endRead(of statement: FastStatement, hasAllParts: Bool) {
+        statement.splitReads = (
+            statement.splitReads.count - 1, hasAllParts ? min(statement.splitReads.limit + 8, 1 << 16) : 2
+        )
     }
 
     package func shard(ofKey key: [UInt8]) -> Int { executor.slices.shard(of: Token(ofKey: key.span.bytes)) }

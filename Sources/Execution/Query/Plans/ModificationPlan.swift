@@ -127,7 +127,6 @@ package final class ModificationPlan: Sendable {
         self.condition = plan.condition
         self.namesRows = plan.namesRows
         self.hasVolatileKeys = false
-
     }
 
     /// Evaluates volatile keys such as `now()` once, so that one execution reads, checks and writes the same row.

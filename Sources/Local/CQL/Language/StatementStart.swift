@@ -1,6 +1,6 @@
-/// Classifies a statement by its first word, without parsing it.
+/// Classifies a statement by its keywords, without parsing it.
 package enum StatementStart {
-    /// SELECT or EXPLAIN.
+    /// SELECT, EXPLAIN, a transaction or a conditional write.
     case read
     case use
     case other
@@ -18,6 +18,22 @@ package enum StatementStart {
             }
         }
         return isLiteral ? hash : hash ^ word
+    }
+
+    private static func has(_ word: StaticString, at index: Int, in text: UnsafeRawBufferPointer) -> Bool {
+        let end: Int = index + word.utf8CodeUnitCount
+        guard end < text.count, text[end] < UInt8(ascii: "0") else { return false }
+        return (index..<end).allSatisfy { text[$0] | 0x20 == word.utf8Start[$0 - index] }
+    }
+
+    /// Whether IF or TRANSACTION occurs outside strings. A mistake only puts the statement into another queue.
+    private static func isSerial(_ text: UnsafeRawBufferPointer, from start: Int) -> Bool {
+        var isQuoted: Bool = false
+        for index in start..<text.count where text[index - 1] < UInt8(ascii: "0") {
+            if text[index - 1] == UInt8(ascii: "'") { isQuoted.toggle() }
+            if !isQuoted, has("if", at: index, in: text) || has("transaction", at: index, in: text) { return true }
+        }
+        return false
     }
 
     /// Looks at the first word after white space and comments.
@@ -38,6 +54,9 @@ package enum StatementStart {
                 }
             } else if (0x21..<0x80).contains(text[index]) {
                 if isAt("u", "s", ignoring: 0x20) { return .use }
+                if ["insert", "update", "delete", "begin"].contains(where: { has($0, at: index, in: text) }) {
+                    return isSerial(text, from: index + 1) ? .read : .other
+                }
                 return isAt("s", "e", ignoring: 0x20) || isAt("e", "x", ignoring: 0x20) ? .read : .other
             } else {
                 index += 1

@@ -25,6 +25,8 @@ package final class ReadForecast: Sendable {
     /// Whether the next read needs a reservation.
     package var isLarge: Bool { isLong || byteCount ?? .max > ReadMemory.smallReadByteCount }
 
+    var mayReachMegabytes: Bool { !(0...1 << 20).contains(peak.load(ordering: .relaxed)) }
+
     func raise(to byteCount: Int) { peak.max(byteCount, ordering: .relaxed) }
 
     func record(byteCount: Int, isLong: Bool) {

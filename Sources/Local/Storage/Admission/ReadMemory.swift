@@ -12,6 +12,9 @@ package final class ReadMemory: Sendable {
     private let buffered: Atomic<Int> = Atomic(0)
     private let isOverdrawn: Atomic<Bool> = Atomic(false)
     private let shortageEnd: Atomic<UInt64> = Atomic(0)
+    /// The small reads that wait to become large ones, oldest first. Each closure promotes and resumes one.
+    private let promotions: Mutex<ArraySlice<(@Sendable () -> Void)?>> = Mutex([])
+    private let hasPromotions: Atomic<Bool> = Atomic(false)
 
     /// Smaller responses are not counted. The limits on requests and connections bound them.
     @inlinable package static var smallByteCount: Int { 2_048 }
@@ -39,7 +42,33 @@ package final class ReadMemory: Sendable {
     package var hasCapacity: Bool { reserved.load(ordering: .relaxed) < limit / 2 && !isExhausted }
 
     /// Whether a small read may become a large one. It takes precedence over those that have not started.
-    var mayPromote: Bool { reserved.load(ordering: .relaxed) < limit / 8 * 5 && !isExhausted }
+    var mayPromote: Bool { hasPromotionMemory && !hasPromotions.load(ordering: .relaxed) }
+
+    private var hasPromotionMemory: Bool { reserved.load(ordering: .relaxed) < limit / 8 * 5 && !isExhausted }
+
+    /// Calls `promote`, on any thread, when there is memory and the earlier reads have had their turns.
+    func queuePromotion(_ promote: @escaping @Sendable () -> Void) {
+        promotions.withLock { queue in
+            queue.append(promote)
+            hasPromotions.store(true, ordering: .relaxed)
+        }
+        runPromotions()
+    }
+
+    /// Call after freeing memory, without holding a permit's lock.
+    func runPromotions() {
+        // Either this thread sees the new waiter, or the waiter's thread sees the freed memory.
+        atomicMemoryFence(ordering: .sequentiallyConsistent)
+        guard hasPromotions.load(ordering: .relaxed) else { return }
+        promotions.withLock { queue in
+            while !queue.isEmpty, hasPromotionMemory {
+                // A slice retains the elements that were removed from it.
+                queue[queue.startIndex].take()?()
+                queue.removeFirst()
+            }
+            hasPromotions.store(!queue.isEmpty, ordering: .relaxed)
+        }
+    }
 
     /// What a large read of unknown size reserves.
     var defaultByteCount: Int { min(limit / 32, 4 << 20) }
@@ -54,10 +83,15 @@ package final class ReadMemory: Sendable {
     /// Records that a read is waiting for memory.
     package func noteShortage(at now: UInt64) { shortageEnd.store(now + 200_000_000, ordering: .relaxed) }
 
-    package func hasShortage(at now: UInt64) -> Bool { now < shortageEnd.load(ordering: .relaxed) }
+    package func hasShortage(at now: UInt64) -> Bool {
+        hasPromotions.load(ordering: .relaxed) || now < shortageEnd.load(ordering: .relaxed)
+    }
 
     /// Counts a complete response, or subtracts it if `byteCount` is negative.
-    package func addBuffered(_ byteCount: Int) { buffered.add(byteCount, ordering: .relaxed) }
+    package func addBuffered(_ byteCount: Int) {
+        buffered.add(byteCount, ordering: .relaxed)
+        if byteCount < 0 { runPromotions() }
+    }
 
     /// Returns whether the caller may exceed the limit until it calls `endOverdraft`. Finishing a read does not help while
     /// responses are not being received.

@@ -19,6 +19,8 @@ package final class ReadPermit: Sendable {
     private let scheduler: ReadScheduler
     private let memory: ReadMemory
     private let forecast: ReadForecast?
+    /// What the read reserves at least when it turns out to be large.
+    private let promotionByteCount: Int
     private let account: Mutex<Account>
     private let yieldCount: Atomic<Int> = Atomic(0)
 
@@ -43,10 +45,24 @@ package final class ReadPermit: Sendable {
         }
         forecast?.running.add(1, ordering: .relaxed)
         (self.scheduler, self.memory, self.forecast, self.shares) = (scheduler, memory, forecast, shares)
+        self.promotionByteCount =
+            shares < ServiceLevel.fullShares ? ReadPermit.minimumByteCount : memory.defaultByteCount
         self.account = Mutex(Account(reserved: reserved))
     }
 
+    /// For a running statement that needs a known amount of memory. It holds nothing until `waitForMemory` returns.
+    init(_ scheduler: ReadScheduler, wanting byteCount: Int) {
+        (self.scheduler, self.memory, self.forecast, self.shares) = (
+            scheduler, scheduler.coordinators, nil, ServiceLevel.fullShares
+        )
+        self.promotionByteCount = max(ReadPermit.minimumByteCount, min(byteCount, memory.limit / 4))
+        self.account = Mutex(Account(reserved: 0, slotCount: 0))
+    }
+
     package var hasLowPriority: Bool { shares < ServiceLevel.fullShares }
+
+    /// Whether the statement is new, or has recently needed that much.
+    package var mayReadMegabytes: Bool { forecast?.mayReachMegabytes ?? false }
 
     /// The largest result that the read may build.
     package var byteLimit: Int { memory.limit }
@@ -69,6 +85,7 @@ package final class ReadPermit: Sendable {
             forecast?.record(
                 byteCount: account.peak, isLong: yieldCount.load(ordering: .relaxed) >= ReadPermit.longSliceCount)
         }
+        memory.runPromotions()
     }
 
     /// Counts memory that the read has taken, or has freed if `byteCount` is negative.
@@ -105,7 +122,7 @@ package final class ReadPermit: Sendable {
     /// Returns whether the read may keep data that has arrived. If not, it must drop the data, call `waitForMemory`, and ask again.
     package func mayKeep(byteCount: Int) -> Bool {
         byteCount <= ReadMemory.smallReadByteCount
-            || account.withLock { $0.reserved > 0 || $0.isReleased || promote(&$0) }
+            || account.withLock { promote(&$0) }
     }
 
     private func reserve(_ byteCount: Int, _ account: inout Account) {
@@ -113,35 +130,50 @@ package final class ReadPermit: Sendable {
         account.reserved = byteCount
     }
 
-    /// Turns a small read into a large one, if there is memory.
-    private func promote(_ account: inout Account) -> Bool {
-        let byteCount: Int = max(account.used, hasLowPriority ? ReadPermit.minimumByteCount : memory.defaultByteCount)
+    /// Turns a small read into a large one, if there is memory and no other read waits for it.
+    private func promote(_ account: inout Account, hasTurn: Bool = false) -> Bool {
+        if account.reserved > 0 || account.isReleased { return true }
+        let byteCount: Int = max(account.used, promotionByteCount)
         forecast?.raise(to: byteCount)
-        guard memory.mayPromote else { return false }
+        guard hasTurn || memory.mayPromote else { return false }
         memory.smallReadCount.subtract(account.slotCount, ordering: .relaxed)
         reserve(byteCount, &account)
         return true
     }
 
     private func mayGrow(_ account: inout Account) -> Bool {
-        if account.isReleased || account.hasOverdraft { return true }
-        if account.reserved == 0 { return promote(&account) }
-        guard memory.isExhausted else { return true }
+        if account.isReleased || account.hasOverdraft || !memory.isExhausted { return true }
         account.hasOverdraft = memory.beginOverdraft()
         return account.hasOverdraft
     }
 
     /// Waits until the read may take more memory. Returns false at the deadline.
     package func waitForMemory(until deadline: UInt64) async -> Bool {
+        if reservedByteCount == 0 { return await waitForPromotion(until: deadline) }
+        // Few reads have a reservation, so they can poll.
         var delay: UInt64 = 1_000_000
         while !account.withLock({ mayGrow(&$0) }) {
             let now: UInt64 = scheduler.host.time.monotonicNanoseconds
             guard now < deadline else { return false }
             memory.noteShortage(at: now)
-            await sleep(nanoseconds: delay)
+            await currentLoop.pause(nanoseconds: delay)
             delay = min(delay / 2 * 3, 16_000_000)
         }
         return true
+    }
+
+    private func waitForPromotion(until deadline: UInt64) async -> Bool {
+        if account.withLock({ promote(&$0) }) { return true }
+        guard case let now = scheduler.host.time.monotonicNanoseconds, now < deadline else { return false }
+        memory.noteShortage(at: now)
+        let (loop, outcome): (any Loop, Awaited<Bool>) = (currentLoop, Awaited())
+        let timer: any LoopTimer = loop.schedule(after: .nanoseconds(deadline - now)) { outcome.finish(false) }
+        defer { timer.cancel() }
+        memory.queuePromotion { [self] in
+            _ = account.withLock { promote(&$0, hasTurn: true) }
+            loop.execute { outcome.finish(true) }
+        }
+        return await outcome.wait()
     }
 
     /// Returns the start of a time slice, for `pace`.
@@ -155,7 +187,7 @@ package final class ReadPermit: Sendable {
         if memory.hasShortage(at: now), reservedByteCount > memory.defaultByteCount { return }
         let cost: UInt64 = now - start + (needsDisk ? ReadPermit.diskReadNanoseconds : 0)
         let delay: UInt64 = scheduler.charge(cost, shares: shares, on: currentLoop.index, at: now)
-        if delay > 0 { await sleep(nanoseconds: delay) }
+        if delay > 0 { await currentLoop.pause(nanoseconds: delay) }
     }
 
     /// Lets the shard's other work run.
@@ -169,10 +201,13 @@ package final class ReadPermit: Sendable {
     }
 
     private var currentLoop: any Loop { scheduler.host.loops.first(where: \.isCurrent) ?? scheduler.host.loops[0] }
+}
 
-    private func sleep(nanoseconds: UInt64) async {
+extension Loop {
+    /// Suspends a task of this loop. Cancellation does not shorten the pause.
+    func pause(nanoseconds: UInt64) async {
         let awaited: Awaited<Void> = Awaited()
-        _ = currentLoop.schedule(after: .nanoseconds(nanoseconds)) { awaited.finish(()) }
+        _ = schedule(after: .nanoseconds(nanoseconds)) { awaited.finish(()) }
         await awaited.wait()
     }
 }

@@ -30,18 +30,15 @@ package final class ReadScheduler: Sendable {
     /// Whether a further long read would only slow down those that are running.
     package var isSaturated: Bool { runnableCount.load(ordering: .relaxed) >= 4 * host.loops.count }
 
+    /// Whether large reads queue for this node's CPUs, or for its memory as a replica.
+    package var isCongested: Bool { isSaturated || replicas.hasShortage(at: host.time.monotonicNanoseconds) }
+
     /// Reserves a coordinator's memory for a statement that has no permit. Returns nil at the deadline.
-    package func reserve(_ byteCount: Int, until deadline: UInt64) async throws(CancellationError) -> ReadPermit? {
-        var delay: Duration = .milliseconds(1)
-        while !coordinators.mayPromote {
-            guard case let now = host.time.monotonicNanoseconds, now < deadline else { return nil }
-            coordinators.noteShortage(at: now)
-            try await host.time.sleep(for: delay)
-            delay = min(delay * 2, .milliseconds(32))
-        }
-        let forecast: ReadForecast = ReadForecast()
-        forecast.raise(to: byteCount)
-        return ReadPermit(self, coordinators, forecast: forecast, shares: ServiceLevel.fullShares)
+    package func reserve(_ byteCount: Int, until deadline: UInt64) async -> ReadPermit? {
+        let permit: ReadPermit = ReadPermit(self, wanting: byteCount)
+        if await permit.waitForMemory(until: deadline) { return permit }
+        permit.release()
+        return nil
     }
 
     /// Records a request with full priority. Hot: it rarely writes to shared memory.

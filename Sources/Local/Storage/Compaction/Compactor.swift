@@ -203,7 +203,6 @@ final class Compactor: @unchecked Sendable {
             inputs.filter { file in
                 remainingGenerations.contains(file.generation) && !rest.contains { $0.table === file.table }
             })
-
     }
 
     /// Replaces an SSTable with its partitions in `kept`, by copying their blocks if the formats allow it.

@@ -82,7 +82,6 @@ public final class ShardStore: @unchecked Sendable {
         let sharedFiles: SharedSSTables = SharedSSTables()
 
         init(_ options: StorageOptions, _ host: Host) {
-
             reads = ReadScheduler(byteLimit: options.readByteCount, host: host)
             rates = BackgroundRates(options, host.time)
         }
@@ -382,7 +381,6 @@ public final class ShardStore: @unchecked Sendable {
             }
         }
     }
-
 }
 
 extension TableStore {

@@ -98,6 +98,8 @@ public struct IndexCommand: Hashable, Sendable {
     public var entryLimit: Int
     /// The deadline of a term search, on this node's monotonic clock. It is not sent to replicas.
     public var deadlineNanoseconds: UInt64 = .max
+    /// The shares of the client's service level.
+    package var shares: Int = ServiceLevel.fullShares
 
     public init(
         index: UInt64, terms: [IndexTerms], partitions: PartitionRange, after: IndexedRowKey? = nil, placeLimit: Int,

@@ -34,6 +34,7 @@ struct NearestSearch {
     private let index: TableIndex
     private let table: TableStore
     private let cache: BlockCache
+    private let pacer: SearchPacer
     private let view: IndexView
     private let queryVector: QueryVector
     private var neighbors: NearestNeighbors
@@ -50,11 +51,14 @@ struct NearestSearch {
     private var tolerance: Float { queryVector.similarity == .dotProduct ? 0.0005 : 0.01 }
 
     /// Returns nil if the distance to `vector` is undefined.
-    private init?(_ command: IndexCommand, _ vector: [UInt8], _ index: TableIndex, _ table: TableStore) {
+    private init?(
+        _ command: IndexCommand, _ vector: [UInt8], _ index: TableIndex, _ table: TableStore, _ pacer: SearchPacer
+    ) {
         guard let similarity = index.target.similarity, NearVector(vector, similarity) != nil else { return nil }
         self.index = index
         self.table = table
         self.cache = table.shard.cache
+        self.pacer = pacer
         self.view = table.indexView(index, ReadCommand(partitions: command.partitions))
         self.queryVector = QueryVector(vector, similarity)
         let slice = ClusteringSlice(
@@ -71,10 +75,10 @@ struct NearestSearch {
 
     /// Runs the search, and retries with more candidates while too many of the nearest are obsolete.
     static func answer(
-        _ command: IndexCommand, _ vector: [UInt8], _ index: TableIndex, _ table: TableStore
+        _ command: IndexCommand, _ vector: [UInt8], _ index: TableIndex, _ table: TableStore, _ pacer: SearchPacer
     ) async throws(StorageError) -> IndexResponse {
         var wider: IndexCommand = command
-        while var search = NearestSearch(wider, vector, index, table) {
+        while var search = NearestSearch(wider, vector, index, table, pacer) {
             if let answer = try await search.run(resultCount: max(1, command.placeLimit)) { return answer }
             guard search.resultLimit < maximumCandidateCount else { break }
             wider.placeLimit = 4 * search.neighbors.limit
@@ -96,7 +100,7 @@ struct NearestSearch {
         guard neighbors.hasDuplicates else { return answer(entries, count, isTruncated: neighbors.isTruncated) }
         var current: [NeighborCandidate] = []
         for (number, entry) in entries.enumerated() {
-            if number % NearestSearch.rowsPerYield == NearestSearch.rowsPerYield - 1 { await Task.yield() }
+            if number % NearestSearch.rowsPerYield == NearestSearch.rowsPerYield - 1 { await pacer.yield() }
             if let distance = try await currentDistance(of: entry.rowKey) {
                 let before: Int = current.lastIndex { $0.distance <= distance } ?? -1
                 current.insert((distance, entry.rowKey), at: before + 1)
@@ -172,7 +176,7 @@ struct NearestSearch {
     private mutating func count(_ vectorCount: Int) async {
         let yieldCount: Int = seenCount / NearestSearch.vectorsPerYield
         seenCount += vectorCount
-        if seenCount / NearestSearch.vectorsPerYield > yieldCount { await Task.yield() }
+        if seenCount / NearestSearch.vectorsPerYield > yieldCount { await pacer.yield() }
     }
 
     private mutating func search(_ vectors: VectorBatch) async {

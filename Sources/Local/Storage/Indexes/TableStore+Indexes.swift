@@ -73,20 +73,28 @@ extension TableStore {
     ///
     /// - Throws: read errors, except for corruption of an index file.
     package func searchIndex(_ command: IndexCommand) async throws(StorageError) -> IndexResponse {
+        let pacer: SearchPacer = SearchPacer(shard, shares: command.shares)
+        let response: IndexResponse = try await searchIndex(command, pacer)
+        await pacer.endSlice()
+        return response
+    }
+
+    private func searchIndex(_ command: IndexCommand, _ pacer: SearchPacer) async throws(StorageError) -> IndexResponse
+    {
         while true {
             shard.mustBeOnLoop()
             guard let index = indexes.first(where: { $0.id == command.index }) else { return .tooMany }
             do throws(StorageError) {
                 if let vector = command.nearestTo {
                     memtable?.index(index.id)?.clusterVectors(on: shard)
-                    return try await NearestSearch.answer(command, vector, index, self)
+                    return try await NearestSearch.answer(command, vector, index, self, pacer)
                 }
                 if let text = command.text {
-                    var search: TextIndexSearch = TextIndexSearch(command, text, index, self)
+                    var search: TextIndexSearch = TextIndexSearch(command, text, index, self, pacer)
                     return try await search.run()
                 }
                 guard index.target.analyzers == nil else { return .tooMany }
-                var search = IndexTermSearch(command, index, self)
+                var search = IndexTermSearch(command, index, self, pacer)
                 return try await search.run()
             } catch { try discardFile(of: index, after: error) }
         }
@@ -125,15 +133,17 @@ struct IndexTermSearch {
     let command: IndexCommand
     let index: TableIndex
     private let cache: BlockCache
+    private let pacer: SearchPacer
     private let time: any TimeSource
     private let view: IndexView
     private var found: IndexMatches
     private let slice: ClusteringSlice
 
-    init(_ command: IndexCommand, _ index: TableIndex, _ table: TableStore) {
+    init(_ command: IndexCommand, _ index: TableIndex, _ table: TableStore, _ pacer: SearchPacer) {
         self.command = command
         self.index = index
         self.cache = table.shard.cache
+        self.pacer = pacer
         self.time = table.shard.host.time
         self.view = table.indexView(index, command.rows(of: index.target))
         self.found = IndexMatches(limit: max(1, command.placeLimit))
@@ -145,8 +155,8 @@ struct IndexTermSearch {
         for (number, terms) in command.terms.enumerated() {
             guard !isOverdue, try await searchEntries(terms) else { return .tooMany }
             // A pattern is compared with every term of the index.
-            if case .range(_, _, .some) = terms { await Task.yield() }
-            if (number + 1) % IndexTermSearch.stepsPerYield == 0 { await Task.yield() }
+            if case .range(_, _, .some) = terms { await pacer.yield() }
+            if (number + 1) % IndexTermSearch.stepsPerYield == 0 { await pacer.yield() }
         }
         guard try await searchRows() else { return .notReady }
         do throws(DecodingError) {
@@ -158,7 +168,7 @@ struct IndexTermSearch {
 
     /// Yields to other tasks on the event loop. Returns false if the deadline has passed.
     private func yieldWithinDeadline() async -> Bool {
-        await Task.yield()
+        await pacer.yield()
         return !isOverdue
     }
 

@@ -19,10 +19,11 @@ struct TextIndexSearch {
     private let slice: ClusteringSlice
     private var budget: TextSearchBudget
 
-    init(_ command: IndexCommand, _ search: TextSearch, _ index: TableIndex, _ table: TableStore) {
+    init(_ command: IndexCommand, _ search: TextSearch, _ index: TableIndex, _ table: TableStore, _ pacer: SearchPacer)
+    {
         (self.command, self.search, self.index) = (command, search, index)
         self.cache = table.shard.cache
-        self.budget = TextSearchBudget(command, table.shard.host.time)
+        self.budget = TextSearchBudget(command, table.shard.host.time, pacer)
         self.view = table.indexView(index, command.rows(of: index.target))
         self.slice = command.rowKeySlice
     }

@@ -8,6 +8,7 @@ struct TextSearchBudget {
     private static let partitionExpansionLimit: Int = 2_000
 
     private let time: any TimeSource
+    private let pacer: SearchPacer
     private let deadlineNanoseconds: UInt64
     private var stepCount: Int = 0
     /// The number of additional terms that prefixes may expand to.
@@ -15,7 +16,8 @@ struct TextSearchBudget {
     /// Whether the search was aborted, in which case its results are incomplete.
     private(set) var isAborted: Bool
 
-    init(_ command: IndexCommand, _ time: any TimeSource) {
+    init(_ command: IndexCommand, _ time: any TimeSource, _ pacer: SearchPacer) {
+        self.pacer = pacer
         (self.time, self.deadlineNanoseconds) = (time, command.deadlineNanoseconds)
         self.isAborted = time.monotonicNanoseconds >= deadlineNanoseconds
         self.expansionsLeft = command.entryLimit
@@ -28,7 +30,7 @@ struct TextSearchBudget {
         stepCount += steps
         guard stepCount >= TextSearchBudget.stepLimit else { return }
         stepCount = 0
-        await Task.yield()
+        await pacer.yield()
         if time.monotonicNanoseconds >= deadlineNanoseconds { isAborted = true }
     }
 

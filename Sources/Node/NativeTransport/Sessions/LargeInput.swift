@@ -60,7 +60,6 @@ struct LargeInput {
             0, 0, 0
         )
     }
-
 }
 
 extension Session {

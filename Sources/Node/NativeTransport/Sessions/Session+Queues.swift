@@ -64,7 +64,7 @@ extension Session {
     func runOnGeneralPath(
         _ header: FrameHeader, _ body: UnsafeRawBufferPointer, isSampled: Bool = false, isCharged: Bool = false
     ) {
-        let (start, forecast): (StatementStart, ReadForecast?) = classify(header, body)
+        let (start, forecast): (StatementStart, ReadForecast?) = RequestClassifier(session: self).classify(header, body)
         let lane: RequestLane = forecast.map { $0.isLarge ? .largeRead : .read } ?? .task
         let now: UInt64 = time.monotonicNanoseconds
         guard accepts(header.stream, in: lane, at: now) else { return }
@@ -78,33 +78,6 @@ extension Session {
         begin(request)
         startTask(request, in: lane)
         pauseIfFull()
-    }
-
-    /// Returns the kind of a request, and for a read the forecast of its statement. A malformed request fails in any lane.
-    private func classify(_ header: FrameHeader, _ fullBody: UnsafeRawBufferPointer) -> (StatementStart, ReadForecast?)
-    {
-        guard let body = try? Envelope(header: header, body: fullBody).requestBody() else { return (.other, nil) }
-        switch header.opcode {
-        case .execute where body.count >= 18:
-            let id: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: body[2..<18])
-            guard let statement = StatementID(id.bytes).flatMap(executor.prepared), statement.readsRows else {
-                return (.other, nil)
-            }
-            let isSingleRow: Bool = statement.mayRunInline && executor.fastStatement(statement)?.readsSingleRow == true
-            return (
-                .read,
-                dispatcher.forecast(for: id.loadUnaligned(as: UInt64.self) ^ UInt64(shares), isSingleRow: isSingleRow)
-            )
-        case .query where body.count >= 4:
-            let length: Int = Int(UInt32(bigEndian: body.loadUnaligned(as: UInt32.self)))
-            let text: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: body[4...].prefix(length))
-            let start: StatementStart = .of(text)
-            guard start == .read else { return (start, nil) }
-            return (
-                .read, dispatcher.forecast(for: StatementStart.shape(of: text) ^ UInt64(shares), isSingleRow: false)
-            )
-        default: return (.other, nil)
-        }
     }
 
     private func accepts(_ stream: Int16, in lane: RequestLane, at now: UInt64) -> Bool {
@@ -188,8 +161,9 @@ extension Session {
         if lane == .read {
             guard reads.coordinators.hasSmallSlot(forBusyClient: queues.runningReadCount >= 4) else { return false }
         } else {
-            // More long reads would only make each slower. The limit is per statement, so that scans cannot block other reads.
-            if forecast.isLong, forecast.runningCount >= (reads.isSaturated ? 8 : 16) { return false }
+            // More reads would only make each slower. The limit is per statement, so that scans cannot block other reads.
+            if forecast.runningCount >= 16, forecast.isLong || reads.isCongested { return false }
+            if forecast.runningCount >= 8, forecast.isLong, reads.isSaturated { return false }
             // One client, which may be slow, gets a quarter of the memory.
             queues.largeReads.removeAll(where: \.isReleased)
             guard queues.largeReads.count < Session.runningLimits.largeReads,

@@ -97,7 +97,6 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         if queues.listedLanes & RequestLane.inline.bit != 0 { pendingLimit = 0 }
         var (used, prefetchedOffset): (Int, Int) = (0, 0)
         while !isClosed, !flow.isPaused, used < bytes.count || !splitter.isAtRest {
-
             if let envelope = splitter.nextUsual(bytes, &used) {
                 if used >= prefetchedOffset, used < bytes.count, pendingLimit > 0 {
                     prefetchedOffset = prefetchRequests(after: used, in: bytes)

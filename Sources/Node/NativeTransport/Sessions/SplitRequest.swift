@@ -16,6 +16,8 @@ final class SplitRequest {
     /// The finished parts of a read, by index.
     fileprivate var parts: [ForwardedRequest?] = []
     fileprivate var failure: CQLError?
+    /// Set once a part may have been written.
+    fileprivate var startedWrite: SplitWrite?
 
     fileprivate init(_ statement: FastStatement?, _ request: FastRequest, partCount: Int, byteCount: Int) {
         (self.statement, self.request, self.pendingCount, self.byteCount) = (statement, request, partCount, byteCount)
@@ -90,7 +92,12 @@ struct SplitRequests {
 
     /// Records the outcome of a part, and responds after the last.
     func complete(_ part: ForwardedRequest, of whole: SplitRequest) {
-        if case .failed(let failure) = part.end, whole.failure == nil { whole.failure = failure }
+        if case .failed(let failure) = part.end {
+            whole.failure = whole.failure ?? failure
+            if !failure.promisesNoEffect { whole.startedWrite = part.write }
+        } else {
+            whole.startedWrite = part.write
+        }
         if case .replied = part.end, whole.statement != nil {
             whole.parts[part.partIndex] = part
         } else {
@@ -99,6 +106,9 @@ struct SplitRequests {
         whole.pendingCount -= 1
         guard whole.pendingCount == 0 else { return }
         session.inFlight.end(byteCount: whole.byteCount)
+        if let statement = whole.statement {
+            session.executor.splitter.endRead(of: statement, hasAllParts: whole.parts.allSatisfy { $0 != nil })
+        }
         if !session.isClosed { respond(to: whole) }
         for case let finished? in whole.parts { session.recycle(finished) }
         whole.parts = []
@@ -107,7 +117,10 @@ struct SplitRequests {
     private func respond(to whole: SplitRequest) {
         let tag: RequestTag = RequestTag(bits: whole.request.tag)
         guard let statement = whole.statement else {
-            if let failure = whole.failure { return session.answer(failure, tag.stream, .write) }
+            if let failure = whole.failure {
+                let partial: CQLError? = failure.promisesNoEffect ? whole.startedWrite?.timeout : nil
+                return session.answer(partial ?? failure, tag.stream, .write)
+            }
             session.replyVoid(tag.stream)
             return session.recordResponse(.write, tag)
         }

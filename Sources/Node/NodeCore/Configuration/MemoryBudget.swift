@@ -28,14 +28,15 @@ package struct MemoryBudget: Sendable, Equatable {
     package var connectionCount: Int { min(byteCount >> 16, 1_000_000) }
 
     /// Disk space. With less, the commit log would force flushes before the memtables are full.
-    package var commitLog: Int { min(max(2 * memtables, 1 << 30), 8 << 30) }
+    package func commitLog(freeByteCount: Int) -> Int { max(min(2 * memtables, 8 << 30, freeByteCount / 8), 1 << 30) }
 
     /// Returns what `auto` stands for in a setting, or nil if the budget does not determine it.
-    func text(of setting: Setting) -> String? {
+    func text(of setting: Setting, freeByteCount: Int) -> String? {
         if setting == .nativeTransportMaxConcurrentConnections { return "\(connectionCount)" }
         let shares: [Setting: Int] = [
             .memoryBudget: byteCount, .memtableHeapSpace: memtables, .fileCacheSize: blockCache,
-            .nativeTransportMaxRequestDataInFlight: requests, .commitlogTotalSpace: commitLog,
+            .nativeTransportMaxRequestDataInFlight: requests,
+            .commitlogTotalSpace: commitLog(freeByteCount: freeByteCount),
         ]
         return shares[setting].map { "\($0 >> 20)MiB" }
     }

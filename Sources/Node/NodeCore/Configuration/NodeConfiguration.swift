@@ -13,6 +13,8 @@ package struct NodeConfiguration: Sendable {
 
     /// What the node runs on. The default suits a node inside another program.
     package var machine: (memoryByteCount: Int, cpuCount: Int) = (2 << 30, 1)
+    /// The free space on the commit log's disk when the node started.
+    package var commitLogFreeByteCount: Int = .max
 
     package init() {
         for setting in Settings.all { values[setting.name] = setting.defaultValue }
@@ -70,7 +72,7 @@ package struct NodeConfiguration: Sendable {
     /// Returns a value as it would appear in the configuration file.
     package func text(of setting: Setting) -> String {
         let text: String = values[setting.name] ?? ""
-        return text == "auto" ? memoryBudget.text(of: setting) ?? text : text
+        return text == "auto" ? memoryBudget.text(of: setting, freeByteCount: commitLogFreeByteCount) ?? text : text
     }
 
     package var memoryBudget: MemoryBudget {
@@ -99,10 +101,13 @@ package struct NodeConfiguration: Sendable {
 
     package var dataDirectory: String { self[.dataFileDirectories] }
 
+    package var commitLogDirectory: String {
+        self[.commitlogDirectory].isEmpty ? dataDirectory + "/commitlog" : self[.commitlogDirectory]
+    }
+
     package var storage: StorageOptions {
-        let log: String = self[.commitlogDirectory]
         var options = StorageOptions(
-            dataDirectory: dataDirectory, commitLogDirectory: log.isEmpty ? dataDirectory + "/commitlog" : log)
+            dataDirectory: dataDirectory, commitLogDirectory: commitLogDirectory)
         switch self[.commitlogSync] {
         case "periodic": options.sync = .periodic(milliseconds: max(1, milliseconds(.commitlogSyncPeriod)))
         case "group": options.sync = .group(windowMilliseconds: milliseconds(.commitlogSyncGroupWindow))

@@ -31,6 +31,25 @@ import Testing
         #expect(reads.replicas.hasSmallSlot(forBusyClient: true))
     }
 
+    @Test func waitingReadsGetMemoryInOrder() throws {
+        let reads = scheduler()
+        let (memory, host) = (reads.replicas, reads.host)
+        try world.run(on: host.loops[0]) {
+            let permits = (0..<30).map { _ in ReadPermit(reads, memory, shares: 1_000) }
+            for permit in permits {
+                host.background.run("read", on: host.loops[0]) {
+                    _ = await permit.waitForMemory(until: host.time.monotonicNanoseconds + 1_000_000_000)
+                }
+                try await host.time.sleep(for: .milliseconds(5))
+            }
+            for first in 0..<10 {
+                #expect(permits.indices.filter { permits[$0].reservedByteCount > 0 } == Array(first..<(first + 20)))
+                permits[first].release()
+                #expect(!ReadPermit(reads, memory, shares: 1_000).mayKeep(byteCount: 1 << 20))
+            }
+        }
+    }
+
     @Test func aForecastRisesAtOnceAndFallsSlowly() {
         let (reads, forecast) = (scheduler(), ReadForecast())
         func start() -> ReadPermit { ReadPermit(reads, reads.coordinators, forecast: forecast, shares: 1_000) }

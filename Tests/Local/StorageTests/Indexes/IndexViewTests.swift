@@ -36,7 +36,7 @@ import Testing
             shard.directory.retire(index.remove(table.sstables.map(\.generation)), isReplaced: true)
             let command = IndexCommand(
                 index: index.id, terms: [.range(start: [], end: nil)], partitions: .all, placeLimit: 10)
-            var search = IndexTermSearch(command, index, table)
+            var search = IndexTermSearch(command, index, table, SearchPacer(table.shard, shares: 1_000))
             await shard.maintenance.indexBuilder.index(table.sstables, of: table)
             var counts: [Int] = [table.unindexedSSTables(index).count]
             if case .places(let rowKeys, isComplete: true, _) = try await search.run() { counts.append(rowKeys.count) }
@@ -58,6 +58,22 @@ import Testing
             return [timely, try await table.searchIndex(command)]
         }
         #expect(answers == [.places([], isComplete: true), .tooMany])
+    }
+
+    @Test(arguments: [1, 1_000]) func aSearchOfLowPriorityWaitsForItsTurn(shares: Int) throws {
+        let world = SimulatedWorld(seed: 1)
+        let host = world.makeHost(name: "a", loopCount: 1).host
+        let elapsed: UInt64 = try world.run(on: host.loops[0]) {
+            let options = StorageOptions(dataDirectory: "/data", commitLogDirectory: "/log")
+            let shard = try await StorageEngine.open(options, host: host, tables: [Self.table]).shards[0]
+            var command = IndexCommand(index: 7, terms: [.range(start: [], end: nil)], partitions: .all, placeLimit: 10)
+            command.shares = shares
+            let start = host.time.monotonicNanoseconds
+            shard.reads.noteRequest(at: start)
+            _ = try await shard.table(EngineChange.table)?.searchIndex(command)
+            return host.time.monotonicNanoseconds - start
+        }
+        #expect((elapsed >= 20_000_000) == (shares == 1))
     }
 
     @Test func aCorruptFileDoesNotHoldUpTheIndexesOfOthers() throws {
@@ -112,7 +128,7 @@ import Testing
             for count in [TermWorkBudget.unitsPerYield, TermWorkBudget.unitsPerYield + 1] {
                 let terms = [IndexTerms](repeating: .one([0xEE]), count: count)
                 let command = IndexCommand(index: index.id, terms: terms, partitions: .all, placeLimit: 10)
-                searches.append(IndexTermSearch(command, index, table))
+                searches.append(IndexTermSearch(command, index, table, SearchPacer(table.shard, shares: 1_000)))
             }
             var counts: [Int] = []
             for var search in searches {

@@ -66,13 +66,14 @@ import Testing
 
     @Test(arguments: [
         "SELECT k FROM k.l", "INSERT INTO k.l (k) VALUES (1) IF NOT EXISTS", "SELECT * FROM changes(k.c)",
+        "UPDATE k.l SET l = l - [1] WHERE k = 1",
         "UPDATE k.l SET v = '\(String(repeating: "v", count: 500))' WHERE k IN (\((0..<99).map(String.init).joined(separator: ",")))",
     ])
     func aStatementWithLargeInputWaitsForMemory(text: String) throws {
         try OperatedCluster.run(["a"], replication: "1") { nodes in
             let wire = try await nodes.cluster.clients.start(on: nodes[0])
             _ = try await wire.query("CREATE TABLE k.c (k int PRIMARY KEY) WITH cdc = true")
-            _ = try await wire.query("CREATE TABLE k.l (k int PRIMARY KEY, v text)")
+            _ = try await wire.query("CREATE TABLE k.l (k int PRIMARY KEY, v text, l list<int>)")
             _ = try await wire.query("UPDATE k.l SET v = '\(String(repeating: "v", count: 60_000))' WHERE k = 1")
             let memory = try await nodes[0].perform { node in
                 try await node.engine.flush()
@@ -85,18 +86,29 @@ import Testing
         }
     }
 
-    @Test(arguments: [
-        "INSERT INTO k.b (k) VALUES (1) IF NOT EXISTS",
-        "BEGIN TRANSACTION SELECT * FROM k.b WHERE k = 1; COMMIT TRANSACTION",
-    ])
-    func aSerialStatementThatHasReadMuchWaitsForMemory(text: String) throws {
+    @Test(
+        arguments: [
+            "INSERT INTO k.b (k) VALUES (1) IF NOT EXISTS",
+            "BEGIN TRANSACTION SELECT * FROM k.b WHERE k = 1; COMMIT TRANSACTION",
+        ], [Opcode.execute, .query, .batch])
+    func aSerialStatementThatHasReadMuchWaitsForMemory(text: String, opcode: Opcode) throws {
         try Self.withTable { nodes, wire in
             _ = try await wire.query("UPDATE k.b SET v = '\(String(repeating: "v", count: 60_000))' WHERE k = 1")
             let statement = try await wire.prepare(text)
             let memory = try await nodes[0].perform { $0.engine.shards[0].reads.coordinators }
             for byteCount in [0, memory.limit, -memory.limit] {
                 memory.addBuffered(byteCount)
-                wire.send(wire.executions(statement, [[]], options: QueryOptions()))
+                switch opcode {
+                case .execute: wire.send(wire.executions(statement, [[]], options: QueryOptions()))
+                case .batch where text.hasPrefix("INSERT"):
+                    wire.send(
+                        wire.message(.batch, stream: 1) {
+                            $0.writeBatch(
+                                .logged, statements: [BatchedStatement(.text(text))], options: QueryOptions(),
+                                version: wire.version)
+                        })
+                default: Self.send([text], over: wire)
+                }
                 let error = try await wire.next().error
                 #expect((error != nil) == (byteCount > 0))
             }
@@ -121,6 +133,21 @@ import Testing
         let budget = MemoryBudget(configured: configured, available: available, shardCount: shardCount)
         let parts = [budget.memtables, budget.blockCache, budget.reads, budget.requests, budget.backgroundWork]
         #expect(budget.byteCount == expected && parts.reduce(0, +) <= expected / 4 * 3)
+    }
+
+    @Test(arguments: [(Int.max, 8 << 30), (16 << 30, 2 << 30), (0, 1 << 30)])
+    func theCommitLogGrowsOnlyIntoFreeSpace(free: Int, expected: Int) {
+        #expect(
+            MemoryBudget(configured: nil, available: 256 << 30, shardCount: 64).commitLog(freeByteCount: free)
+                == expected)
+    }
+
+    @Test(arguments: [
+        ("delete from t where k='a'if exists", true), ("UPDATE t SET motif = ' if ', if_1 = 2", false),
+        ("CREATE TABLE IF NOT EXISTS t", false), ("BEGIN\nTRANSACTION ", true), ("insert if", false),
+    ])
+    func conditionsAreRecognizedWithoutParsing(text: String, reads: Bool) {
+        #expect((Array(text.utf8).withUnsafeBytes(StatementStart.of) == .read) == reads)
     }
 
     @Test func statementsThatDifferInValuesHaveOneShape() {

@@ -32,5 +32,4 @@ import Testing
         flow.consumed(6, of: 6)
         #expect(flow.nextAction(inFlightCount: 0) == .close)
     }
-
 }

@@ -69,5 +69,4 @@ package struct FlowControl {
     }
 
     package mutating func beginDraining() { shutdown = .draining }
-
 }
