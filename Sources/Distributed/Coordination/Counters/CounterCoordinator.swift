@@ -148,6 +148,7 @@ package final class CounterCoordinator: @unchecked Sendable {
             throw .unavailable(level, required: rule.needed, alive: 0)
         case .failure(.refused(_, let code, _)):
             let reason: ReplicaFailure = ReplicaFailure(refusal: code)
+            if reason == .timedOut { throw unknown }
             throw .writeFailed(.counter, level, received: 0, required: rule.needed, failures: [leader: reason])
         case .failure: throw unknown
         }

@@ -31,6 +31,9 @@ struct ViewBacklog {
 
     func isFull(for kind: Kind) -> Bool { byteCounts[kind, default: 0] >= ViewBacklog.byteLimit }
 
+    /// Counts the updates that a write is about to derive, or subtracts them if `byteCount` is negative.
+    mutating func reserve(byteCount: Int) { byteCounts[.write, default: 0] += byteCount }
+
     mutating func add(_ entry: Entry) -> Int64 {
         entries[nextSequence] = entry
         byteCounts[entry.kind, default: 0] += entry.byteCount

@@ -41,6 +41,13 @@ final class ViewDelivery: @unchecked Sendable {
         }
     }
 
+    /// Counts memory toward the backlog before the updates exist. A negative count returns it.
+    func reserve(byteCount: Int) {
+        if byteCount == 0 { return }
+        backlog.reserve(byteCount: byteCount)
+        if byteCount < 0 { resumeWriters(.write) }
+    }
+
     func wait(for completion: Awaited<Bool>, within limit: Duration) async {
         let timer: any LoopTimer = replica.store.loop.schedule(after: limit) { completion.finish(false) }
         _ = await completion.wait()
@@ -87,10 +94,13 @@ final class ViewDelivery: @unchecked Sendable {
 
     private func finish(_ sequence: Int64, _ kind: ViewBacklog.Kind) {
         backlog.remove(sequence)
-        if !backlog.isFull(for: kind) {
-            for waiter in waiters.removeValue(forKey: kind) ?? [] { waiter.finish(true) }
-        }
+        resumeWriters(kind)
         scheduleTrim()
+    }
+
+    private func resumeWriters(_ kind: ViewBacklog.Kind) {
+        if backlog.isFull(for: kind) { return }
+        for waiter in waiters.removeValue(forKey: kind) ?? [] { waiter.finish(true) }
     }
 
     private func scheduleTrim() {

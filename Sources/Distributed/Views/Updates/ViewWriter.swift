@@ -113,6 +113,10 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         defer { locks.leave(change.token) }
         try await delivery.waitForCapacity(for: .write)
         if delivery.isStopped { throw .storage(.closed) }
+        // Otherwise all writes that wait for the disk would find the backlog empty.
+        let reservation: Int = table.readReservation
+        delivery.reserve(byteCount: reservation)
+        defer { delivery.reserve(byteCount: -reservation) }
         var batch: ViewBatch = ViewBatch(base: table.id, baseToken: change.token, ticket: self.ticket(for: table.id))
         var (rows, rest, checkReason): OldRows = await read(change, in: table)
         if rest != nil, delivery.backlog.isFull(for: .sweep) {

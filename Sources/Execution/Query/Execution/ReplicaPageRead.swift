@@ -21,6 +21,8 @@ final class ReplicaPageRead: @unchecked Sendable {
     private let isReversed: Bool
     /// The largest mean size of the rows of a page. A page has at least one row, whatever its limit.
     private var rowByteCount: Int = 0
+    /// The number of parts that are being read at once.
+    private var concurrentCount: Int = 1
 
     init(_ proxy: ReadProxy, _ read: SelectRead, _ plan: SelectPlan, _ context: RequestContext) {
         self.proxy = proxy
@@ -100,7 +102,7 @@ final class ReplicaPageRead: @unchecked Sendable {
     /// Requests several parts concurrently and consumes them in order.
     private func consume(_ parts: ArraySlice<PlacedRead>) async throws -> Progress {
         let byteLimit: Int = ReadWindow.byteLimit(of: parts.count)
-        run.inputByteCount = 0
+        (run.inputByteCount, concurrentCount) = (0, parts.count)
         run.beginCommand()
         let tombstoneCount: Int = run.tombstones.pageCount
         if parts.count == 1, let only = parts.first {
@@ -300,7 +302,16 @@ final class ReplicaPageRead: @unchecked Sendable {
             (request.shares, request.byteLimit) = (permit.shares, min(request.byteLimit, 256 << 10))
         }
         while true {
-            if case let page = try await proxy.page(request, plan, level, table, read.deadline, trace),
+            // Without a reservation, concurrent parts ask only for what a small read may hold. A page that is cut short by that
+            // is read again, because continuing it could see half of a write.
+            var affordable: PageRequest = request
+            if concurrentCount > 1, run.permit?.reservedByteCount == 0 {
+                affordable.byteLimit = min(
+                    request.byteLimit, max(4 << 10, (64 << 10) / concurrentCount) * (1 + request.further.count))
+            }
+            if case let page = try await proxy.page(affordable, plan, level, table, read.deadline, trace),
+                affordable.byteLimit == request.byteLimit || page.covered == nil
+                    || page.byteCount < affordable.byteLimit,
                 run.permit?.mayKeep(byteCount: page.byteCount) ?? true
             {
                 if let first = page.pages.first, first.liveRowCount > 0 {
@@ -311,6 +322,8 @@ final class ReplicaPageRead: @unchecked Sendable {
                 _ = run.reportMemory()
                 return page
             }
+            // The request has ended without needing this part.
+            if run.permit?.isReleased == true { throw CancellationError() }
             trace?.add("Waiting for memory, and then reading again")
             try await read.waitForMemory()
         }

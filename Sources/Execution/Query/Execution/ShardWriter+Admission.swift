@@ -6,7 +6,7 @@ import Storage
 
 /// What a write waits for before it starts (docs/decisions/admission.md).
 extension ShardWriter {
-    /// Reserves memory for the stored rows that a request reads, and for the values that it copies to many partitions.
+    /// Reserves memory for the stored rows that a request reads, and for the values that it copies to many rows.
     ///
     /// - Returns: a permit that the caller must release, unless the request has its own or needs little.
     func reserveMemory(
@@ -16,10 +16,12 @@ extension ShardWriter {
         for work in workItems where isConditional || work.needsRead || work.table.transactionalMode != .off {
             byteCount += store.table(work.table.definition.id)?.readReservation ?? 0
         }
-        if kind == nil, workItems.count > 1, var sample = workItems.first {
+        if var sample = workItems.first,
+            kind == nil && workItems.count > 1 || sample.steps.contains(where: \.plan.restrictions.listsRows)
+        {
             try sample.encodeAhead()
             // Each mutation is copied again for its replicas.
-            byteCount += 3 * (sample.mutation?.count ?? 0) * (workItems.count - 1)
+            byteCount += 3 * (sample.mutation?.count ?? 0) * (kind == nil ? workItems.count : 1)
         }
         guard byteCount > 96 << 10 else { return nil }
         let deadline: UInt64 = Deadline(context.timeout ?? configuration.timeouts.write, host.time).nanoseconds

@@ -73,8 +73,11 @@ extension FastBuffers {
         var slices: [ClusteringSlice] = []
         if !write.keys.isOneSlice {
             slices = try plan.restrictions.slices(table, bindings, limitsLength: plan.namesRows)
-            // Copied values are not metered.
-            guard !slices.isEmpty, slices.count * (body.count + statement.prepared.text.utf8.count) <= 1 << 20 else {
+            // The general path meters copied values, and reserves memory for them.
+            guard !slices.isEmpty,
+                slices.count * (body.count + statement.prepared.text.utf8.count)
+                    <= (write.deletesRows ? 1 << 20 : 64 << 10)
+            else {
                 return false
             }
         } else if deletesRanges {

@@ -100,7 +100,7 @@ struct ReplicaFetcher {
         var pageRequest = PageRequest(
             table: parameters.table, command: command, nowSeconds: read.nowSeconds, graceStart: read.graceStart,
             rowLimit: min(neededCount, ReplicaFetcher.fetchedLimit.rowCount),
-            byteLimit: min(ReplicaFetcher.fetchedLimit.byteCount, (4 << 20) / max(1, request.partCount)),
+            byteLimit: max(4 << 10, ReplicaFetcher.fetchedLimit.byteCount / max(1, request.partCount)),
             tombstoneLimit: statement.run?.tombstoneLimit.remaining(after: 0))
         // With a column filter, replicas may stop at different SSTables, and their digests would differ.
         pageRequest.command.columns = nil

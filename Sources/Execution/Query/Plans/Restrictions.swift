@@ -112,6 +112,11 @@ package struct Restrictions: Sendable {
     /// The number of leading clustering columns that are restricted to exact values.
     package var exactClusteringCount: Int { clustering.count + (clusteringTuples?.columnCount ?? 0) }
 
+    /// Whether clustering columns may be restricted by IN.
+    var listsRows: Bool {
+        clusteringTuples != nil || clustering.contains { if case .isIn = $0 { true } else { false } }
+    }
+
     /// Whether the restrictions select at most one partition, by key.
     package var namesOnePartition: Bool {
         namesPartitions

@@ -34,7 +34,10 @@ extension Session {
         if memory.unsentByteCount > 0 { memory.stalledNanoseconds += interval }
         if memory.reservedByteCount > 0, !flow.isPaused { memory.reservedNanoseconds += interval }
         countUnsentBytes()
-        if isBackedUp { queues.excusedNanoseconds = min(now, queues.excusedNanoseconds + interval) }
+        // Queued requests wait for a slow client, unless their bytes keep connections paused.
+        if isBackedUp, inFlight.load?.isStillFull != true {
+            queues.excusedNanoseconds = min(now, queues.excusedNanoseconds + interval)
+        }
         for lane in RequestLane.withRequests { expire(lane, at: now) }
         if queues.hasReads, !isBackedUp, !reads.coordinators.hasCapacity { reads.coordinators.noteShortage(at: now) }
         let patience: UInt64 = loginState.isReady ? max(queueTimeoutNanoseconds, 5_000_000_000) : interval

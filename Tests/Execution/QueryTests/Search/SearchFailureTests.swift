@@ -69,7 +69,7 @@ import Testing
             var command = Self.command(search, index)
             command.deadlineNanoseconds = time.monotonicNanoseconds + 1_000_000_000
             let timely = try await table.searchIndex(command)
-            var late = TextIndexSearch(command, search, index, table)
+            var late = TextIndexSearch(command, search, index, table, SearchPacer(table.shard, shares: 1_000))
             try await time.sleep(for: .seconds(2))
             return [timely, try await late.run()]
         }

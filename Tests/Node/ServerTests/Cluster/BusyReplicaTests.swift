@@ -39,6 +39,27 @@ import Testing
         }
     }
 
+    @Test func aReadThatWasSmallReservesMemoryBeforeItAsksForLargePages() throws {
+        try Self.withTable { nodes, wire in
+            let rows = (0..<200).map(String.init).joined(separator: ",")
+            try await nodes.query(
+                "CREATE TABLE k.w (k int, c int, v text, PRIMARY KEY (k, c))",
+                "UPDATE k.w SET v = '\(String(repeating: "v", count: 1_000))' WHERE k IN (1, 2, 3, 4) AND c IN (\(rows))",
+                at: 0, .all)
+            func read(_ keys: String) async throws -> WireResponse {
+                try await wire.query(
+                    "SELECT c FROM k.w WHERE k IN (\(keys)) AND v > '' ALLOW FILTERING", options: Self.all)
+            }
+            #expect(try await read("5, 6, 7, 8").rows().isEmpty)
+            let reads = try await nodes[0].perform { $0.engine.shards[0].reads }
+            for memory in [reads.coordinators, reads.replicas] { memory.addBuffered(memory.limit) }
+            #expect(try await read("1, 2, 3, 4").error != nil)
+            #expect(!reads.replicas.hasShortage(at: 0))
+            for memory in [reads.coordinators, reads.replicas] { memory.addBuffered(-memory.limit) }
+            #expect(try await read("1, 2, 3, 4").rows().count == 800)
+        }
+    }
+
     /// Only one shard's window is closed, so a part of the last statement is written.
     @Test(arguments: [false, true]) func aWriteIsRefusedOnlyIfNothingWasWritten(isPrepared: Bool) throws {
         try Self.withTable(settings: ["write_request_timeout": "100ms"]) { nodes, wire in

@@ -67,12 +67,13 @@ import Testing
     @Test(arguments: [
         "SELECT k FROM k.l", "INSERT INTO k.l (k) VALUES (1) IF NOT EXISTS", "SELECT * FROM changes(k.c)",
         "UPDATE k.l SET l = l - [1] WHERE k = 1",
+        "UPDATE k.c SET v = '\(String(repeating: "v", count: 30_000))' WHERE k = 1 AND c IN (1, 2, 3)",
         "UPDATE k.l SET v = '\(String(repeating: "v", count: 500))' WHERE k IN (\((0..<99).map(String.init).joined(separator: ",")))",
     ])
     func aStatementWithLargeInputWaitsForMemory(text: String) throws {
         try OperatedCluster.run(["a"], replication: "1") { nodes in
             let wire = try await nodes.cluster.clients.start(on: nodes[0])
-            _ = try await wire.query("CREATE TABLE k.c (k int PRIMARY KEY) WITH cdc = true")
+            _ = try await wire.query("CREATE TABLE k.c (k int, c int, v text, PRIMARY KEY (k, c)) WITH cdc = true")
             _ = try await wire.query("CREATE TABLE k.l (k int PRIMARY KEY, v text, l list<int>)")
             _ = try await wire.query("UPDATE k.l SET v = '\(String(repeating: "v", count: 60_000))' WHERE k = 1")
             let memory = try await nodes[0].perform { node in
@@ -112,6 +113,24 @@ import Testing
                 let error = try await wire.next().error
                 #expect((error != nil) == (byteCount > 0))
             }
+        }
+    }
+
+    @Test func theRequestsOfAStalledClientDoNotKeepOthersPaused() throws {
+        try Self.withTable { nodes, wire in
+            let padding = " /* \(String(repeating: "x", count: 100_000)) */"
+            let stalled = try await nodes.cluster.clients.start(on: nodes[0])
+            stalled.pause(true)
+            let memory = try await nodes[0].perform { $0.engine.shards[0].reads.coordinators }
+            memory.addBuffered(memory.limit)
+            Self.send(Array(repeating: Self.large + padding, count: 200), over: stalled)
+            try await nodes.letTimePass(.milliseconds(400))
+            memory.addBuffered(-memory.limit)
+            try await nodes.letTimePass(.seconds(1))
+            Self.send(Array(repeating: "SELECT k FROM k.b" + padding, count: 200), over: wire)
+            let errors = try await wire.next(200).compactMap(\.error)
+            #expect(errors == [])
+            stalled.close()
         }
     }
 
