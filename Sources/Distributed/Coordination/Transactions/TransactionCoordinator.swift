@@ -33,7 +33,7 @@ package final class TransactionCoordinator: Sendable {
     ///   transaction has committed and has not reached its commit level yet. After any other error it is not applied,
     ///   and never will be.
     package func run<Value>(
-        _ request: TransactionRequest, _ body: ([PartitionSnapshot]) throws -> (effects: [PartitionEffect], Value)
+        _ request: TransactionRequest, _ body: (TransactionAttempt) async throws -> (effects: [PartitionEffect], Value)
     ) async throws -> Value {
         let tokens: [Token] = Set(request.partitions.map(\.token)).sorted()
         let since: Int64 =
@@ -67,12 +67,18 @@ package final class TransactionCoordinator: Sendable {
 
     private func execute<Value>(
         _ parts: [TransactionPart], _ request: TransactionRequest, since: Int64,
-        _ body: ([PartitionSnapshot]) throws -> (effects: [PartitionEffect], Value)
+        _ body: (TransactionAttempt) async throws -> (effects: [PartitionEffect], Value)
     ) async throws -> Value {
         while true {
             let snapshots: [PartitionSnapshot] = try await each(parts) { try await $0.prepare() }
             if isLikelyToAbort(snapshots) { continue }
-            let choice: Result<(effects: [PartitionEffect], Value), any Error> = Result { try body(snapshots) }
+            let choice: Result<(effects: [PartitionEffect], Value), any Error>
+            do {
+                choice = .success(
+                    try await body(TransactionAttempt(snapshots: snapshots, parts: parts, resolver: resolver)))
+            } catch is TransactionAttempt.Overtaken {
+                continue
+            } catch { choice = .failure(error) }
             guard case .success(let (effects, value)) = choice, !effects.allSatisfy(\.isEmpty) else {
                 // Validate after an error too: it may come from rows that never existed at the same time.
                 if try await each(parts, { try await $0.validate() }).contains(false) { continue }

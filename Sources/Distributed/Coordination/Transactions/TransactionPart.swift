@@ -80,7 +80,8 @@ final class TransactionPart: @unchecked Sendable {
             let incarnation: UInt64 = paxos.replica.incarnation(of: partition.table)
             let promised: PrepareRound = try await paxos.prepareUntilPromised(run)
             round = promised
-            guard try await isClear(promised), let pages = try await read(promised) else { continue }
+            guard try await isClear(promised), let pages = try await read(partition.reads, first: promised, promised)
+            else { continue }
             versionAtRead = PartitionVersion(
                 replicas: run.plan.set.fingerprint, incarnation: incarnation, truncation: truncation)
             let participant: TransactionRecord.Participant = TransactionRecord.Participant(
@@ -117,10 +118,19 @@ final class TransactionPart: @unchecked Sendable {
         return false
     }
 
-    private func read(_ promised: PrepareRound) async throws -> [[MergedPage]]? {
+    func readMore(_ reads: [PartitionRead]) async throws -> [[MergedPage]] {
+        guard let promised = round, let pages = try await read(reads, first: nil, promised) else {
+            throw TransactionAttempt.Overtaken()
+        }
+        return pages
+    }
+
+    private func read(_ reads: [PartitionRead], first: PrepareRound?, _ promised: PrepareRound) async throws
+        -> [[MergedPage]]?
+    {
         var all: [[MergedPage]] = []
-        for read in partition.reads {
-            guard let pages = try await paxos.pages(of: read, first: all.isEmpty ? promised : nil, promised, run) else {
+        for read in reads {
+            guard let pages = try await paxos.pages(of: read, first: all.isEmpty ? first : nil, promised, run) else {
                 return nil
             }
             all.append(pages)

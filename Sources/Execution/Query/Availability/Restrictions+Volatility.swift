@@ -1,3 +1,5 @@
+import DataModel
+
 extension Restrictions {
     /// Whether executions may select different partitions, as with `uuid()` or `now()` in the partition key.
     var hasVolatilePartitions: Bool {
@@ -14,10 +16,29 @@ extension Restrictions {
     /// Whether two evaluations may select different partitions or rows.
     var hasVolatileKeys: Bool { keyExpressions.contains(where: \.isVolatile) }
 
-    /// Replaces each expression that restricts a column of the primary key.
-    func mappingKeys(_ transform: (Expression) throws -> Expression) rethrows -> Restrictions {
+    /// Whether a clustering column equals `now()`, so that the row cannot exist yet.
+    var namesNewRow: Bool {
+        clustering.contains { (restriction: KeyRestriction) in
+            guard case .equal(.call(let function, let arguments)) = restriction else { return false }
+            return function.user == nil && arguments.isEmpty && function.returnType == .timeuuid
+        }
+    }
+
+    var clusteringExpressions: [Expression] {
+        var rows: Restrictions = self
+        rows.partitionKey = []
+        return rows.keyExpressions
+    }
+
+    func mappingPartitionKey(_ transform: (Expression) throws -> Expression) rethrows -> Restrictions {
         var copy: Restrictions = self
         copy.partitionKey = try partitionKey.map { try $0.mapping(transform) }
+        return copy
+    }
+
+    /// Replaces each expression that restricts a column of the primary key.
+    func mappingKeys(_ transform: (Expression) throws -> Expression) rethrows -> Restrictions {
+        var copy: Restrictions = try mappingPartitionKey(transform)
         copy.clustering = try clustering.map { try $0.mapping(transform) }
         if let tail = clusteringTuples {
             copy.clusteringTuples?.parts = try tail.parts.map { try $0.mapping(transform) }

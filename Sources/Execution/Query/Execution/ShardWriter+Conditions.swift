@@ -16,6 +16,8 @@ struct PaxosOptions: Sendable {
     let timeout: Duration?
     /// Counts the rows that a condition reads.
     var permit: ReadPermit?
+    /// The time that the client has set for the request.
+    var nowSeconds: Int64?
 }
 
 /// Lightweight transactions.
@@ -42,7 +44,7 @@ extension ShardWriter {
         return PaxosOptions(
             serial: context.serialConsistency, commit: context.consistency,
             schemaEpoch: context.schemaEpoch ?? configuration.catalog.epoch, timeout: context.timeout,
-            permit: context.permit)
+            permit: context.permit, nowSeconds: context.nowSeconds)
     }
 
     func decide(_ work: PartitionWork, isBatch: Bool, _ options: PaxosOptions, _ trace: RequestTrace?) async throws
@@ -59,33 +61,25 @@ extension ShardWriter {
     /// Evaluates the conditions and writes if all hold, serialized with the partition's other lightweight transactions.
     /// Runs on the partition's shard.
     private func decideOnShard(
-        _ work: PartitionWork, isBatch: Bool, _ options: PaxosOptions, _ trace: RequestTrace?
+        _ requested: PartitionWork, isBatch: Bool, _ options: PaxosOptions, _ trace: RequestTrace?
     ) async throws -> QueryRows {
-        let id: UUID = work.table.definition.id
-        guard store.table(id) != nil else {
-            throw CQLError.invalid(message: "table \(work.table.name) does not exist")
+        guard store.table(requested.table.definition.id) != nil else {
+            throw CQLError.invalid(message: "table \(requested.table.name) does not exist")
         }
-        let minimumTimestamp: Int64 = try await timestampAfterDeletedRows(work, options, trace)
-        let now: Int64 = host.time.wallSeconds
-        let keys: [[UInt8]] = try work.clusteringKeys()
-        // If only static columns matter, the result shows the partition's first row.
-        let readsFirstRow: Bool = keys.isEmpty && !work.table.clustering.isEmpty
-        let read: PageRequest = work.table.pageRequest(
-            readsFirstRow ? StoredPartition.first(work.key) : StoredPartition.command(work.key, clustering: keys),
-            nowSeconds: now, rowLimit: readsFirstRow ? 1 : StoredPartition.rowLimit)
-        let request = PaxosRequest(
-            key: work.key, plan: try placements.replicaPlan(of: work.table, work.token), serial: options.serial,
-            commit: options.commit, read: read, isOnePage: readsFirstRow,
-            timeouts: configuration.timeouts.paxos(requested: options.timeout), trace: trace)
+        let minimumTimestamp: Int64 = try await timestampAfterDeletedRows(requested, options, trace)
+        let request: PaxosRequest = try paxosRequest(for: requested, options, trace)
         var (written, changes): ([UInt8], [PendingChange]) = ([], [])
         defer { for change in changes { change.end() } }
         var countedByteCount: Int = 0
         do {
             let rows: QueryRows = try await coordination.paxos.decide(request) { pages, ballot in
                 // Contention repeats the evaluation. The repetitions must not add up to exceed the work limit.
-                work.steps.first?.bindings.meter.reset()
+                requested.steps.first?.bindings.meter.reset()
                 let byteCount: Int = TransactionBudget.copyCount * pages.reduce(0) { $0 + $1.byteCount }
                 options.permit?.use(byteCount - exchange(&countedByteCount, with: byteCount))
+                let commitTime: CommitTime = CommitTime(dataClock, host.entropy, nowSeconds: options.nowSeconds)
+                defer { commitTime.end() }
+                let work: PartitionWork = try commitTime.applied(to: requested)
                 let found: StoredPartition = try StoredPartition(pages)
                 let decision = try ConditionDecision(work, found, isBatch: isBatch)
                 trace?.add(
@@ -95,7 +89,7 @@ extension ShardWriter {
                 // The timestamp must exceed those of the overwritten data, so that the write wins. It goes no higher,
                 // so that a clock that was once wrong does not affect other rows.
                 let next: Int64 = try StoredTimes(pages).next(static: work.changesStatics, rows: work.changesRows)
-                let time: Int64 = max(dataClock.next(), next, minimumTimestamp)
+                let time: Int64 = max(commitTime.timestamp, next, minimumTimestamp)
                 let mutation: [UInt8] = try work.written(
                     at: time, tie: ballot.tie, host.entropy, isDecided: true
                 ).encoded(after: found)
@@ -113,6 +107,21 @@ extension ShardWriter {
             if !written.isEmpty { try await confirmSchema(of: written, options) }
             return rows
         } catch let failure as CoordinationFailure { throw coordination.view.cqlError(failure) }
+    }
+
+    private func paxosRequest(for work: PartitionWork, _ options: PaxosOptions, _ trace: RequestTrace?) throws
+        -> PaxosRequest
+    {
+        let keys: [[UInt8]] = try work.clusteringKeys()
+        // If only static columns matter, the result shows the partition's first row.
+        let readsFirstRow: Bool = keys.isEmpty && !work.table.clustering.isEmpty
+        let read: PageRequest = work.table.pageRequest(
+            readsFirstRow ? StoredPartition.first(work.key) : StoredPartition.command(work.key, clustering: keys),
+            nowSeconds: host.time.wallSeconds, rowLimit: readsFirstRow ? 1 : StoredPartition.rowLimit)
+        return PaxosRequest(
+            key: work.key, plan: try placements.replicaPlan(of: work.table, work.token), serial: options.serial,
+            commit: options.commit, read: read, isOnePage: readsFirstRow,
+            timeouts: configuration.timeouts.paxos(requested: options.timeout), trace: trace)
     }
 
     /// Withholds the acknowledgment if the replicas' responses show that this node's schema is out of date, and the

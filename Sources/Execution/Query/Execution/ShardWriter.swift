@@ -96,7 +96,8 @@ final class ShardWriter: @unchecked Sendable {
                         : "IN on the partition key is not supported with conditional "
                             + (plan.kind == .delete ? "deletions" : "updates"))
             }
-            if keys.count > 1 {
+            // A transaction has a lower limit of its own, and may not know its rows yet.
+            if keys.count > 1, !isConditional {
                 // Every partition gets every row, so both limits together would still let one statement run for hours.
                 try Restrictions.checkCombinations(keys.count, try step.clusteringKeys().count)
             }

@@ -95,6 +95,8 @@ package final class ModificationPlan: Sendable {
     /// entire partition or a range.
     package let namesRows: Bool
     private let hasVolatileKeys: Bool
+    /// If clustering keys have been evaluated, the restrictions from before that. Their partition key is stable.
+    let volatileRows: Restrictions?
 
     package init(
         kind: Kind, table: CompiledTable, restrictions: Restrictions, changes: [ColumnChange], timestamp: Expression?,
@@ -114,12 +116,18 @@ package final class ModificationPlan: Sendable {
         self.condition = condition
         self.namesRows = namesRows
         self.hasVolatileKeys = restrictions.hasVolatileKeys
+        self.volatileRows = nil
     }
 
-    private init(_ plan: ModificationPlan, evaluated restrictions: Restrictions) {
+    private init(_ plan: ModificationPlan, evaluating keys: Restrictions, _ bindings: Bindings) throws {
+        func stable(_ key: Expression) throws -> Expression {
+            key.isVolatile ? .constant(try key.evaluate(bindings).bytes) : key
+        }
+        let routed: Restrictions = try keys.mappingPartitionKey(stable)
         self.kind = plan.kind
         self.table = plan.table
-        self.restrictions = restrictions
+        self.restrictions = try routed.mappingKeys(stable)
+        self.volatileRows = routed.hasVolatileKeys ? routed : nil
         self.staticChanges = plan.staticChanges
         self.regularChanges = plan.regularChanges
         self.timestamp = plan.timestamp
@@ -131,10 +139,12 @@ package final class ModificationPlan: Sendable {
 
     /// Evaluates volatile keys such as `now()` once, so that one execution reads, checks and writes the same row.
     func withStableKeys(_ bindings: Bindings) throws -> ModificationPlan {
-        guard hasVolatileKeys else { return self }
-        return ModificationPlan(
-            self,
-            evaluated: try restrictions.mappingKeys { $0.isVolatile ? .constant(try $0.evaluate(bindings).bytes) : $0 })
+        hasVolatileKeys ? try ModificationPlan(self, evaluating: restrictions, bindings) : self
+    }
+
+    /// Evaluates the clustering keys of a plan with stable keys again.
+    func withRenewedRows(_ bindings: Bindings) throws -> ModificationPlan {
+        try volatileRows.map { try ModificationPlan(self, evaluating: $0, bindings) } ?? self
     }
 
     /// Whether rows must be read before they can be written.

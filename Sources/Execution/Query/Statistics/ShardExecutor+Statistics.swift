@@ -56,7 +56,7 @@ extension ShardExecutor {
             return plan.restrictions.namesPartitions ? .read : .range
         case .modification(let plan): return plan.condition.isPresent ? .conditionalWrite : .write
         case .batch(let batch): return batch.plans.contains(where: \.condition.isPresent) ? .conditionalWrite : .write
-        case .transaction(let plan): return plan.branches.isEmpty ? .conditionalRead : .conditionalWrite
+        case .transaction(let plan): return plan.isReadOnly ? .conditionalRead : .conditionalWrite
         case .truncate, .changes, .cancel, .use, .schema, .describe, .explain, .access, .backup, .nothing, .unavailable:
             return nil
         }

@@ -13,11 +13,13 @@ package final class TimeUUIDSource: Sendable {
     private let nodeBits: UInt64
     private let last = Atomic<UInt64>(0)
 
+    /// Marks a node that is not a hardware address (RFC 9562, section 6.10).
+    static var multicastBit: UInt64 { 0x0000_0100_0000_0000 }
+
     package init(time: any TimeSource, entropy: any Entropy) {
         self.time = time
         self.entropy = entropy
-        // The multicast bit marks a node that is not a hardware address (RFC 9562, section 6.10).
-        self.nodeBits = entropy.next() | 0x0000_0100_0000_0000
+        self.nodeBits = entropy.next() | TimeUUIDSource.multicastBit
     }
 
     /// Creates a source of consecutive UUIDs that start at a given time, independent of the clock.
@@ -39,6 +41,9 @@ package final class TimeUUIDSource: Sendable {
             previous = original
         }
     }
+
+    /// The time of the last UUID.
+    var lastMicroseconds: Int64 { (Int64(bitPattern: last.load(ordering: .relaxed)) &- UUID.unixEpoch) / 10 }
 
     func randomSeed() -> UInt128 { UInt128(entropy.next()) << 64 | UInt128(entropy.next()) }
 

@@ -51,13 +51,14 @@ extension ShardWriter {
                 reads: [rows] + (try times.reads(of: work, nowSeconds: now)))
         }
         let request: TransactionRequest = TransactionRequest(partitions, options, configuration.timeouts, trace)
-        let mutations: [[UInt8]] = try await group.coordination.transactions.run(request) { snapshots in
+        let mutations: [[UInt8]] = try await group.coordination.transactions.run(request) { attempt in
             workItems.first?.steps.first?.bindings.meter.reset()
-            let minimumTimestamp: Int64 = dataClock.next()
+            let commitTime: CommitTime = CommitTime(dataClock, host.entropy, nowSeconds: options.nowSeconds)
+            defer { commitTime.end() }
             let mutations: [[UInt8]] = try workItems.indices.map { (index: Int) in
-                let (work, pages): (PartitionWork, [MergedPage]) = (workItems[index], snapshots[index].pages[0])
-                let time: Int64 = max(minimumTimestamp, try deleted[index].time(after: pages, of: work))
-                return try work.written(at: time, tie: host.entropy.next(), host.entropy)
+                let (work, pages): (PartitionWork, [MergedPage]) = (workItems[index], attempt.snapshots[index].pages[0])
+                let time: Int64 = max(commitTime.timestamp, try deleted[index].time(after: pages, of: work))
+                return try commitTime.applied(to: work).written(at: time, tie: host.entropy.next(), host.entropy)
                     .encoded(after: try StoredPartition(pages))
             }
             try TransactionRun.check(writtenByteCount: mutations.reduce(0) { $0 + $1.count })

@@ -9,8 +9,8 @@ import Primitives
 struct TransactionPartition {
     /// One write in this partition.
     struct Step {
-        let execution: ModificationExecution
-        let storedValues: [TransactionValues.StoredValue]
+        var execution: ModificationExecution
+        let write: TransactionPlan.Write
 
         func listPathCount() throws -> Int {
             let plan: ModificationPlan = execution.plan
@@ -25,16 +25,17 @@ struct TransactionPartition {
     var rows: [[UInt8]] = []
     /// The range reads of SELECTs.
     var ranges: [PartitionRead] = []
-    /// The writes of each branch.
-    var steps: [[Step]]
+    /// The writes of all branches, in order.
+    var steps: [Step] = []
+    /// For the writes outside IF, and then for each branch.
     private let deletedTimes: [DeletedTimes]
 
     /// A collection or a range is deleted one microsecond before its statement's timestamp.
     private static let microsecondsPerStep: Int64 = 2
 
     init(_ table: CompiledTable, key: [UInt8], branchCount: Int) {
-        (self.table, self.key, steps) = (table, key, Array(repeating: [], count: branchCount))
-        deletedTimes = steps.map { _ in DeletedTimes() }
+        (self.table, self.key) = (table, key)
+        deletedTimes = (0...branchCount).map { _ in DeletedTimes() }
     }
 
     func work(of steps: [Step]) -> PartitionWork {
@@ -42,13 +43,38 @@ struct TransactionPartition {
     }
 
     func request(nowSeconds: Int64, _ budget: TransactionBudget) throws -> TransactionRequest.Partition {
-        let clusteringKeys: [[UInt8]] = rows + (try work(of: steps.flatMap(\.self)).clusteringKeys())
+        let known: [Step] = steps.filter { !$0.write.hasLateKeys }
         var reads: [PartitionRead] =
-            [budget.read(rows: clusteringKeys, of: key, in: table, nowSeconds: nowSeconds)] + ranges
-        for (branchSteps, times) in zip(steps, deletedTimes) {
-            reads += try times.reads(of: work(of: branchSteps), nowSeconds: nowSeconds)
+            [
+                budget.read(
+                    rows: rows + (try work(of: known).clusteringKeys()), of: key, in: table, nowSeconds: nowSeconds)
+            ] + ranges
+        for step in known where step.execution.plan.deletesRanges {
+            reads += try times(of: step.write.branch).reads(of: work(of: [step]), nowSeconds: nowSeconds)
         }
         return TransactionRequest.Partition(table: table.definition.id, key: key, reads: reads)
+    }
+
+    private func times(of branch: Int?) -> DeletedTimes { deletedTimes[branch.map { $0 + 1 } ?? 0] }
+
+    /// Returns the writes that run with a branch, with their final keys.
+    ///
+    /// - Parameter bindings: has the commit time and the values of the variables.
+    func steps(of branch: Int?, _ bindings: Bindings) throws -> [Step] {
+        try steps.filter { $0.write.branch == nil || $0.write.branch == branch }.map { (step: Step) in
+            Step(execution: try step.execution.rebound(to: bindings, renewsRows: true), write: step.write)
+        }
+    }
+
+    /// Returns the reads of all rows of the steps, and of the ranges that `request` could not know.
+    func lateReads(of steps: [Step], nowSeconds: Int64, _ budget: TransactionBudget) throws -> [PartitionRead] {
+        var reads: [PartitionRead] = [
+            budget.read(rows: try work(of: steps).clusteringKeys(), of: key, in: table, nowSeconds: nowSeconds)
+        ]
+        for step in steps where step.write.hasLateKeys {
+            reads += try times(of: step.write.branch).reads(of: work(of: [step]), nowSeconds: nowSeconds)
+        }
+        return reads
     }
 
     /// A page with one row of the first read, and the static row.
@@ -65,25 +91,25 @@ struct TransactionPartition {
         return MergedPage(pages: [page], covered: nil)
     }
 
-    /// Executes the writes of a branch in order. Each sees the earlier ones and supersedes them.
+    /// Executes writes in order. Each sees the earlier ones and supersedes them.
     ///
     /// - Parameters:
-    ///   - bindings: includes the values of the variables.
+    ///   - pages: what `existing` was decoded from.
     ///   - minimumTimestamp: the timestamp to use, unless the overwritten data has a later one.
     /// - Returns: the mutation, which may be empty, and the statements with all their values.
     func write(
-        branch: Int, over existing: StoredPartition, _ snapshot: PartitionSnapshot, _ bindings: Bindings,
-        minimumTimestamp: Int64,
-        _ entropy: any Entropy
+        _ steps: [Step], over existing: StoredPartition, _ pages: [MergedPage], minimumTimestamp: Int64,
+        _ entropy: any Entropy, warnings: inout [String]
     ) throws -> (mutation: [UInt8], executed: [ModificationExecution]) {
-        var branchWork: PartitionWork = work(of: steps[branch])
-        if branchWork.steps.isEmpty { return ([], []) }
-        var timestamp: Int64 = max(
-            minimumTimestamp, try deletedTimes[branch].time(after: snapshot.pages[0], of: branchWork))
+        var branchWork: PartitionWork = work(of: steps)
+        var timestamp: Int64 = minimumTimestamp
+        for branch in Set(steps.map(\.write.branch)) {
+            timestamp = max(timestamp, try times(of: branch).time(after: pages, of: branchWork))
+        }
         var (current, written): (StoredPartition, StoredPartition) = (existing, StoredPartition())
         var isEmpty: Bool = true
-        for (index, step) in steps[branch].enumerated() {
-            branchWork.steps[index] = try bound(step, to: bindings, current)
+        for (index, step) in steps.enumerated() {
+            branchWork.steps[index] = try bound(step, to: current, warnings: &warnings)
             // List cell paths are timeuuids with 100 ns ticks. Advance the timestamp to cover them.
             let listPathSource: TimeUUIDSource = TimeUUIDSource(from: timestamp, tie: entropy.next(), entropy: entropy)
             timestamp += Int64(try step.listPathCount() / 10)
@@ -94,7 +120,7 @@ struct TransactionPartition {
             let mutation: [UInt8] = try stepWork.evaluated(after: current)
             if mutation.isEmpty { continue }
             let change: StoredPartition = try StoredPartition(mutation.span.bytes)
-            try bindings.meter.add(TransactionPartition.mergeCost(of: change, into: current))
+            try step.execution.bindings.meter.add(TransactionPartition.mergeCost(of: change, into: current))
             try written.merge(change)
             try current.merge(change)
             isEmpty = false
@@ -114,19 +140,24 @@ struct TransactionPartition {
         return keys.reduce(4 * current.staticRow.count) { $0 + perRow + 4 * (current.rows[$1]?.count ?? 0) }
     }
 
-    private func bound(_ step: Step, to bindings: Bindings, _ current: StoredPartition) throws -> ModificationExecution
+    private func bound(_ step: Step, to current: StoredPartition, warnings: inout [String]) throws
+        -> ModificationExecution
     {
         let plan: ModificationPlan = step.execution.plan
         var stepBindings: Bindings = step.execution.bindings
-        (stepBindings.values, stepBindings.meter) = (bindings.values, bindings.meter)
-        if !step.storedValues.isEmpty {
+        if !step.write.storedValues.isEmpty {
             // The step gets a copy of all values.
             try stepBindings.meter.add(64 * stepBindings.values.count)
             let clustering: [UInt8]? = plan.namesRows ? try step.execution.clusteringKeys().first : nil
             let position: CurrentPosition = try current.position(clustering, work(of: []), now: stepBindings.nowSeconds)
-            for stored in step.storedValues {
+            for stored in step.write.storedValues {
                 stepBindings.values[stored.slot] =
                     try position.array(stored.column, stepBindings.meter).map(TermValue.bytes) ?? .null
+                guard stepBindings.values[stored.slot].isNull else { continue }
+                let warning: String =
+                    "Adding to or subtracting from \(table.keyspace).\(table.name).\(stored.column.name) had no effect, "
+                    + "because its row is missing or it is null. Use IF to check that first"
+                if warnings.count < 8, !warnings.contains(warning) { warnings.append(warning) }
             }
         }
         return ModificationExecution(plan: plan, bindings: stepBindings, times: step.execution.times)

@@ -1,7 +1,7 @@
 import CQL
 import DataModel
 
-/// Plans each statement of a transaction, and checks that no primary key depends on a read.
+/// Plans each statement of a transaction, and checks that no partition key depends on a read.
 struct TransactionPlanner {
     private let preparer: StatementPreparer
     private let markerCount: Int
@@ -17,7 +17,7 @@ struct TransactionPlanner {
     func plan(_ statement: TransactionStatement, _ markers: inout MarkerSpecifications) throws(CQLError)
         -> TransactionPlan
     {
-        let count: Int = statement.branches.reduce(statement.variables.count) { $0 + $1.modifications.count }
+        let count: Int = statement.variables.count + statement.writes.count
         guard count <= TransactionPlanner.statementLimit else {
             throw .invalid(
                 message:
@@ -28,26 +28,23 @@ struct TransactionPlanner {
             try TransactionPlanner.checkOneRow(select, variable.name)
             try values.declare(variable.name, select)
         }
-        let (output, metadata): (TransactionPlan.Output, ResultMetadata) = try output(statement.resultClause, &markers)
+        let (output, metadata): (TransactionPlan.Output, ResultMetadata) = try output(of: statement, &markers)
         markers.transaction = values
-        var writes: [[TransactionPlan.Write]] = []
-        for branch in statement.branches {
-            var branchWrites: [TransactionPlan.Write] = []
-            for modification in branch.modifications { branchWrites.append(try write(modification, &markers)) }
-            writes.append(branchWrites)
-        }
+        var writes: [TransactionPlan.Write] = []
+        for (modification, branch) in statement.writes { writes.append(try write(modification, in: branch, &markers)) }
         var readTable: CompiledTable? = values.variables.first?.select.table
         if case .select(let select) = output { readTable = readTable ?? select.table }
-        guard let table = readTable ?? writes.first?.first?.plan.table, !writes.isEmpty || !metadata.columns.isEmpty
+        guard let table = readTable ?? writes.first?.plan.table, !writes.isEmpty || !metadata.columns.isEmpty
         else {
             throw .invalid(message: "The transaction neither returns nor writes anything")
         }
         var binder: TermBinder = TermBinder(markers: markers, table: table, keyspace: try preparer.keyspace(table))
-        var branches: [TransactionPlan.Branch] = []
-        for (branch, branchWrites) in zip(statement.branches, writes) {
-            var condition: TransactionPlan.Condition?
-            if let parsedCondition = branch.condition { condition = try self.condition(parsedCondition, &binder) }
-            branches.append(TransactionPlan.Branch(condition: condition, writes: branchWrites))
+        var conditions: [BranchCondition?] = []
+        for branch in statement.branches {
+            conditions.append(
+                try branch.condition.map { (parsed: TransactionCondition) throws(CQLError) in
+                    try condition(parsed, &binder)
+                })
         }
         binder.markers.transaction = nil
         var id: Expression?
@@ -55,7 +52,8 @@ struct TransactionPlanner {
         if id?.isVolatile == true { throw .invalid(message: "The ID of a transaction must be the same in each retry") }
         markers = binder.markers
         return TransactionPlan(
-            id: id, variables: values.variables, output: output, metadata: metadata, branches: branches,
+            id: id, variables: values.variables, output: output, metadata: metadata, conditions: conditions,
+            writes: writes,
             slotCount: values.slotCount, maskedUses: values.maskedUses)
     }
 
@@ -90,31 +88,50 @@ struct TransactionPlanner {
         }
     }
 
-    private func output(_ clause: TransactionStatement.ResultClause, _ markers: inout MarkerSpecifications)
+    private func output(of transaction: TransactionStatement, _ markers: inout MarkerSpecifications)
         throws(CQLError) -> (TransactionPlan.Output, ResultMetadata)
     {
-        switch clause {
+        switch transaction.resultClause {
         case .none: return (.none, .empty)
         case .select(let statement):
             let plan: SelectPlan = try select(statement, &markers)
             return (.select(plan), plan.metadata)
         case .references(let outputs):
-            var (expressions, columns): ([Expression], [ColumnSpecification]) = ([], [])
+            var (expressions, columns): ([Expression?], [ColumnSpecification]) = ([], [])
             for output in outputs {
-                let table: CompiledTable = try values.value(of: output.reference).table
+                guard let reference = output.reference else {
+                    guard let name = transaction.branches.first?.modifications.first.map(TransactionPlanner.table(of:))
+                    else {
+                        throw .invalid(message: "branch() needs a transaction with IF")
+                    }
+                    expressions.append(nil)
+                    columns.append(try preparer.table(name).specification(named: output.alias ?? "branch", type: .int))
+                    continue
+                }
+                let table: CompiledTable = try values.value(of: reference).table
                 var binder: TermBinder = TermBinder(
                     markers: markers, table: table, keyspace: try preparer.keyspace(table))
                 binder.markers.transaction = values
-                let (expression, type): (Expression, CQLType) = try binder.bind(output.reference)
+                let (expression, type): (Expression, CQLType) = try binder.bind(reference)
                 markers = binder.markers
                 expressions.append(expression)
-                columns.append(table.specification(named: output.alias ?? output.reference.resultName, type: type))
+                columns.append(table.specification(named: output.alias ?? reference.resultName, type: type))
             }
             return (.values(expressions), ResultMetadata(columns: columns))
         }
     }
 
-    private func write(_ statement: Modification, _ markers: inout MarkerSpecifications) throws(CQLError)
+    private static func table(of modification: Modification) -> QualifiedName {
+        switch modification {
+        case .insert(let statement): statement.table
+        case .insertJSON(let statement): statement.table
+        case .update(let statement): statement.table
+        case .delete(let statement): statement.table
+        }
+    }
+
+    private func write(_ statement: Modification, in branch: Int?, _ markers: inout MarkerSpecifications)
+        throws(CQLError)
         -> TransactionPlan.Write
     {
         guard Statement(statement).timeouts.isEmpty else { throw TransactionPlanner.misplacedTimeout }
@@ -126,36 +143,78 @@ struct TransactionPlanner {
             throw .invalid(message: "Writes in a transaction cannot have their own conditions; use IF … THEN … END IF")
         }
         if plan.timestamp != nil { throw .invalid(message: "Writes in a transaction cannot have USING TIMESTAMP") }
-        var keyDependsOnRead: Bool = false
-        _ = plan.restrictions.mappingKeys { (key: Expression) in
-            if key.usesSlot(from: markerCount) { keyDependsOnRead = true }
+        var isRoutable: Bool = true
+        _ = plan.restrictions.mappingPartitionKey { (key: Expression) in
+            if key.usesSlot(from: markerCount) { isRoutable = false }
             return key
         }
-        if keyDependsOnRead {
-            throw .invalid(message: "The primary keys of a transaction's writes must not depend on what it reads")
+        guard isRoutable else {
+            throw .invalid(message: "The partition keys of a transaction's writes must not depend on what it reads")
         }
-        return TransactionPlan.Write(plan: plan, storedValues: values.takeStoredValues())
+        return TransactionPlan.Write(
+            plan: plan, storedValues: values.takeStoredValues(), branch: branch,
+            hasLateKeys: plan.restrictions.clusteringExpressions.contains {
+                $0.isVolatile || $0.usesSlot(from: markerCount)
+            })
     }
 
     private func condition(_ condition: TransactionCondition, _ binder: inout TermBinder) throws(CQLError)
-        -> TransactionPlan.Condition
+        -> BranchCondition
     {
         switch condition {
         case .all(let parts), .any(let parts):
-            var planned: [TransactionPlan.Condition] = []
+            var planned: [BranchCondition] = []
             for part in parts { planned.append(try self.condition(part, &binder)) }
             if case .all = condition { return .all(planned) }
             return .any(planned)
         case .isMissing(let row, let isMissing): return .isMissing(variable: try values.index(of: row), isMissing)
         case .isNull(let term, let isNull):
             return .isNull(try binder.bind(term, to: try type(of: [term], binder), named: "[condition]"), isNull)
-        case .compare(let left, let comparison, let right):
-            let type: CQLType = try type(of: [left, right], binder)
-            if comparison.isRange { try ModificationPlanner.checkRange(type, comparison) }
-            return .compare(
-                try binder.bind(left, to: type, named: TransactionPlanner.name(ofOperandBeside: right)), comparison,
-                try binder.bind(right, to: type, named: TransactionPlanner.name(ofOperandBeside: left)), type)
+        case .not(let inner): return .not(try self.condition(inner, &binder))
+        case .compare(let left, let comparison, let right): return try compare(left, comparison, [right], &binder)
+        case .isAmong(let value, let choices): return try compare(value, .equal, choices, &binder)
+        case .isIn(let value, let collection): return try contains(collection, value, inKeys: false, &binder)
+        case .contains(let collection, let value, let inKeys):
+            return try contains(collection, value, inKeys: inKeys, &binder)
         }
+    }
+
+    private func compare(_ left: Term, _ comparison: ComparisonOperator, _ operands: [Term], _ binder: inout TermBinder)
+        throws(CQLError) -> BranchCondition
+    {
+        let type: CQLType = try type(of: [left] + operands.prefix(16), binder)
+        if comparison.isRange { try ModificationPlanner.checkRange(type, comparison) }
+        let value: Expression = try binder.bind(
+            left, to: type, named: TransactionPlanner.name(ofOperandBeside: operands[0]))
+        let name: String = TransactionPlanner.name(ofOperandBeside: left)
+        var bound: [Expression] = []
+        for operand in operands { bound.append(try binder.bind(operand, to: type, named: name)) }
+        return .compare(value, comparison, bound, type)
+    }
+
+    /// A collection of unknown type, such as a marker, is a list.
+    private func contains(_ collection: Term, _ value: Term, inKeys: Bool, _ binder: inout TermBinder) throws(CQLError)
+        -> BranchCondition
+    {
+        let whole: CQLType =
+            if let known = try binder.type(of: collection) { known } else {
+                .list(try type(of: [value], binder), isMultiCell: false)
+            }
+        let element: CQLType
+        switch (whole, inKeys) {
+        case (.list(let part, _), false), (.set(let part, _), false), (.map(_, let part, _), false),
+            (.map(let part, _, _), true):
+            element = part
+        default:
+            throw .invalid(
+                message:
+                    "\(collection.cqlText) is not a \(inKeys ? "map" : "collection"), but has the type \(whole.cqlName)"
+            )
+        }
+        return .contains(
+            try binder.bind(collection, to: whole, named: TransactionPlanner.name(ofOperandBeside: value)), whole,
+            element: try binder.bind(value, to: element, named: TransactionPlanner.name(ofOperandBeside: collection)),
+            element, inKeys: inKeys)
     }
 
     /// The name is copied for each marker in the operand, so it has to be short.

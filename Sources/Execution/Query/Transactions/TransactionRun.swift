@@ -6,43 +6,41 @@ import Environment
 import Primitives
 import Storage
 
-/// One execution of a transaction: finds its partitions, and evaluates it on what `TransactionCoordinator` has read.
+/// One execution of a transaction: finds its partitions, and has `TransactionCoordinator` read and commit them.
 ///
 /// `Sendable` is unchecked because it is confined to the executor's event loop.
 final class TransactionRun: @unchecked Sendable {
     /// The location of a SELECT's rows for one partition.
-    private enum Source {
+    enum Source {
         case row(partition: Int, clustering: [UInt8])
         case range(partition: Int, read: Int)
+
+        var partition: Int {
+            switch self {
+            case .row(let index, _), .range(let index, _): index
+            }
+        }
     }
 
-    private struct Evaluation {
-        var rows: QueryRows?
-        var warnings: [String] = []
-        var mutations: [[UInt8]] = []
-    }
-
-    private let plan: TransactionPlan
-    private let text: String
-    private let executor: ShardExecutor
-    private let context: RequestContext
+    let plan: TransactionPlan
+    let text: String
+    let executor: ShardExecutor
+    let context: RequestContext
     /// The context as the client sent it.
-    private let sentContext: RequestContext
+    let sentContext: RequestContext
     private let options: PaxosOptions
     private let budget: TransactionBudget
     /// The slots of `TransactionValues` are null.
-    private let bindings: Bindings
-    private let outcome: TransactionOutcome?
-    private var selects: [(select: TransactionSelect, sources: [Source])] = []
-    private var partitions: [TransactionPartition] = []
-    /// The number of rows and ranges that all statements select, and the size of their keys.
-    private var slices: (count: Int, byteCount: Int) = (0, 0)
+    let bindings: Bindings
+    let outcome: TransactionOutcome?
+    private(set) var selects: [(select: TransactionSelect, sources: [Source])] = []
+    private(set) var partitions: [TransactionPartition] = []
+    private(set) var slices: SelectedSlices = SelectedSlices()
     private var indexes: [PartitionWork.PartitionID: Int] = [:]
 
     static let partitionLimit: Int = 64
     /// Limited because each participating partition stores all keys.
     static let keyByteLimit: Int = 64 << 10
-    static let sliceLimit: Int = 10_000
     static let writeByteLimit: Int = 16 << 20
 
     init(
@@ -71,11 +69,9 @@ final class TransactionRun: @unchecked Sendable {
             try add(select)
             try budget.check(deadline)
         }
-        for (branch, planned) in plan.branches.enumerated() {
-            for write in planned.writes {
-                try add(write, to: branch)
-                try budget.check(deadline)
-            }
+        for write in plan.writes {
+            try add(write)
+            try budget.check(deadline)
         }
     }
 
@@ -110,7 +106,7 @@ final class TransactionRun: @unchecked Sendable {
         for command in try select.commands() {
             guard case .one(_, let key) = command.partitions else { continue }
             let index: Int = try partition(planned.table, key)
-            try count(command.slices)
+            try slices.add(command.slices)
             if let clustering = select.row(of: command) {
                 partitions[index].rows.append(clustering)
                 sources.append(.row(partition: index, clustering: clustering))
@@ -122,32 +118,16 @@ final class TransactionRun: @unchecked Sendable {
         selects.append((select, sources))
     }
 
-    private func add(_ write: TransactionPlan.Write, to branch: Int) throws {
+    private func add(_ write: TransactionPlan.Write) throws {
         var workItems: [PartitionWork] = []
         try executor.writer.partition(
             [(write.plan, bindings.values)], nil, isConditional: true, context, into: &workItems)
         for work in workItems {
-            let step: ModificationExecution = work.steps[0]
-            let selectedSlices: [ClusteringSlice] = try step.plan.restrictions.slices(work.table, step.bindings)
-            try count(selectedSlices)
-            if !write.storedValues.isEmpty, selectedSlices.count > 1 {
-                throw CQLError.invalid(
-                    message:
-                        "An UPDATE that adds to or subtracts from \(write.storedValues[0].column.name) cannot have "
-                        + "IN on clustering columns")
-            }
+            let step: TransactionPartition.Step = TransactionPartition.Step(execution: work.steps[0], write: write)
+            if write.hasLateKeys { try slices.add([]) } else { try slices.add(step) }
             let index: Int = try partition(work.table, work.key)
-            partitions[index].steps[branch].append(.init(execution: step, storedValues: write.storedValues))
+            partitions[index].steps.append(step)
         }
-    }
-
-    private func count(_ selectedSlices: [ClusteringSlice]) throws(CQLError) {
-        slices.count += max(1, selectedSlices.count)
-        slices.byteCount += selectedSlices.reduce(0) { $0 + $1.start.count + $1.end.count }
-        guard slices.count <= TransactionRun.sliceLimit else {
-            throw .invalid(message: "A transaction can name at most \(TransactionRun.sliceLimit) rows and ranges")
-        }
-        try TransactionBudget.check(byteCount: slices.byteCount)
     }
 
     private func partition(_ table: CompiledTable, _ key: [UInt8]) throws(CQLError) -> Int {
@@ -156,7 +136,7 @@ final class TransactionRun: @unchecked Sendable {
         try TransactionRun.check(
             partitionCount: partitions.count + 1, keyByteCount: partitions.reduce(key.count) { $0 + $1.key.count })
         indexes[partitionID] = partitions.count
-        partitions.append(TransactionPartition(table, key: key, branchCount: plan.branches.count))
+        partitions.append(TransactionPartition(table, key: key, branchCount: plan.conditions.count))
         return partitions.count - 1
     }
 
@@ -190,7 +170,7 @@ final class TransactionRun: @unchecked Sendable {
     }
 
     private func runBetweenTruncations() async throws -> QueryResult {
-        let workItems: [PartitionWork] = partitions.map { $0.work(of: $0.steps.flatMap(\.self)) }.filter {
+        let workItems: [PartitionWork] = partitions.map { $0.work(of: $0.steps) }.filter {
             !$0.steps.isEmpty
         }
         if executor.hasGuardrails { try executor.chargeWrites(workItems, context) }
@@ -205,12 +185,13 @@ final class TransactionRun: @unchecked Sendable {
         let request: TransactionRequest = TransactionRequest(
             requested + (outcome.map { [$0.partition] } ?? []), options, executor.configuration.timeouts, context.trace)
         do {
-            let last: Evaluation = try await executor.group.coordination.transactions.run(request) { snapshots in
-                if let outcome, let stored = storedOutcome(in: snapshots) {
+            let last: TransactionEvaluation.Output = try await executor.group.coordination.transactions.run(request) {
+                attempt in
+                if let outcome, let stored = storedOutcome(in: attempt.snapshots) {
                     context.trace?.add("Returning the stored result of the transaction with this ID")
-                    return ([], Evaluation(rows: try outcome.rows(of: stored)))
+                    return ([], TransactionEvaluation.Output(rows: try outcome.rows(of: stored)))
                 }
-                let evaluation: Evaluation = try evaluate(snapshots)
+                let evaluation: TransactionEvaluation.Output = try await TransactionEvaluation(self, attempt).evaluate()
                 var effects: [PartitionEffect] = evaluation.mutations.map { PartitionEffect(mutation: $0) }
                 if let outcome { effects.append(PartitionEffect(outcome: try outcome.encoded(evaluation.rows))) }
                 return (effects, evaluation)
@@ -231,95 +212,6 @@ final class TransactionRun: @unchecked Sendable {
         if InjectedBug.isEnabled(.applyRetryTwice) { return nil }
         #endif
         return snapshots.last?.outcome
-    }
-
-    private func evaluate(_ snapshots: [PartitionSnapshot]) throws -> Evaluation {
-        var bindings: Bindings = self.bindings
-        bindings.meter = WorkMeter()
-        let storedPartitions: [StoredPartition] = try partitions.indices.map {
-            try StoredPartition(snapshots[$0].pages[0])
-        }
-        var evaluation: Evaluation = Evaluation(mutations: Array(repeating: [], count: partitions.count))
-        let results: [QueryRows] = try results(storedPartitions, snapshots, warnings: &evaluation.warnings)
-        for (variable, rows) in zip(plan.variables, results) {
-            try TransactionRun.assign(rows, to: variable, &bindings)
-        }
-        switch plan.output {
-        case .none: break
-        case .select: evaluation.rows = results.last
-        case .values(let expressions):
-            let row: [[UInt8]?] = try expressions.map { try $0.evaluate(bindings).bytes }
-            try TransactionBudget.check(byteCount: row.reduce(0) { $0 + ($1?.count ?? 0) })
-            evaluation.rows = QueryRows(columns: plan.metadata.columns, rows: [row], hasOwnMetadata: false)
-        }
-        let hasRow: [Bool] = results.map { $0.rowCount > 0 }
-        let branch: Int? = try plan.branches.firstIndex { try $0.condition?.holds(bindings, hasRow: hasRow) ?? true }
-        var (executed, workItems): ([ModificationExecution], [PartitionWork]) = ([], outcome.map { [$0.work] } ?? [])
-        var byteCount: Int = 0
-        let timestamp: Int64 = executor.nextTimestamp()
-        for (index, partition) in partitions.enumerated() {
-            guard let branch, !partition.steps[branch].isEmpty else { continue }
-            let written: (mutation: [UInt8], executed: [ModificationExecution]) = try partition.write(
-                branch: branch, over: storedPartitions[index], snapshots[index], bindings, minimumTimestamp: timestamp,
-                executor.host.entropy)
-            byteCount += written.mutation.count
-            try TransactionRun.check(writtenByteCount: byteCount)
-            evaluation.mutations[index] = written.mutation
-            executed += written.executed
-            workItems.append(partition.work(of: []))
-        }
-        if executor.hasGuardrails, !workItems.isEmpty {
-            evaluation.warnings += try executor.checkWrites(executed, to: workItems, sentContext)
-        }
-        return evaluation
-    }
-
-    /// The rows of each SELECT.
-    private func results(
-        _ storedPartitions: [StoredPartition], _ snapshots: [PartitionSnapshot], warnings: inout [String]
-    ) throws
-        -> [QueryRows]
-    {
-        let deadline: Deadline = budget.evaluationDeadline()
-        var byteCount: Int = 0
-        return try selects.map { (select: TransactionSelect, sources: [Source]) in
-            let pages: [[MergedPage]] = try sources.map { (source: Source) -> [MergedPage] in
-                switch source {
-                case .row(let index, let clustering):
-                    [try partitions[index].page(of: clustering, in: storedPartitions[index])]
-                case .range(let index, let read): snapshots[index].pages[read]
-                }
-            }
-            let read: SelectRead = try select.finishedRead(of: pages, until: deadline)
-            if warnings.isEmpty {
-                warnings = read.run.tombstoneWarnings(text, limit: executor.node.limits.tombstoneWarnCount)
-                if !warnings.isEmpty {
-                    executor.node.reportTombstones(TombstoneReport(read, select.plan, context, isFailure: false))
-                }
-            }
-            let rows: QueryRows = read.result(complete: true)
-            byteCount += rows.unsafeBytes.count
-            try TransactionBudget.check(byteCount: byteCount)
-            return rows
-        }
-    }
-
-    private static func assign(_ rows: QueryRows, to variable: TransactionPlan.Variable, _ bindings: inout Bindings)
-        throws
-    {
-        guard rows.rowCount <= 1 else {
-            throw CQLError.invalid(
-                message: "The LET assignment '\(variable.name)' has found "
-                    + "\(rows.rowCount) rows; use LIMIT 1")
-        }
-        let bytes: [UInt8] = rows.bytes
-        var reader: ByteReader = ByteReader(bytes.span.bytes)
-        var slot: Int = variable.firstSlot
-        while !reader.isAtEnd {
-            let length: Int = Int(try reader.readInt32())
-            if length >= 0 { bindings.values[slot] = .bytes(try reader.readArray(length)) }
-            slot += 1
-        }
     }
 
     /// Uses the error codes of a lightweight transaction. Before protocol v5, two cases differ only in their message.

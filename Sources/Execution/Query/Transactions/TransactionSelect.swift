@@ -8,11 +8,11 @@ import Storage
 struct TransactionSelect: Sendable {
     /// The plan, with the column masks that apply to the client.
     let plan: SelectPlan
-    private let bindings: Bindings
+    private var bindings: Bindings
     private let context: RequestContext
     private let tombstones: TombstoneLimit
     private let host: Host
-    private let budget: TransactionBudget
+    private var budget: TransactionBudget
 
     init(
         _ plan: SelectPlan, _ bindings: Bindings, _ context: RequestContext, _ budget: TransactionBudget,
@@ -22,6 +22,16 @@ struct TransactionSelect: Sendable {
         (self.plan, self.bindings, self.context) = (try context.visible(plan), bindings, context.forTransactionReads)
         (tombstones, host) = (TombstoneLimit(plan.table, context, executor.node), executor.host)
     }
+
+    /// Returns the SELECT at the commit time.
+    func timed(_ bindings: Bindings, _ budget: TransactionBudget) -> TransactionSelect {
+        var timed: TransactionSelect = self
+        (timed.bindings, timed.budget) = (bindings, budget)
+        return timed
+    }
+
+    /// Whether it may select other rows of the same partitions at another time.
+    var hasVolatileRows: Bool { plan.restrictions.clusteringExpressions.contains(where: \.isVolatile) }
 
     /// Returns one command per partition, each for all columns.
     func commands() throws -> [ReadCommand] {

@@ -91,7 +91,7 @@ struct AuditedStatement: Equatable {
         case .update(let update): (.update, update.table)
         case .delete(let delete): (.delete, delete.table)
         case .batch: (.batch, nil)
-        case .transaction(let transaction): (transaction.branches.isEmpty ? .select : .transaction, nil)
+        case .transaction(let transaction): (transaction.writes.isEmpty ? .select : .transaction, nil)
         case .truncate(let table, _): (.truncate, table)
         case .use: (.useKeyspace, nil)
         case .describe: (.describe, nil)

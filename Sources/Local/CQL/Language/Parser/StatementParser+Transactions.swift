@@ -20,14 +20,18 @@ extension StatementParser {
         var variables: [TransactionStatement.Variable] = []
         while accept(words: "let") { variables.append(try variable()) }
         let resultClause: TransactionStatement.ResultClause = try transactionResult()
+        let leadingWrites: [Modification] = isAtModification ? try modifications() : []
         let branches: [TransactionStatement.Branch] = try branches()
+        let trailingWrites: [Modification] = isAtModification ? try modifications() : []
+        if isAt(.if) { throw invalidStatement("A transaction has at most one IF … END IF; use ELSE IF") }
         if isAt(.select) {
             throw invalidStatement("A transaction has one SELECT, after its LET statements and before its writes")
         }
         try expect(word: "commit")
         try expect(word: "transaction")
         return TransactionStatement(
-            id: id, timeout: timeout, variables: variables, resultClause: resultClause, branches: branches)
+            id: id, timeout: timeout, variables: variables, resultClause: resultClause, leadingWrites: leadingWrites,
+            branches: branches, trailingWrites: trailingWrites)
     }
 
     /// Whether `row.column` starts `distance` lexemes ahead.
@@ -75,7 +79,7 @@ extension StatementParser {
             advance()
             resultClause = .references(
                 try commaSeparated { parser throws(CQLSyntaxError) -> TransactionStatement.Output in
-                    let reference: RowReference = try parser.rowReference()
+                    let reference: RowReference? = try parser.acceptBranchCall() ? nil : parser.rowReference()
                     return .init(reference: reference, alias: parser.accept(.as) ? try parser.name() : nil)
                 })
         }
@@ -83,24 +87,25 @@ extension StatementParser {
         return resultClause
     }
 
+    private mutating func acceptBranchCall() throws(CQLSyntaxError) -> Bool {
+        guard peek(1).kind == .leftParenthesis, accept(words: "branch") else { return false }
+        advance()
+        try expect(.rightParenthesis)
+        return true
+    }
+
     private mutating func branches() throws(CQLSyntaxError) -> [TransactionStatement.Branch] {
+        guard accept(.if) else { return [] }
         var branches: [TransactionStatement.Branch] = []
-        if accept(.if) {
-            repeat {
-                let condition: TransactionCondition = try disjunction()
-                try expect(word: "then")
-                branches.append(.init(condition: condition, modifications: try modifications()))
-            } while accept(words: "else", "if")
-            if accept(words: "else") { branches.append(.init(condition: nil, modifications: try modifications())) }
-            try expect(word: "end")
-            try expect(.if)
-            _ = accept(.semicolon)
-        } else if isAtModification {
-            branches.append(.init(condition: nil, modifications: try modifications()))
-        }
-        if isAt(.if) || isAtModification {
-            throw invalidStatement("A transaction with IF has all its writes inside of one IF … END IF")
-        }
+        repeat {
+            let condition: TransactionCondition = try disjunction()
+            try expect(word: "then")
+            branches.append(.init(condition: condition, modifications: try modifications()))
+        } while accept(words: "else", "if")
+        if accept(words: "else") { branches.append(.init(condition: nil, modifications: try modifications())) }
+        try expect(word: "end")
+        try expect(.if)
+        _ = accept(.semicolon)
         return branches
     }
 
@@ -129,6 +134,11 @@ extension StatementParser {
     }
 
     private mutating func simpleCondition() throws(CQLSyntaxError) -> TransactionCondition {
+        if accept(.not) {
+            try descend()
+            defer { leave() }
+            return .not(try simpleCondition())
+        }
         if isAt(.leftParenthesis), enclosesCondition {
             advance()
             let inner: TransactionCondition = try disjunction()
@@ -141,17 +151,39 @@ extension StatementParser {
         }
         let left: Term = try term()
         if isAt(.is) { return .isNull(left, try nullTest()) }
-        return .compare(left, try comparison(), try term())
+        if comparisonOperator(current.kind) != nil { return .compare(left, try comparison(), try term()) }
+        if accept(.not) { return .not(try membership(of: left)) }
+        return isAt(.in) || isAt(.contains)
+            ? try membership(of: left) : .compare(left, .equal, .literal(.boolean(true)))
     }
 
-    /// Whether the parentheses that are next hold a condition. A term has neither IS nor `=`, and `<` only in a type.
+    private mutating func membership(of left: Term) throws(CQLSyntaxError) -> TransactionCondition {
+        if accept(.contains) {
+            let inKeys: Bool = !startsRowReference() && accept(.key)
+            return .contains(collection: left, try term(), inKeys: inKeys)
+        }
+        guard accept(.in) else { throw mismatch(expecting: "IN or CONTAINS") }
+        guard accept(.leftParenthesis) else { return .isIn(left, collection: try term()) }
+        let choices: [Term] = try commaSeparated { parser throws(CQLSyntaxError) -> Term in try parser.term() }
+        try expect(.rightParenthesis)
+        return .isAmong(left, choices)
+    }
+
+    /// Whether the parentheses that are next hold a condition. A term has none of its operators, except `<` in a type.
     private var enclosesCondition: Bool {
         var (distance, depth): (Int, Int) = (0, 0)
         repeat {
             guard let lexeme = lookahead(distance) else { return false }
             if lexeme.kind == .leftParenthesis { depth += 1 }
             if lexeme.kind == .rightParenthesis { depth -= 1 }
-            if lexeme.keyword == .is { return true }
+            if [.is, .in, .not, .and, .or].contains(lexeme.keyword) { return true }
+            // CONTAINS can also be the name of a row, a column, a field or a function.
+            if lexeme.keyword == .contains, peek(distance + 1).kind != .dot,
+                case let previous = peek(distance - 1),
+                isName(previous) || [.rightParenthesis, .rightBracket].contains(previous.kind)
+            {
+                return true
+            }
             if comparisonOperator(lexeme.kind) != nil {
                 let isAfterType: Bool = [.list, .set, .map, .tuple, .frozen, .vector].contains(
                     peek(distance - 1).keyword)

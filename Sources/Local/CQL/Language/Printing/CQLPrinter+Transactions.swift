@@ -14,15 +14,23 @@ extension CQLPrinter {
         case .none: break
         case .select(let answer): text += select(answer) + "; "
         case .references(let outputs):
-            text += "SELECT " + list(outputs) { reference($0.reference) + ($0.alias.map { " AS " + name($0) } ?? "") }
+            text +=
+                "SELECT "
+                + list(outputs) { (output: TransactionStatement.Output) in
+                    let value: String = output.reference.map(reference) ?? "branch()"
+                    return output.alias.map { "\(value) AS \(name($0))" } ?? value
+                }
             text += "; "
         }
+        for write in statement.leadingWrites { text += modification(write) + "; " }
         for (index, branch) in statement.branches.enumerated() {
             if index > 0 { text += "ELSE " }
             if let condition = branch.condition { text += "IF \(self.condition(condition)) THEN " }
             for modification in branch.modifications { text += self.modification(modification) + "; " }
         }
-        return text + (statement.branches.first?.condition == nil ? "" : "END IF ") + "COMMIT TRANSACTION"
+        if !statement.branches.isEmpty { text += "END IF " }
+        for write in statement.trailingWrites { text += modification(write) + "; " }
+        return text + "COMMIT TRANSACTION"
     }
 
     func reference(_ reference: RowReference) -> String {
@@ -39,6 +47,11 @@ extension CQLPrinter {
         case .all(let parts): "(" + joined(parts, " AND ", self.condition) + ")"
         case .any(let parts): "(" + joined(parts, " OR ", self.condition) + ")"
         case .compare(let left, let comparison, let right): "\(term(left)) \(comparison.rawValue) \(term(right))"
+        case .not(let inner): "NOT " + self.condition(inner)
+        case .isAmong(let value, let choices): "\(term(value)) IN (\(list(choices) { term($0) }))"
+        case .isIn(let value, let collection): "\(term(value)) IN \(term(collection))"
+        case .contains(let collection, let value, let inKeys):
+            "\(term(collection)) CONTAINS \(inKeys ? "KEY " : "")\(term(value))"
         case .isNull(let value, let isNull): term(value) + (isNull ? " IS NULL" : " IS NOT NULL")
         case .isMissing(let row, let isMissing): name(row) + (isMissing ? " IS NULL" : " IS NOT NULL")
         }

@@ -8,7 +8,8 @@ package struct TransactionStatement: Hashable, Sendable {
 
     /// One column of `SELECT row.column, …`.
     package struct Output: Hashable, Sendable {
-        package let reference: RowReference
+        /// Nil for `branch()`.
+        package let reference: RowReference?
         package let alias: String?
     }
 
@@ -19,7 +20,7 @@ package struct TransactionStatement: Hashable, Sendable {
     }
 
     package struct Branch: Hashable, Sendable {
-        /// Nil for ELSE, and in a transaction without IF.
+        /// Nil for ELSE.
         package let condition: TransactionCondition?
         package let modifications: [Modification]
     }
@@ -29,8 +30,18 @@ package struct TransactionStatement: Hashable, Sendable {
     package let timeout: Term?
     package let variables: [Variable]
     package let resultClause: ResultClause
+    /// The writes before IF, or all of them if there is no IF.
+    package let leadingWrites: [Modification]
     /// The first one whose condition holds is executed.
     package let branches: [Branch]
+    package let trailingWrites: [Modification]
+
+    /// All writes in order, each with the index of its branch if it has one.
+    package var writes: [(modification: Modification, branch: Int?)] {
+        var writes: [(modification: Modification, branch: Int?)] = leadingWrites.map { ($0, nil) }
+        for (index, branch) in branches.enumerated() { writes += branch.modifications.map { ($0, index) } }
+        return writes + trailingWrites.map { ($0, nil) }
+    }
 }
 
 /// `row.column`: a value that a LET of the same transaction has read, or a part of one.
@@ -55,7 +66,14 @@ package struct RowReference: Hashable, Sendable {
 package indirect enum TransactionCondition: Hashable, Sendable {
     case all([TransactionCondition])
     case any([TransactionCondition])
+    case not(TransactionCondition)
     case compare(Term, ComparisonOperator, Term)
+    /// `term IN (term, …)`.
+    case isAmong(Term, [Term])
+    /// `term IN collection`.
+    case isIn(Term, collection: Term)
+    /// `collection CONTAINS [KEY] term`.
+    case contains(collection: Term, Term, inKeys: Bool)
     /// `term IS NULL`, or with false `term IS NOT NULL`.
     case isNull(Term, Bool)
     /// `row IS NULL`, or with false `row IS NOT NULL`.
