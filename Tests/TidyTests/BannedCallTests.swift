@@ -64,7 +64,7 @@ struct BannedCall: Sendable, CustomTestStringConvertible {
             instead: "draw from Entropy or a SeededGenerator",
             allowed: ["Sources/Hosts/SystemHost/", "Tests/TidyTests/"], places: everywhere),
         BannedCall(
-            needle: "Mutex<", pattern: #"Mutex<[^\[]*->"#,
+            needle: "Mutex<", pattern: #"Mutex<(?!ArraySlice)[^\[]*->"#,
             instead: "keep a function in a Hook: in a Mutex it grows with each look"),
         BannedCall(
             needle: ".shuffled()", pattern: #"\.shuffled\(\)"#, instead: "draw from Entropy or a SeededGenerator",

@@ -71,8 +71,7 @@ struct NodeCommand: AsyncParsableCommand {
         if Uring(capacity: 1) == nil {
             logs.logger("node").info("io_uring is not available, so uncached reads use threads and more CPU time")
         }
-        configuration.commitLogFreeByteCount = await freeByteCount(
-            at: configuration.commitLogDirectory, on: system.host.disk)
+        configuration.commitLogFreeByteCount = await freeLogSpace(configuration, on: system.host.disk)
         ProcessSignals.onTermination(catchesHangUp: true) { signalHandler.react(to: $0) }
         let budget: Int = configuration.memoryBudget.byteCount
         Task.detached { await MemoryTrimmer.run(budgetByteCount: budget) }
@@ -106,7 +105,8 @@ struct NodeCommand: AsyncParsableCommand {
     }
 
     /// Asks the nearest directory that exists.
-    private func freeByteCount(at path: String, on disk: any Disk) async -> Int {
+    private func freeLogSpace(_ configuration: NodeConfiguration, on disk: any Disk) async -> Int {
+        let path: String = configuration.commitLogDirectory
         var rest: Substring = (path.hasPrefix("/") ? path : "./" + path)[...]
         while true {
             if let byteCount = try? await disk.freeByteCount(rest + "/") { return byteCount }

@@ -121,12 +121,11 @@ final class ReadProxy: @unchecked Sendable {
     ) async throws -> IndexResponse? {
         try read.cancellation?.check()
         guard plans.count > 1 else { return nil }
-        var search: IndexCommand = search
-        search.deadlineNanoseconds = read.deadline.nanoseconds
-        search.shares = context.permit?.shares ?? ServiceLevel.fullShares
-        return await coordination.reads.searchEachNode(
-            IndexSearchRequest(table: table.definition.id, command: search), plans, context.consistency,
-            timeoutMilliseconds: read.deadline.remainingMilliseconds(host.time) / 2, trace: context.trace)
+        return try await read.admit(search) { (search: IndexCommand) in
+            await coordination.reads.searchEachNode(
+                IndexSearchRequest(table: table.definition.id, command: search), plans, context.consistency,
+                timeoutMilliseconds: read.deadline.remainingMilliseconds(host.time) / 2, trace: context.trace)
+        }
     }
 
     /// Starts `searchIndex` concurrently.
@@ -145,13 +144,17 @@ final class ReadProxy: @unchecked Sendable {
         _ search: IndexCommand, _ replicas: ReplicaPlan?, _ table: CompiledTable, _ read: SelectRead,
         _ context: RequestContext
     ) async throws -> IndexResponse {
+        try await read.admit(search) { try await send($0, replicas, table, read, context) } ?? .tooMany
+    }
+
+    private func send(
+        _ search: IndexCommand, _ replicas: ReplicaPlan?, _ table: CompiledTable, _ read: SelectRead,
+        _ context: RequestContext
+    ) async throws -> IndexResponse {
         try read.cancellation?.check()
         let remainingMilliseconds: UInt32 = read.deadline.remainingMilliseconds(host.time)
         let timeout: CQLError = .readTimeout(context.consistency, received: 0, required: 1, isDataPresent: false)
         guard remainingMilliseconds > 0 else { throw timeout }
-        var search: IndexCommand = search
-        search.deadlineNanoseconds = read.deadline.nanoseconds
-        search.shares = context.permit?.shares ?? ServiceLevel.fullShares
         do {
             let response: IndexResponse = try await coordination.reads.searchIndex(
                 IndexSearchRequest(table: table.definition.id, command: search), replicas, context.consistency,

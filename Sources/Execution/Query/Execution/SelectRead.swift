@@ -20,6 +20,8 @@ final class SelectRead: @unchecked Sendable {
     var scansLocalReplica = false
     private let plan: SelectPlan
     private let isResuming: Bool
+    /// What the largest response of an index search has counted as.
+    private var matchByteCount: Int = 0
     /// The statement's LIMIT. Each run of a hybrid search keeps more rows.
     let resultLimit: Int
     let consistency: Consistency
@@ -124,6 +126,38 @@ final class SelectRead: @unchecked Sendable {
     func waitForMemory() async throws(CQLError) {
         if await run.permit?.waitForMemory(until: deadline.nanoseconds) == false { throw timeout }
     }
+
+    /// Runs an index search, and counts its matches. Without a reservation it asks for few, and again if there are more.
+    func admit(_ search: IndexCommand, _ send: (IndexCommand) async throws -> IndexResponse?) async throws
+        -> IndexResponse?
+    {
+        var search: IndexCommand = search
+        search.deadlineNanoseconds = deadline.nanoseconds
+        guard let permit = run.permit else { return try await send(search) }
+        search.shares = permit.shares
+        if permit.reservedByteCount == 0, search.placeLimit > SelectRead.smallMatchCount {
+            if search.isInOrder {
+                var probe: IndexCommand = search
+                probe.placeLimit = SelectRead.smallMatchCount
+                let response: IndexResponse? = try await send(probe)
+                guard case .places(_, isComplete: false, _)? = response else { return response }
+            }
+            guard await permit.waitForMemory(until: deadline.nanoseconds), !permit.isReleased else {
+                throw CQLError.noReadMemory
+            }
+        }
+        let response: IndexResponse? = try await send(search)
+        var count: Int = 0
+        if case .places(let rowKeys, _, _)? = response { count = rowKeys.count }
+        if case .ranked(let rowKeys)? = response { count = rowKeys.count }
+        // A match is held as a key and as a read command.
+        let added: Int = max(0, 512 * count - matchByteCount)
+        matchByteCount += added
+        permit.use(added)
+        return response
+    }
+
+    private static let smallMatchCount: Int = 128
 
     /// The largest LIMIT of a top-k query.
     private static let rankedLimit: Int = 1_000

@@ -10,10 +10,14 @@ import Synchronization
 ///
 /// Shared by the shards of its partitions.
 final class TransactionBudget: Sendable {
+    /// The transaction must give up its partitions and its data, wait for memory, and start again.
+    struct Shortage: Error {}
+
     static let byteLimit: Int = 32 << 20
 
     /// The size of the latest attempt of each read.
     private let byteCounts: Mutex<(reads: [Int], total: Int)> = Mutex(([], 0))
+    private let writtenByteCount: Atomic<Int> = Atomic(0)
     private let time: any TimeSource
 
     private let permit: ReadPermit?
@@ -34,6 +38,7 @@ final class TransactionBudget: Sendable {
         }
         return PartitionRead(firstPage) { [self] (pages: [MergedPage]) in
             let count: Int = pages.reduce(0) { $0 + ($1.pages.map(\.fragments.count).max() ?? 0) }
+            try checkMemory(byteCount: byteCounts.withLock { $0.total - $0.reads[index] + count })
             let total: Int = byteCounts.withLock { counts in
                 permit?.use(TransactionBudget.copyCount * (count - counts.reads[index]))
                 counts.total += count - counts.reads[index]
@@ -43,6 +48,17 @@ final class TransactionBudget: Sendable {
             try TransactionBudget.check(byteCount: total)
             return try isEnough(pages)
         }
+    }
+
+    /// Counts the mutations of the latest attempt.
+    func countWrites(byteCount: Int) throws(Shortage) {
+        try checkMemory(byteCount: byteCount)
+        permit?.use(
+            TransactionBudget.copyCount * (byteCount - writtenByteCount.exchange(byteCount, ordering: .relaxed)))
+    }
+
+    private func checkMemory(byteCount: Int) throws(Shortage) {
+        if permit?.mayKeep(byteCount: TransactionBudget.copyCount * byteCount) == false { throw Shortage() }
     }
 
     /// Reads single rows, and the static row.

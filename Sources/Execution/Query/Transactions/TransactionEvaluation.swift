@@ -75,6 +75,7 @@ struct TransactionEvaluation {
                 warnings: &output.warnings)
             byteCount += written.mutation.count
             try TransactionRun.check(writtenByteCount: byteCount)
+            try run.budget.countWrites(byteCount: byteCount)
             output.mutations[index] = written.mutation
             executed += written.executed
             workItems.append(partition.work(of: []))

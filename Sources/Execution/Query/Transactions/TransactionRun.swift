@@ -29,7 +29,7 @@ final class TransactionRun: @unchecked Sendable {
     /// The context as the client sent it.
     let sentContext: RequestContext
     private let options: PaxosOptions
-    private let budget: TransactionBudget
+    let budget: TransactionBudget
     /// The slots of `TransactionValues` are null.
     let bindings: Bindings
     let outcome: TransactionOutcome?
@@ -202,6 +202,13 @@ final class TransactionRun: @unchecked Sendable {
             return QueryResult(last.rows.map(QueryResult.Kind.rows) ?? .void, warnings: last.warnings)
         } catch let failure as CoordinationFailure {
             throw clientError(failure)
+        } catch is TransactionBudget.Shortage {
+            // With a reservation, the second run has no shortage.
+            let deadline: Deadline = Deadline(context.timeout ?? executor.configuration.timeouts.write, executor.time)
+            guard await context.permit?.waitForMemory(until: deadline.nanoseconds) == true else {
+                throw CQLError.noReadMemory
+            }
+            return try await commit()
         } catch ReplicaError.unknownTable {
             throw CQLError.invalid(message: "A table of the transaction has been dropped")
         }

@@ -24,9 +24,11 @@ import Testing
 
     @Test(arguments: ["", "WHERE k = 1", "WHERE g = 7"])
     func aReplicaWithoutMemoryCountsAsSlow(clause: String) throws {
+        let (count, size) = clause.contains("g") ? (200, 1) : (4, 200_000)
+        let keys = (1...count).map(String.init).joined(separator: ",")
         try Self.withTable { nodes, wire in
             try await nodes.query(
-                "UPDATE k.l SET v = '\(String(repeating: "v", count: 200_000))' WHERE k IN (1, 2, 3, 4)", at: 0, .all)
+                "UPDATE k.l SET v = '\(String(repeating: "v", count: size))', g = 7 WHERE k IN (\(keys))", at: 0, .all)
             let memory = try await nodes[1].perform { node in
                 try await node.engine.flush()
                 return node.engine.shards[0].reads.replicas

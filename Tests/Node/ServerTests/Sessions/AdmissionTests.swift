@@ -67,6 +67,9 @@ import Testing
     @Test(arguments: [
         "SELECT k FROM k.l", "INSERT INTO k.l (k) VALUES (1) IF NOT EXISTS", "SELECT * FROM changes(k.c)",
         "UPDATE k.l SET l = l - [1] WHERE k = 1",
+        "SELECT c FROM k.c WHERE v = 'common'", "BEGIN TRANSACTION SELECT * FROM k.l WHERE k = 1; COMMIT TRANSACTION",
+        "BEGIN TRANSACTION UPDATE k.c SET v = '\(String(repeating: "v", count: 9_000))' "
+            + "WHERE k = 1 AND c IN (1, 2, 3); COMMIT TRANSACTION",
         "UPDATE k.c SET v = '\(String(repeating: "v", count: 30_000))' WHERE k = 1 AND c IN (1, 2, 3)",
         "UPDATE k.l SET v = '\(String(repeating: "v", count: 500))' WHERE k IN (\((0..<99).map(String.init).joined(separator: ",")))",
     ])
@@ -74,6 +77,12 @@ import Testing
         try OperatedCluster.run(["a"], replication: "1") { nodes in
             let wire = try await nodes.cluster.clients.start(on: nodes[0])
             _ = try await wire.query("CREATE TABLE k.c (k int, c int, v text, PRIMARY KEY (k, c)) WITH cdc = true")
+            if text.contains("common") {
+                try await nodes.query(
+                    "CREATE INDEX ON k.c (v)",
+                    "UPDATE k.c SET v = 'common' WHERE k = 2 AND c IN (\((0..<200).map(String.init).joined(separator: ",")))"
+                )
+            }
             _ = try await wire.query("CREATE TABLE k.l (k int PRIMARY KEY, v text, l list<int>)")
             _ = try await wire.query("UPDATE k.l SET v = '\(String(repeating: "v", count: 60_000))' WHERE k = 1")
             let memory = try await nodes[0].perform { node in
