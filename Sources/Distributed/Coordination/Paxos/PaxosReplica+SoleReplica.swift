@@ -80,11 +80,10 @@ extension PaxosReplica {
         var pages: [MergedPage] = []
         var request: PageRequest = run.request.read
         var byteCount = 0
+        let admission: ReplicaAdmission = admitRead()
+        defer { admission.permit.release() }
         while true {
-            let writer = PageWriter(request)
-            try await shard.fill(writer, request)
-            guard !writer.hasTooManyTombstones else { throw ReplicaError.tooManyTombstones }
-            let page: ReadPage = writer.page()
+            let page: ReadPage = try await readPage(request, admission)
             pages.append(MergedPage(pages: [page], covered: page.covered))
             guard !run.isRead, !run.request.isOnePage, let mark = page.covered, mark.clustering != nil else {
                 return pages

@@ -28,6 +28,9 @@ package final class PaxosReplica: @unchecked Sendable {
 
     /// How long a message waits for the partition lock.
     static let lockTimeout: Duration = .seconds(2)
+    /// How long a read may take with its waits for memory. It exceeds the default timeouts of coordinators.
+    private static let readTimeoutNanoseconds: UInt64 = 10_000_000_000
+
     /// How long a request may still be waiting for its value to be decided, including the tolerated clock drift.
     private static let requestMicroseconds: Int64 = 120_000_000
     /// Twice the age up to which a coordinator sends a decision with its mutation, since clocks differ.
@@ -59,17 +62,32 @@ package final class PaxosReplica: @unchecked Sendable {
             return try await handlePrepare(request, token)
         }
         guard case .promised = promise else { return PrepareResponse(promise: promise, page: nil) }
+        let admission: ReplicaAdmission = admitRead()
+        defer { admission.permit.release() }
         // Read the rows after the state, so that the page includes every decision that the state reports.
         var page: ReadPage?
         if let read = request.read {
-            let writer = PageWriter(read)
-            try await shard.fill(writer, read)
-            guard !writer.hasTooManyTombstones else { throw .tooManyTombstones }
-            page = writer.page()
+            page = try await readPage(read, admission)
             page?.truncation = truncation
         }
         try await waitUntilDurable(position)
         return PrepareResponse(promise: promise, page: page)
+    }
+
+    /// The caller releases the permit when it no longer holds the pages.
+    func admitRead() -> ReplicaAdmission {
+        let (reads, time): (ReadScheduler, any TimeSource) = (shard.store.reads, shard.host.time)
+        return ReplicaAdmission(
+            permit: ReadPermit(reads, reads.replicas, shares: ServiceLevel.fullShares),
+            deadline: time.monotonicNanoseconds + PaxosReplica.readTimeoutNanoseconds, time: time)
+    }
+
+    func readPage(_ request: PageRequest, _ admission: ReplicaAdmission) async throws(ReplicaError) -> ReadPage {
+        let writer: PageWriter = PageWriter(request)
+        writer.admission = admission
+        try await shard.fill(writer, request)
+        guard !writer.hasTooManyTombstones else { throw .tooManyTombstones }
+        return writer.page()
     }
 
     private func handlePrepare(_ request: PaxosPrepare, _ token: Token) async throws(ReplicaError) -> (

@@ -41,6 +41,21 @@ import Testing
         }
     }
 
+    @Test func aSerialReadWaitsForTheMemoryOfItsReplicas() throws {
+        try Self.withTable { nodes, wire in
+            try await nodes.query(
+                "UPDATE k.l SET v = '\(String(repeating: "v", count: 200_000))' WHERE k = 1", at: 0, .all)
+            let memory = try await nodes[1].perform { $0.engine.shards[0].reads.replicas }
+            for byteCount in [memory.limit, -memory.limit] {
+                memory.addBuffered(byteCount)
+                let error = try await wire.query(
+                    "SELECT * FROM k.l WHERE k = 1", options: QueryOptions(consistency: .serial)
+                ).error
+                #expect((error != nil) == (byteCount > 0))
+            }
+        }
+    }
+
     @Test func aReadThatWasSmallReservesMemoryBeforeItAsksForLargePages() throws {
         try Self.withTable { nodes, wire in
             let rows = (0..<200).map(String.init).joined(separator: ",")
