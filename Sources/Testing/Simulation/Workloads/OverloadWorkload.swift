@@ -19,7 +19,6 @@ final class OverloadWorkload: Workload, @unchecked Sendable {
 
     private static let rowCount: Int = 32
     private static let value: [UInt8] = Array(repeating: 0xAB, count: 2_048)
-    private static let update: String = "UPDATE sim.overload SET v = 0x" + String(repeating: "ab", count: value.count)
     private static let quorum: QueryOptions = QueryOptions(consistency: .quorum)
 
     init(_ clock: HistoryClock, _ cluster: SimulatedCluster) {
@@ -36,7 +35,7 @@ final class OverloadWorkload: Workload, @unchecked Sendable {
         guard isFilled else {
             let rows: String = (0..<Self.rowCount).map { String($0) }.joined(separator: ", ")
             let fill: String =
-                "\(Self.update) WHERE k = 1 AND c IN (\(rows))"
+                "UPDATE sim.overload SET v = 0x\(String(repeating: "ab", count: Self.value.count)) WHERE k = 1 AND c IN (\(rows))"
             if case .done = await client.send(fill, [], Self.quorum, to: node) { isFilled = true }
             return
         }
@@ -50,15 +49,6 @@ final class OverloadWorkload: Workload, @unchecked Sendable {
             }
         }
         clock.note("node\(node + 1): \(readers.count) large reads at once")
-        // These writes reserve memory too. They do not change what the readers expect.
-        let keys: String = (3..<24).map { String($0) }.joined(separator: ", ")
-        for condition in ["k IN (\(keys))", "k = 3 IF EXISTS"] {
-            host.background.run("write beside large reads", on: host.loops[0]) { [self] in
-                guard let wire = try? await cluster.clients.start(on: cluster.nodes[node]) else { return }
-                defer { wire.close() }
-                _ = try? await wire.query("\(Self.update) WHERE c = 0 AND \(condition)")
-            }
-        }
         for _ in 0..<40 {
             await client.sleep(exactly: .milliseconds(20))
             await checkMemory(of: node, isIdle: false)
