@@ -67,6 +67,20 @@ def pages(nodes: Cluster) -> Report:
     return outcomes(load(nodes.links(8), lambda index: execution(select, number(index % 20)), 512, depth=64))
 
 
+def transactions(nodes: Cluster) -> Report:
+    """256 transactions read 5 MB from eight partitions each, after the same statement has found only empty ones."""
+    fill(Link(), 2048, 40, 16_000)
+    text: str = "BEGIN TRANSACTION SELECT * FROM k.t WHERE k IN (?, ?, ?, ?, ?, ?, ?, ?); COMMIT TRANSACTION"
+    select: bytes = nodes.prepare(text)
+
+    def request(index: int) -> bytes:
+        return execution(select, *[number(8 * index + offset) for offset in range(8)])
+
+    links: list[Link] = nodes.links(32)
+    load(links, lambda index: request(256 + index), 512, depth=1)
+    return outcomes(load(links, request, 256, depth=8))
+
+
 def tables(nodes: Cluster) -> Report:
     """Writes to one table, and to 2,000."""
     link: Link = Link()
@@ -173,6 +187,7 @@ def priority(nodes: Cluster) -> Report:
 CASES: dict[str, Callable[[Cluster], Report]] = {
     "connections": connections,
     "pages": pages,
+    "transactions": transactions,
     "tables": tables,
     "vectors": vectors,
     "short-reads": lambda nodes: flood(nodes, "SELECT max(v), min(v) FROM k.t WHERE k = ?", 800),

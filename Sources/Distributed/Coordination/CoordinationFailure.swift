@@ -51,4 +51,5 @@ package enum CoordinationFailure: Error, Sendable, Equatable {
     case contended(Consistency, received: Int, required: Int, contentionCount: Int)
     /// Too many requests are queued.
     case overloaded
+    case noReadMemory
 }

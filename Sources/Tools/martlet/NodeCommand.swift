@@ -109,9 +109,12 @@ struct NodeCommand: AsyncParsableCommand {
         let path: String = configuration.commitLogDirectory
         var rest: Substring = (path.hasPrefix("/") ? path : "./" + path)[...]
         while true {
-            if let byteCount = try? await disk.freeByteCount(rest + "/") { return byteCount }
-            guard let slash = rest.lastIndex(of: "/") else { return 0 }
-            rest = rest[..<slash]
+            do {
+                return try await disk.freeByteCount(rest + "/")
+            } catch {
+                guard case .notFound = error, let slash = rest.lastIndex(of: "/") else { return 0 }
+                rest = rest[..<slash]
+            }
         }
     }
 

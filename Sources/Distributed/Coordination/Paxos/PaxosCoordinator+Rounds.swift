@@ -50,7 +50,8 @@ extension PaxosCoordinator {
         while true {
             guard run.remainingTime(host.time) > .zero else { throw run.failure }
             try followPlacement(run)
-            let round: PrepareRound = await prepareRound(nextBallot(run), run.request.read, try participants(run), run)
+            let round: PrepareRound = await prepareRound(
+                nextBallot(run), run.request.limited(run.request.read), try participants(run), run)
             run.highest = max(run.highest, round.highest)
             if round.isPromised {
                 run.truncation = view.messages.checksWrites ? round.pages.values.map(\.truncation).min() : nil

@@ -203,14 +203,19 @@ package final class PaxosCoordinator: @unchecked Sendable {
         var (request, next): (PageRequest, PrepareRound?) = (read.firstPage, first)
         var (merged, byteCount): ([MergedPage], Int) = ([], 0)
         while true {
-            if next == nil { next = try await readNextPage(request, round, run) }
+            if next == nil {
+                try await run.request.memory?.waitToContinue(after: byteCount, until: run.deadlineNanoseconds)
+                next = try await readNextPage(run.request.limited(request), round, run)
+            }
             guard let responses = next.take() else { return nil }
             let page: MergedPage = PaxosCoordinator.merge(responses.pages, isReversed: request.command.isReversed)
             merged.append(page)
             byteCount += page.byteCount
-            guard byteCount <= PaxosCoordinator.readByteLimit else { throw CoordinationFailure.overloaded }
+            guard byteCount <= PaxosCoordinator.readByteLimit || !read.keepsPages else {
+                throw CoordinationFailure.overloaded
+            }
             let isEnough: Bool = try read.isEnough(merged)
-            if !read.keepsPages { (merged, byteCount) = ([], 0) }
+            if !read.keepsPages { merged = [] }
             guard !isEnough, let mark = page.covered, mark.clustering != nil else { return merged }
             request.command = request.command.after(mark)
             request.rowLimit = max(request.rowLimit, PaxosCoordinator.laterPageRowLimit)

@@ -85,6 +85,11 @@ package final class PaxosReplica: @unchecked Sendable {
     func readPage(_ request: PageRequest, _ admission: ReplicaAdmission) async throws(ReplicaError) -> ReadPage {
         let writer: PageWriter = PageWriter(request)
         writer.admission = admission
+        if !request.command.slices.isEmpty, admission.permit.reservedByteCount == 0 {
+            do { try await admission.expect(shard.store.table(request.table)?.readReservation ?? 0) } catch {
+                throw .storage(error)
+            }
+        }
         try await shard.fill(writer, request)
         guard !writer.hasTooManyTombstones else { throw .tooManyTombstones }
         return writer.page()

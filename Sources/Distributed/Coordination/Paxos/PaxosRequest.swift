@@ -38,6 +38,8 @@ package struct PaxosRequest {
     package let trace: RequestTrace?
     /// The datacenter that LOCAL_SERIAL refers to; nil for this node's.
     var datacenter: String?
+    /// Nil outside a transaction.
+    var memory: TransactionMemory?
 
     package init(
         key: [UInt8], plan: ReplicaPlan, serial: Consistency, commit: Consistency, read: PageRequest,
@@ -52,6 +54,8 @@ package struct PaxosRequest {
         self.timeouts = timeouts
         self.trace = trace
     }
+
+    func limited(_ page: PageRequest) -> PageRequest { memory?.limited(page) ?? page }
 
     package var table: UUID { read.table }
     package var token: Token { Token(ofKey: key.span.bytes) }

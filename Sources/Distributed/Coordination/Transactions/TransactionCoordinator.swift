@@ -2,6 +2,7 @@ import Cluster
 import DataModel
 import Environment
 import Primitives
+import Storage
 import Synchronization
 
 /// Commits a transaction atomically across partitions, with one Paxos decision in each
@@ -33,6 +34,19 @@ package final class TransactionCoordinator: Sendable {
     ///   transaction has committed and has not reached its commit level yet. After any other error it is not applied,
     ///   and never will be.
     package func run<Value>(
+        _ request: TransactionRequest, _ body: (TransactionAttempt) async throws -> (effects: [PartitionEffect], Value)
+    ) async throws -> Value {
+        do {
+            return try await queueAndExecute(request, body)
+        } catch is TransactionMemory.Shortage {
+            // With a reservation, the second run has no shortage.
+            guard await request.permit?.waitForMemory(until: request.timeouts.contentionDeadline(host.time)) == true
+            else { throw CoordinationFailure.noReadMemory }
+            return try await queueAndExecute(request, body)
+        }
+    }
+
+    private func queueAndExecute<Value>(
         _ request: TransactionRequest, _ body: (TransactionAttempt) async throws -> (effects: [PartitionEffect], Value)
     ) async throws -> Value {
         let tokens: [Token] = Set(request.partitions.map(\.token)).sorted()

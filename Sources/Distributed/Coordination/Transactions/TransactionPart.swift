@@ -50,9 +50,12 @@ final class TransactionPart: @unchecked Sendable {
         guard let plan = paxos.replica.placement?.plan(of: partition.table, partition.token),
             let first = partition.reads.first
         else { throw ReplicaError.unknownTable(partition.table) }
-        let paxosRequest: PaxosRequest = PaxosRequest(
+        var paxosRequest: PaxosRequest = PaxosRequest(
             key: partition.key, plan: plan, serial: request.serial, commit: request.commit, read: first.firstPage,
             timeouts: request.timeouts, trace: request.trace)
+        paxosRequest.memory = request.permit.map {
+            TransactionMemory(permit: $0, partitionCount: request.partitions.count)
+        }
         (token, self.partition, schemaEpoch, self.paxos) = (partition.token, partition, request.schemaEpoch, paxos)
         localDatacenter = plan.set.local.datacenter
         run = PaxosRun(paxosRequest, isRead: false, since: since, deadline: deadline, paxos)

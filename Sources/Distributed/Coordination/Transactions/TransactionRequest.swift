@@ -1,6 +1,7 @@
 package import Cluster
 package import DataModel
 package import Primitives
+package import Storage
 
 /// The partitions of a transaction, with what it reads of each.
 package struct TransactionRequest: Sendable {
@@ -26,6 +27,7 @@ package struct TransactionRequest: Sendable {
     let schemaEpoch: UInt64
     let timeouts: PaxosTimeouts
     let trace: RequestTrace?
+    package var permit: ReadPermit?
 
     package init(
         partitions: [Partition], serial: Consistency, commit: Consistency, schemaEpoch: UInt64,

@@ -27,6 +27,7 @@ extension CoordinationFailure {
             return .casWriteUnknown(level, received: received, required: required)
         case .contended(let level, let received, let required, let contentionCount):
             return .casTimeout(level, received: received, required: required, contentions: contentionCount)
+        case .noReadMemory: return .noReadMemory
         case .overloaded:
             return .overloaded(message: "The node is overloaded: too many writes are waiting for replicas")
         }

@@ -160,7 +160,9 @@ final class ShardWriter: @unchecked Sendable {
         defer { permit?.release() }
         if isConditional { return try await modifyConditionally(workItems, isBatch: kind != nil, context) }
         if workItems.contains(where: { $0.table.transactionalMode != .off }) {
-            return try await writeSerially(workItems, kind, context)
+            var admitted: RequestContext = context
+            admitted.permit = context.permit ?? permit
+            return try await writeSerially(workItems, kind, admitted)
         }
         if context.timestamp == nil {
             return try await writeUnconditionally(try await supersedingFutureWrites(workItems, context), kind, context)

@@ -3,6 +3,7 @@ import Cluster
 import Coordination
 import DataModel
 import Environment
+import Storage
 
 /// Unconditional writes to tables with a `transactional_mode`. They keep their semantics but run as one serial step.
 extension ShardWriter {
@@ -40,7 +41,13 @@ extension ShardWriter {
         if workItems.count > 1, !limits.acceptsTransactions { throw TransactionPlanner.disabled }
         try TransactionRun.check(
             partitionCount: workItems.count, keyByteCount: workItems.reduce(0) { $0 + $1.key.count })
-        let (budget, now): (TransactionBudget, Int64) = (TransactionBudget(host.time), host.time.wallSeconds)
+        let ownPermit: ReadPermit? = options.permit == nil ? ReadPermit(store.reads, wanting: 2 << 20) : nil
+        defer { ownPermit?.release() }
+        var options: PaxosOptions = options
+        options.permit = options.permit ?? ownPermit
+        let (budget, now): (TransactionBudget, Int64) = (
+            TransactionBudget(host.time, permit: options.permit), host.time.wallSeconds
+        )
         let deleted: [DeletedTimes] = workItems.map { _ in DeletedTimes() }
         let partitions: [TransactionRequest.Partition] = try zip(workItems, deleted).map { work, times in
             try TransactionPlanner.check(work.table)

@@ -10,8 +10,6 @@ import Synchronization
 ///
 /// Shared by the shards of its partitions.
 final class TransactionBudget: Sendable {
-    /// The transaction must give up its partitions and its data, wait for memory, and start again.
-    struct Shortage: Error {}
 
     static let byteLimit: Int = 32 << 20
 
@@ -25,7 +23,7 @@ final class TransactionBudget: Sendable {
     /// Rows are held as pages, in decoded form, and in the result.
     static var copyCount: Int { 3 }
 
-    init(_ time: any TimeSource, permit: ReadPermit? = nil) { (self.time, self.permit) = (time, permit) }
+    init(_ time: any TimeSource, permit: ReadPermit?) { (self.time, self.permit) = (time, permit) }
 
     /// Returns the deadline for an evaluation starting now. It blocks a shard, so USING TIMEOUT does not extend it.
     func evaluationDeadline() -> Deadline { Deadline(.seconds(2), time) }
@@ -51,14 +49,14 @@ final class TransactionBudget: Sendable {
     }
 
     /// Counts the mutations of the latest attempt.
-    func countWrites(byteCount: Int) throws(Shortage) {
+    func countWrites(byteCount: Int) throws(TransactionMemory.Shortage) {
         try checkMemory(byteCount: byteCount)
         permit?.use(
             TransactionBudget.copyCount * (byteCount - writtenByteCount.exchange(byteCount, ordering: .relaxed)))
     }
 
-    private func checkMemory(byteCount: Int) throws(Shortage) {
-        if permit?.mayKeep(byteCount: TransactionBudget.copyCount * byteCount) == false { throw Shortage() }
+    private func checkMemory(byteCount: Int) throws(TransactionMemory.Shortage) {
+        try TransactionMemory.check(permit, byteCount: TransactionBudget.copyCount * byteCount)
     }
 
     /// Reads single rows, and the static row.

@@ -100,7 +100,7 @@ struct TransactionPlanner {
             var (expressions, columns): ([Expression?], [ColumnSpecification]) = ([], [])
             for output in outputs {
                 guard let reference = output.reference else {
-                    guard let name = transaction.branches.first?.modifications.first.map(TransactionPlanner.table(of:))
+                    guard let name = transaction.branches.first?.modifications.first?.table
                     else {
                         throw .invalid(message: "branch() needs a transaction with IF")
                     }
@@ -118,15 +118,6 @@ struct TransactionPlanner {
                 columns.append(table.specification(named: output.alias ?? reference.resultName, type: type))
             }
             return (.values(expressions), ResultMetadata(columns: columns))
-        }
-    }
-
-    private static func table(of modification: Modification) -> QualifiedName {
-        switch modification {
-        case .insert(let statement): statement.table
-        case .insertJSON(let statement): statement.table
-        case .update(let statement): statement.table
-        case .delete(let statement): statement.table
         }
     }
 

@@ -59,7 +59,8 @@ final class TransactionRun: @unchecked Sendable {
         options = PaxosOptions(
             serial: transactionContext.serialConsistency,
             commit: plan.isReadOnly ? .any : transactionContext.consistency,
-            schemaEpoch: context.schemaEpoch ?? executor.catalog.epoch, timeout: context.timeout)
+            schemaEpoch: context.schemaEpoch ?? executor.catalog.epoch, timeout: context.timeout, permit: context.permit
+        )
         bindings = executor.bindings(
             values + Array(repeating: .null, count: plan.slotCount - values.count), transactionContext)
         outcome = try TransactionOutcome(plan, text, values, bindings, role: context.login?.principal.role)
@@ -173,6 +174,11 @@ final class TransactionRun: @unchecked Sendable {
         let workItems: [PartitionWork] = partitions.map { $0.work(of: $0.steps) }.filter {
             !$0.steps.isEmpty
         }
+        let byteCount: Int = partitions.reduce(0) {
+            $0 + (executor.writer.store.table($1.table.definition.id)?.readReservation ?? 0)
+        }
+        let deadline: Deadline = Deadline(context.timeout ?? executor.configuration.timeouts.write, executor.time)
+        if await context.permit?.expect(byteCount, until: deadline.nanoseconds) == false { throw CQLError.noReadMemory }
         if executor.hasGuardrails { try executor.chargeWrites(workItems, context) }
         guard executor.writer.writesToFeed(workItems) else { return try await commit() }
         return try await executor.writer.betweenTruncations(of: workItems, context) { try await commit() }
@@ -202,13 +208,6 @@ final class TransactionRun: @unchecked Sendable {
             return QueryResult(last.rows.map(QueryResult.Kind.rows) ?? .void, warnings: last.warnings)
         } catch let failure as CoordinationFailure {
             throw clientError(failure)
-        } catch is TransactionBudget.Shortage {
-            // With a reservation, the second run has no shortage.
-            let deadline: Deadline = Deadline(context.timeout ?? executor.configuration.timeouts.write, executor.time)
-            guard await context.permit?.waitForMemory(until: deadline.nanoseconds) == true else {
-                throw CQLError.noReadMemory
-            }
-            return try await commit()
         } catch ReplicaError.unknownTable {
             throw CQLError.invalid(message: "A table of the transaction has been dropped")
         }
@@ -256,6 +255,7 @@ extension TransactionRequest {
         self.init(
             partitions: partitions, serial: options.serial, commit: options.commit, schemaEpoch: options.schemaEpoch,
             timeouts: timeouts.paxos(requested: options.timeout), trace: trace)
+        permit = options.permit
     }
 }
 

@@ -23,16 +23,7 @@ package enum StatementOrder {
         case .batch(let batch): writes = batch.statements
         default: return nil
         }
-        return writes.allSatisfy { isOrderIndependent($0) } ? writes.map(table) : nil
-    }
-
-    private static func table(of modification: Modification) -> QualifiedName {
-        switch modification {
-        case .insert(let insert): insert.table
-        case .insertJSON(let insert): insert.table
-        case .update(let update): update.table
-        case .delete(let delete): delete.table
-        }
+        return writes.allSatisfy { isOrderIndependent($0) } ? writes.map(\.table) : nil
     }
 
     /// Whether an order-independent statement may be retried after Overloaded. A batch or an IN may have written some

@@ -1,6 +1,7 @@
 import CQL
 import NodeCore
 import Primitives
+import Query
 import Storage
 import Testing
 
@@ -122,6 +123,27 @@ import Testing
                 let error = try await wire.next().error
                 #expect((error != nil) == (byteCount > 0))
             }
+        }
+    }
+
+    @Test(arguments: [
+        "BEGIN TRANSACTION DELETE FROM k.w WHERE k IN (1, 2, 3, 4) AND c > 0; COMMIT TRANSACTION",
+        "DELETE FROM k.w WHERE k IN (1, 2, 3, 4) AND c > 0",
+    ])
+    func aSerialDeletionOfManyRowsWaitsForMemory(text: String) throws {
+        try Self.withTable { nodes, wire in
+            try await nodes.query(
+                "CREATE TABLE k.w (k int, c int, v text, PRIMARY KEY (k, c)) WITH transactional_mode = 'full'",
+                "UPDATE k.w SET v = '\(String(repeating: "v", count: 4_000))' WHERE k IN (1, 2, 3, 4) "
+                    + "AND c IN (\((0..<40).map(String.init).joined(separator: ",")))")
+            let memory = try await nodes[0].perform { $0.engine.shards[0].reads.coordinators }
+            let select = "BEGIN TRANSACTION SELECT c FROM k.w WHERE k IN (1, 2, 3, 4); COMMIT TRANSACTION"
+            memory.addBuffered(memory.limit)
+            #expect(try await wire.query(text).error?.promisesNoEffect == true)
+            memory.addBuffered(-memory.limit)
+            #expect(try await wire.query(select).rows().count == 160)
+            #expect(try await wire.query(text).error == nil)
+            #expect(try await wire.query(select).rows().count == 4)
         }
     }
 

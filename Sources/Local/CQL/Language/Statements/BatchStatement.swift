@@ -17,4 +17,13 @@ package enum Modification: Hashable, Sendable {
     case insertJSON(InsertJSONStatement)
     case update(UpdateStatement)
     case delete(DeleteStatement)
+
+    package var table: QualifiedName {
+        switch self {
+        case .insert(let statement): statement.table
+        case .insertJSON(let statement): statement.table
+        case .update(let statement): statement.table
+        case .delete(let statement): statement.table
+        }
+    }
 }
