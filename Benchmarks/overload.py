@@ -78,7 +78,8 @@ def transactions(nodes: Cluster) -> Report:
 
     links: list[Link] = nodes.links(32)
     load(links, lambda index: request(256 + index), 512, depth=1)
-    return outcomes(load(links, request, 256, depth=8))
+    nodes.settle()
+    return {name: outcomes(load(links, request, 256, depth=8)) for name in ("first", "again")}
 
 
 def tables(nodes: Cluster) -> Report:

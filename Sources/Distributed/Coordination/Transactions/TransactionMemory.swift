@@ -17,7 +17,7 @@ package struct TransactionMemory: Sendable {
     /// Pages grow with the reservation. Those of one ballot are consistent, whatever their size.
     func limited(_ request: PageRequest) -> PageRequest {
         var limited: PageRequest = request
-        let share: Int = max(64 << 10, permit.reservedByteCount / 2) / partitionCount
+        let share: Int = max(64 << 10, permit.reservedByteCount / 6) / partitionCount
         limited.byteLimit = min(request.byteLimit, max(1 << 10, share))
         return limited
     }
