@@ -737,6 +737,9 @@ user_defined_functions_enabled: true
 # Whether this node runs transactions across partitions.
 transactions_enabled: true
 
+# How long the ID of a transaction is kept, at least three hours; 0s for its table's gc_grace_seconds.
+transaction_id_retention: 0s
+
 # --- Logging ---
 
 # The lowest level that is logged: trace, debug, info, notice, warning, error or critical.

@@ -159,7 +159,10 @@ def test_masked_values_are_neither_shown_nor_used(roles):
     admin.execute(f"GRANT SELECT, MODIFY ON t TO {name}")
     let = "LET a = (SELECT secret, secret + 1 AS more FROM t WHERE k = 1);"
     shown = transaction(f"USING ID {uuid.uuid4()} {let} SELECT a.secret; DELETE FROM t WHERE k = 2;")
-    assert (admin.execute(shown).one()[0], user.execute(shown).one()[0]) == (7, 0)
+    assert admin.execute(shown).one()[0] == 7
+    with pytest.raises(InvalidRequest, match="under another role"):
+        user.execute(shown)
+    assert user.execute(transaction(f"{let} SELECT a.secret;")).one()[0] == 0
     for use in (
         "IF a.more > 5 THEN UPDATE t SET v = 5 WHERE k = 1; END IF",
         "UPDATE t SET v = a.secret WHERE k = 1;",
@@ -264,3 +267,29 @@ def test_a_reference_named_apply_batch_does_not_end_a_statement(node, roles):
     command = [binary(), "cql", f"127.0.0.1:{node.port}", "-u", "cassandra", "-p", "first", "-k", name]
     done = subprocess.run(command, input="\n".join(lines), capture_output=True, text=True, timeout=60)
     assert admin.execute("SELECT k FROM b").all() == [(1,)], done.stdout + done.stderr
+
+
+def test_the_changes_of_a_transaction_have_its_id_and_their_number(roles):
+    admin, _, _ = roles
+    for table in "ab":
+        admin.execute(f"CREATE TABLE {table} (k int, c int, v int, PRIMARY KEY (k, c)) WITH cdc = true")
+    writes = (
+        "UPDATE a SET v = 1 WHERE k IN (1, 2) AND c IN (1, 2); DELETE FROM a WHERE k = 2 AND c > 1;"
+        "UPDATE t SET v = 1 WHERE k = 1; DELETE FROM b WHERE k = 1;"
+    )
+    identifier = str(admin.execute(transaction(f"SELECT commit_id(); {writes}")).one()[0])
+    admin.execute("UPDATE b SET v = 1 WHERE k = 5 AND c = 5")
+
+    def blocks(table, count):
+        found, position = [], "oldest"
+        while len(found) < count:
+            rows = admin.execute(f"SELECT * FROM changes({table}) WHERE position = %s AND wait = 1s", [position]).all()
+            found += [json.loads(row.details).get("transaction") for row in rows if row.key]
+            position = rows[-1].position
+        return found
+
+    *own, plain = blocks("a", 4) + blocks("b", 2)
+    assert plain is None and {(block["id"], block["event_count"]) for block in own} == {(identifier, 5)}
+    names = "total_order", "data_collection_order", "data_collection_event_count"
+    places = sorted(tuple(block[name] for name in names) for block in own)
+    assert places == [(1, 1, 4), (2, 2, 4), (3, 3, 4), (4, 4, 4), (5, 1, 1)]

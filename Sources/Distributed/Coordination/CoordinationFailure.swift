@@ -39,6 +39,8 @@ extension [NodeID: ReplicaFailure] {
 package enum CoordinationFailure: Error, Sendable, Equatable {
     /// Nothing was done: too few replicas are alive.
     case unavailable(Consistency, required: Int, alive: Int)
+    /// Nothing was done: an earlier transaction in the partition waits for `reason`.
+    case blocked(Consistency, required: Int, alive: Int, reason: String)
     /// Too few replicas responded in time or can still respond. The write may have been applied, or may be later.
     case writeTimedOut(WriteKind, Consistency, received: Int, required: Int)
     case writeFailed(WriteKind, Consistency, received: Int, required: Int, failures: [NodeID: ReplicaFailure])

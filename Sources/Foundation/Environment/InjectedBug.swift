@@ -56,6 +56,9 @@ package enum InjectedBug: String, CaseIterable, Sendable {
     case forgetOutcomeEarly = "forget-outcome-early"
     case readPastProposal = "read-past-proposal"
     case applyRetryTwice = "apply-retry-twice"
+    case commitAtArrivalTime = "commit-at-arrival-time"
+    case backupTearsGroups = "backup-tears-groups"
+    case copyIsNewWrite = "copy-is-new-write"
     case losePostingLists = "lose-posting-lists"
     case rankingSkipsTooMuch = "ranking-skips-too-much"
     case rankingTrustsIndex = "ranking-trusts-index"
@@ -121,10 +124,13 @@ package enum InjectedBug: String, CaseIterable, Sendable {
         case .keepReplacedFunction: "a node keeps running the old body of a function that was replaced"
         case .backupOmitsRange: "a backup leaves out a token range"
         case .archiveHidesGap: "the archive claims to be continuous after it has dropped writes"
-        case .readWithoutIntent: "a transaction proposes no intent in a partition that it only reads"
+        case .readWithoutIntent: "a transaction does not validate a partition that it only reads"
         case .forgetOutcomeEarly: "a participant drops a transaction's outcome before the others have recorded it"
         case .readPastProposal: "a serial read without a ballot ignores a value that is still being decided"
         case .applyRetryTwice: "a transaction whose ID has an outcome is executed again"
+        case .commitAtArrivalTime: "a transaction evaluates now() and TTLs at the time of its arrival"
+        case .backupTearsGroups: "backups do not record transactions and logged batches as a whole"
+        case .copyIsNewWrite: "a driver's second copy of a serial write gets a new timestamp"
         }
     }
 }

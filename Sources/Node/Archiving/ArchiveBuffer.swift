@@ -1,4 +1,5 @@
 package import Cluster
+import Coordination
 package import DataModel
 package import Primitives
 package import Storage
@@ -8,7 +9,7 @@ import Synchronization
 ///
 /// Each shard has its own lane, whose lock is contended only when the buffer is drained. A write never waits for space:
 /// a lane that finds the buffer full drops everything until the next drain, and records when the loss started.
-package final class ArchiveBuffer: Sendable {
+package final class ArchiveBuffer: WriteGroupRecorder {
     package struct Batch {
         package var blocks: [[UInt8]] = []
         package var events: [ArchiveEvent] = []
@@ -78,6 +79,28 @@ package final class ArchiveBuffer: Sendable {
             state.batch.latest = now
             if state.records.isEmpty { state.recordsFrom = now }
             ArchiveSegment.append(mutation, incarnation: incarnation, at: now, to: &state.records)
+            if state.records.count >= ArchiveBuffer.blockByteCount, seal(&state) { due.signal() }
+        }
+    }
+
+    package func isRecording(_ table: UUID, on shard: Int) -> Bool {
+        lanes[shard].state.withLock { $0.tables.contains(table) }
+    }
+
+    /// The mutations share a block, so that an overflow or a crash loses all of them or none.
+    package func record(_ group: [(mutation: [UInt8], table: TableStore)], on shard: Int) {
+        let records: [(mutation: [UInt8], table: UUID, incarnation: UInt64)] = group.map {
+            ($0.mutation, $0.table.id, $0.table.incarnation)
+        }
+        lanes[shard].state.withLock { state in
+            guard state.batch.lostFrom == .max else { return }
+            let now: Int64 = max(state.batch.latest, clock.current)
+            state.batch.latest = now
+            clock.observe(now)
+            if state.records.isEmpty { state.recordsFrom = now }
+            for (mutation, table, incarnation) in records where state.tables.contains(table) {
+                ArchiveSegment.append(mutation.span.bytes, incarnation: incarnation, at: now, to: &state.records)
+            }
             if state.records.count >= ArchiveBuffer.blockByteCount, seal(&state) { due.signal() }
         }
     }

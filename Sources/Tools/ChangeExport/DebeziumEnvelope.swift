@@ -43,7 +43,7 @@ package struct DebeziumEnvelope: Sendable {
         }
         let value: String = jsonObject([
             "before": before ?? "null", "after": after ?? "null", "source": source, "op": "\"\(code)\"",
-            "ts_ms": "\(nowMilliseconds)", "transaction": "null", "message": message,
+            "ts_ms": "\(nowMilliseconds)", "transaction": change.transaction ?? "null", "message": message,
         ])
         let routing: Int = partitionKeyByteCount(of: key)
         if code == "m", change.key != nil {

@@ -42,6 +42,13 @@ package struct FeedEvent: Sendable {
         case snapshot(Partition, clustering: [UInt8]?, row: [UInt8])
         case truncation
         case schema(statement: String)
+
+        /// False for a row that its own change deletes.
+        package func isVisible() throws(DecodingError) -> Bool {
+            guard case .write(let partition, let clustering, _) = self, !partition.written.shadow(of: clustering).isNone
+            else { return true }
+            return try !partition.written.mergedRow(clustering, with: StoredPartition()).isEmpty
+        }
     }
 
     /// Together, these are the same in every copy of the event.
@@ -51,12 +58,12 @@ package struct FeedEvent: Sendable {
     package let content: Content
     /// The position from which to resume reading after this event.
     package let position: FeedPosition
+    package var transaction: ChangeTransaction?
 
     package var isFromSnapshot: Bool { position.snapshot != nil }
 
     /// The events of a change: its deletions from the widest down, then its rows in clustering order.
-    static func contents(of record: ChangeRecord) throws(DecodingError) -> [Content] {
-        let (change, layout): ([UInt8], ChangeLayout) = (record.change, record.layout)
+    package static func contents(of change: [UInt8], _ layout: ChangeLayout) throws(DecodingError) -> [Content] {
         let written: StoredPartition = try StoredPartition(change.span.bytes)
         var before: StoredPartition?
         if !layout.image.isEmpty { before = try StoredPartition(change.span.bytes.extracting(layout.image)) }

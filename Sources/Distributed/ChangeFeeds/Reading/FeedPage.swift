@@ -22,11 +22,16 @@ package struct FeedPage: Sendable {
             let stamp: ChangeStamp = record.stamp
             guard let first = position.firstUnreadIndex(of: stamp), seen.insert(stamp.id).inserted else { continue }
             guard try addEvents(upTo: record.history, of: feed) else { return false }
-            for (index, content) in try FeedEvent.contents(of: record).enumerated().dropFirst(first) {
+            var next: ChangeTransaction? = record.layout.transaction
+            for (index, content) in try FeedEvent.contents(of: record.change, record.layout).enumerated() {
+                let transaction: ChangeTransaction? = next
+                next = try next?.advanced(by: content.isVisible() ? 1 : 0)
+                if index < first { continue }
                 if isFull { return false }
                 position.time = stamp.time
                 position.event = FeedPosition.Event(id: stamp.id, index: UInt32(index))
                 append(content, id: stamp.id, index: UInt32(index), time: stamp.time)
+                events[events.count - 1].transaction = transaction
             }
         }
         if through >= position.time { (position.time, position.event) = (through, nil) }

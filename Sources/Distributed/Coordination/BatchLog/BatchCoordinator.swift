@@ -42,6 +42,8 @@ package final class BatchCoordinator: @unchecked Sendable {
         try checkAvailability(batch, level)
         let (id, endpoints): (UUID, [NodeID]) = try await writeToBatchlog(
             batch, level, ticket, timeoutMilliseconds, trace)
+        // With one endpoint, the loss of its backup or archive would lose the record.
+        if endpoints.count == 1, endpoints != [view.local] { log.currentShard?.recordGroup(batch.map(\.mutation)) }
         let failures: [CoordinationFailure?] = await writes.write(
             batch, level, .batch, ticket: ticket, timeoutMilliseconds: timeoutMilliseconds, trace: trace)
         for case let failure? in failures { throw BatchCoordinator.failureAfterStoring(failure) }

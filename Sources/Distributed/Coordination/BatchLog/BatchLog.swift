@@ -127,6 +127,8 @@ package final class BatchLog: Sendable {
         return node.slices.shard(of: Token(ofKey: key.span.bytes))
     }
 
+    var currentShard: ReplicaShard? { node.shards.first(where: \.store.loop.isCurrent) }
+
     /// Stores a batch. It is durable when this returns.
     func store(_ batch: StoredBatch) async throws {
         // Replay would treat a table that is still unknown here as dropped, and apply only part of the batch.
@@ -150,6 +152,7 @@ package final class BatchLog: Sendable {
             shared.storedAtMicroseconds[batch.id] = now
             shared.counters.stored += 1
         }
+        currentShard?.recordGroup(batch.mutations)
     }
 
     /// Removes a completed batch. If the removal fails, the batch is replayed, which is harmless.
@@ -245,25 +248,34 @@ package final class BatchLog: Sendable {
         }
     }
 
+    private typealias Entry = (mutations: [[UInt8]], storedAtMicroseconds: Int64)
+
+    /// Nil if the batch has been removed or cannot be decoded.
+    private func entry(of batch: UUID) async throws -> Entry? {
+        let command: ReadCommand = ReadCommand(
+            partitions: .one(token: BatchTable.token(batch), key: BatchTable.key(batch)))
+        return try await node.run(on: shard(of: batch)) { [self] shard in
+            var found: Entry?
+            try await read(command, on: shard) { _, row in found = try? table.read(row) }
+            return found
+        }
+    }
+
+    /// Passes the mutations of each batch that may be applied in part to `body`.
+    package func forEachStoredBatch(_ body: ([[UInt8]]) async throws -> Void) async throws {
+        for batch in shared.withLock({
+            $0.storedAtMicroseconds.sorted { ($0.value, $0.key.high) < ($1.value, $1.key.high) }
+        }) {
+            guard let entry = try await entry(of: batch.key) else { continue }
+            try await body(entry.mutations.filter { replication(of: $0, storedAt: entry.storedAtMicroseconds) != nil })
+        }
+    }
+
     /// Replays one batch. Returns false if it must remain in the batchlog.
     private func replay(_ batch: UUID) async throws(CancellationError) -> Bool {
-        let key: [UInt8] = BatchTable.key(batch)
-        let token: Token = BatchTable.token(batch)
-        let entry: (mutations: [[UInt8]], storedAtMicroseconds: Int64)
+        let entry: Entry
         do {
-            let found: [(mutations: [[UInt8]], storedAtMicroseconds: Int64)] =
-                try await node.run(on: node.slices.shard(of: token)) { [self] shard in
-                    var found: [(mutations: [[UInt8]], storedAtMicroseconds: Int64)] = []
-                    try await read(ReadCommand(partitions: .one(token: token, key: key)), on: shard) { _, row in
-                        do throws(DecodingError) {
-                            if let batch = try table.read(row) { found.append(batch) }
-                        } catch {
-                            // Counted as unreadable below.
-                        }
-                    }
-                    return found
-                }
-            guard let first = found.first else {
+            guard let first = try await self.entry(of: batch) else {
                 // The batch may be in a newer format. A release that can read it will find it at startup.
                 shared.withLock { shared in
                     if shared.storedAtMicroseconds.removeValue(forKey: batch) != nil { shared.counters.unreadable += 1 }
@@ -327,15 +339,22 @@ package final class BatchLog: Sendable {
     /// Returns the mutations that still need replay: their table exists, it was not truncated after the batch was
     /// stored, and tombstones that shadow them cannot have been purged yet.
     private func replayableWrites(_ mutations: [[UInt8]], storedAtMicroseconds: Int64) -> [PartitionWrite] {
-        let ageSeconds: Int64 = max(0, clock.date &- storedAtMicroseconds) / 1_000_000
         let replayable: [PartitionWrite] = mutations.compactMap { mutation in
-            guard let id = UUID(mutation.span.bytes), let table = tables(id), ageSeconds < Int64(table.graceSeconds),
-                storedAtMicroseconds > truncatedAt(id) ?? .min, storedAtMicroseconds >= table.graceFloor
-            else { return nil }
-            return PartitionWrite(mutation: mutation, replication: table)
+            replication(of: mutation, storedAt: storedAtMicroseconds).map {
+                PartitionWrite(mutation: mutation, replication: $0)
+            }
         }
         shared.withLock { $0.counters.obsoleteMutations += mutations.count - replayable.count }
         return replayable
+    }
+
+    /// Nil if the mutation is obsolete.
+    private func replication(of mutation: [UInt8], storedAt microseconds: Int64) -> TableReplication? {
+        let ageSeconds: Int64 = max(0, clock.date &- microseconds) / 1_000_000
+        guard let id = UUID(mutation.span.bytes), let table = tables(id), ageSeconds < Int64(table.graceSeconds),
+            microseconds > truncatedAt(id) ?? .min, microseconds >= table.graceFloor
+        else { return nil }
+        return table
     }
 
     private func waitForThrottle(_ byteCount: Int) async throws(CancellationError) {

@@ -43,6 +43,7 @@ package final class BatchVerbs: RequestHandler, @unchecked Sendable {
         host.background.run("keep a batch", on: loop) { [self] in
             do {
                 try await log.store(batch)
+                messages.renewClock()
                 messages.trace(of: reply)?.add("Storing the batch in the batchlog")
                 messages.beginReply(reply)?.end()
             } catch ReplicaError.truncated(let stamp) {

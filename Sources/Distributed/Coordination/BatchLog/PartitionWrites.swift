@@ -40,6 +40,7 @@ package final class PartitionWrites: Sendable {
                 let (write, writer): (PartitionWrite, WriteCoordinator) = (writes[index], writers[shard])
                 let plan: ReplicaPlan = try writer.view.plan(for: write.replication, write.token)
                 let table: TableStore? = UUID(write.mutation.span.bytes).flatMap { writer.replica.store.table($0) }
+                if !plan.isLocalOnly { writer.view.messages.renewClock() }
                 try writer.write(
                     write.mutation.span.bytes, to: table, plan, level, kind, ticket: ticket,
                     timeoutMilliseconds: timeoutMilliseconds, observer: observer, tag: UInt64(index), trace: trace)

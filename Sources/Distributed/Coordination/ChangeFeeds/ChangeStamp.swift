@@ -3,7 +3,7 @@ package import Primitives
 
 /// Identifies a change and orders it in its feed. It is appended to the mutation, so hints, batches and Paxos carry it.
 ///
-///     change := mutation · [ID (16) · time i64 · is published u8 · [image · [later image]]]
+///     change := mutation · [ID (16) · time i64 · flags u8 (1 published, 2 transaction) · [transaction] · [image · [later image]]]
 package struct ChangeStamp: Hashable, Sendable {
     package var id: UUID
     /// Microseconds on the `ChangeClock`; 0 until the change is sent to its replicas.
@@ -18,11 +18,12 @@ package struct ChangeStamp: Hashable, Sendable {
         (self.id, self.time) = (id, time)
     }
 
-    package func write(to writer: inout ByteWriter) {
+    package func write(to writer: inout ByteWriter, transaction: ChangeTransaction? = nil) {
         writer.write(id.high)
         writer.write(id.low)
         writer.write(time)
-        writer.writeFlag(isPublished)
+        writer.write(UInt8((isPublished ? 1 : 0) | (transaction == nil ? 0 : 2)))
+        transaction?.write(to: &writer)
     }
 }
 
@@ -31,6 +32,8 @@ package struct ChangeLayout: Sendable {
     package let mutation: Range<Int>
     package let key: Range<Int>
     package let stamp: ChangeStamp?
+    /// It stays when the change gets another stamp.
+    package internal(set) var transaction: ChangeTransaction?
     /// A mutation with the rows as they were before, and any later image; empty if the change has none.
     package let image: Range<Int>
 
@@ -45,9 +48,12 @@ package struct ChangeLayout: Sendable {
         }
         var reader: ByteReader = ByteReader(change.extracting(droppingFirst: end))
         var stamp: ChangeStamp = ChangeStamp(id: try reader.readIdentifier(), time: try reader.readInt64())
-        stamp.isPublished = try reader.readFlag()
+        let flags: UInt8 = try reader.readUInt8()
+        guard flags < 4 else { throw .invalid(offset: end + reader.offset, what: "unknown flags of a change") }
+        stamp.isPublished = flags & 1 != 0
+        if flags & 2 != 0 { transaction = try ChangeTransaction(from: &reader) }
         self.stamp = stamp
-        image = end + ChangeStamp.byteCount..<change.byteCount
+        image = end + reader.offset..<change.byteCount
     }
 
     /// Returns the range of a mutation with the rows as of the time the change was restamped; empty if there is none.
@@ -61,7 +67,7 @@ package struct ChangeLayout: Sendable {
 
     func write(_ change: RawSpan, stamped stamp: ChangeStamp, to writer: inout ByteWriter) {
         writer.write(change.extracting(mutation))
-        stamp.write(to: &writer)
+        stamp.write(to: &writer, transaction: transaction)
         writer.write(change.extracting(image))
     }
 

@@ -87,5 +87,6 @@ package struct ChangeStamper {
 
     private func byteCount(of layout: ChangeLayout) -> Int {
         2 * layout.mutation.count + layout.image.count + layout.key.count + ChangeStamper.overheadByteCount
+            + (layout.transaction == nil ? 0 : ChangeTransaction.byteCount)
     }
 }

@@ -51,6 +51,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         timeoutMilliseconds: UInt32
     ) {
         messages = view.messages
+        view.messages.renewClock()
         if let changes = replica.shard.changes, changes.log(of: message.table) != nil {
             change = changes.stamper.resume(message.decision.mutation)
         }

@@ -47,13 +47,7 @@ extension PaxosCoordinator {
         }
         let (level, serial): (Consistency, ConsistencyRequirement) = (run.request.commit, run.rule)
         let requirement: ConsistencyRequirement = run.plan.writeRule(level)
-        let isImplied: Bool =
-            requirement.others.allSatisfy { $0.needed == 0 }
-            && ([serial.first] + serial.others).allSatisfy {
-                $0.needed == 0 || $0.members & ~requirement.first.members == 0
-            }
-            && requirement.needed <= serial.needed
-        guard level == .any || isImplied else {
+        guard level == .any || serial.implies(requirement) else {
             throw .writeTimedOut(.simple, level, received: 0, required: requirement.needed)
         }
     }

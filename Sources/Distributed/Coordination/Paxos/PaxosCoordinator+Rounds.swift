@@ -54,6 +54,7 @@ extension PaxosCoordinator {
                 nextBallot(run), run.request.limited(run.request.read), try participants(run), run)
             run.highest = max(run.highest, round.highest)
             if round.isPromised {
+                run.request.repeatable?.noteFirstTimestamp(round.firstTimestamp)
                 run.truncation = view.messages.checksWrites ? round.pages.values.map(\.truncation).min() : nil
                 return round
             }
@@ -65,7 +66,7 @@ extension PaxosCoordinator {
             } else if round.hasRefusal {
                 try await backOff(run)
             } else if round.failures.values.contains(where: { $0 != .nodeDown }) {
-                throw run.failure(round.failures)
+                throw round.failures.areAllUnresponsive ? run.failure : run.failure(round.failures)
             } else if round.isLost {
                 // Connections have just broken, but the nodes may be back immediately.
                 try await host.time.sleep(for: run.backoff.next(host.entropy))
@@ -84,9 +85,10 @@ extension PaxosCoordinator {
         run.trace?.add(ballot.isNone ? "Reading without a ballot" : "Preparing ballot \(ballot.uuid)")
         for position in 0..<min(plan.set.count, ConsistencyRequirement.maximumReplicaCount)
         where targets & 1 << UInt64(position) != 0 {
-            let message = PaxosPrepare(
+            var message = PaxosPrepare(
                 ballot: ballot, since: run.since, placement: stamp(run), table: run.request.table,
                 key: run.request.key, read: read)
+            message.repeatable = run.request.repeatable?.id
             if position == plan.localPosition {
                 prepareLocally(message, position, run, collector)
             } else {
@@ -102,9 +104,11 @@ extension PaxosCoordinator {
     ) {
         let link: PeerLink = view.messages.link(to: node, lane: .data)
         let outcome: SendOutcome = link.begin(
-            .paxosPrepare, for: collector, tag: UInt64(position), timeoutMilliseconds: limit.paxosMilliseconds,
+            message.repeatable == nil ? .paxosPrepare : .paxosPrepareWrite, for: collector, tag: UInt64(position),
+            timeoutMilliseconds: limit.paxosMilliseconds,
             trace: run.trace)
         guard outcome == .ready else { return collector.update { $0.failed(position, node, .nodeDown) } }
+        if let write = message.repeatable { link.output.writeIdentifier(write) }
         message.write(to: &link.output)
         link.end()
     }
@@ -117,9 +121,11 @@ extension PaxosCoordinator {
         let replica: PaxosReplica = self.replica
         host.background.run("promise to itself", on: loop) {
             do {
-                let response: PrepareResponse = try await replica.prepare(message)
+                let response: PrepareResponse = try await replica.prepare(message, until: run.deadlineNanoseconds) {
+                    !collector.isEnded
+                }
                 trace?.add(response, to: message)
-                collector.update { $0.recordResponse(position, response.promise, response.page) }
+                collector.update { $0.record(response, of: position) }
             } catch {
                 collector.update { $0.failed(position, local, ReplicaError.reason(error)) }
             }
@@ -144,6 +150,7 @@ extension PaxosCoordinator {
         let limit: Duration = run.request.timeouts.write
         let collector = PaxosResponseCollector(ProposeRound(run.rule, asked: targets), on: loop)
         run.proposedNanoseconds = host.time.monotonicNanoseconds
+        view.messages.renewClock()
         run.trace?.add("Proposing with ballot \(proposal.ballot.uuid)")
         for position in 0..<min(plan.set.count, ConsistencyRequirement.maximumReplicaCount)
         where targets & 1 << UInt64(position) != 0 {
@@ -160,6 +167,7 @@ extension PaxosCoordinator {
         let responses: ProposeRound = await collector.wait(atMost: limit)
         run.received = run.rule.received(responses.accepted)
         run.highest = max(run.highest, responses.highest)
+        if responses.isBackedUp { run.isBackedUp = true }
         if !responses.isChosen { try await backOff(run) }
         return responses
     }
@@ -187,7 +195,10 @@ extension PaxosCoordinator {
             do {
                 let refusedBy: Ballot? = try await replica.propose(message)
                 trace?.add(refusedBy: refusedBy, message)
-                collector.update { $0.recordResponse(position, refusedBy: refusedBy) }
+                collector.update { round in
+                    if replica.isBackedUp(message) { round.isBackedUp = true }
+                    round.recordResponse(position, refusedBy: refusedBy)
+                }
             } catch {
                 collector.update { $0.failed(position, local, ReplicaError.reason(error)) }
             }

@@ -43,6 +43,11 @@ package final class PaxosCoordinator: @unchecked Sendable {
         self.loop = loop
     }
 
+    /// Sets how long this shard keeps the IDs of transactions; zero for the grace period of each table.
+    package func keepOutcomes(for duration: Duration) {
+        replica.outcomeRetentionSeconds = duration > .zero ? Int(clamping: duration.components.seconds) : nil
+    }
+
     /// Atomically reads a partition and writes the mutation that `body` derives from it.
     ///
     /// `body` receives all pages of the read, and the ballot. The ballot orders decisions but is not a write timestamp:
@@ -182,7 +187,8 @@ package final class PaxosCoordinator: @unchecked Sendable {
             release(round.ballot, run)
             return true
         }
-        let proposal = PaxosProposal(ballot: round.ballot, ancestors: round.lineage, mutation: mutation)
+        var proposal = PaxosProposal(ballot: round.ballot, ancestors: round.lineage, mutation: mutation)
+        proposal.repeatable = run.request.repeatable?.record
         let responses: ProposeRound = try await propose(proposal, round, run)
         guard responses.isChosen else {
             if !mutation.isEmpty, responses.mayBeAccepted { run.attempts.append(proposal) }
@@ -203,9 +209,12 @@ package final class PaxosCoordinator: @unchecked Sendable {
         var (request, next): (PageRequest, PrepareRound?) = (read.firstPage, first)
         var (merged, byteCount): ([MergedPage], Int) = ([], 0)
         while true {
-            if next == nil {
-                try await run.request.memory?.waitToContinue(after: byteCount, until: run.deadlineNanoseconds)
-                next = try await readNextPage(run.request.limited(request), round, run)
+            if next == nil, let memory = run.request.memory {
+                next = try await memory.fetch(request, of: read, after: byteCount, until: run.deadlineNanoseconds) {
+                    try await readNextPage($0, round, run)
+                }
+            } else if next == nil {
+                next = try await readNextPage(request, round, run)
             }
             guard let responses = next.take() else { return nil }
             let page: MergedPage = PaxosCoordinator.merge(responses.pages, isReversed: request.command.isReversed)

@@ -16,6 +16,8 @@ package struct PaxosPrepare: Sendable, Hashable {
     package let key: [UInt8]
     /// What to read from the partition; nil if the replica does not serve reads.
     package let read: PageRequest?
+    /// The ID of a `RepeatableWrite`, which `paxosPrepareWrite` sends before the rest.
+    var repeatable: UUID?
 
     package init(
         ballot: Ballot, since: Int64, placement: PlacementStamp = .none, table: UUID, key: [UInt8], read: PageRequest?
@@ -57,15 +59,24 @@ package struct PaxosPrepare: Sendable, Hashable {
         else { throw .invalid(offset: reader.offset, what: "the read and the ballot are for different partitions") }
         self.read = pageRequest
     }
+
+    init(decodingWrite bytes: RawSpan) throws(DecodingError) {
+        var reader: ByteReader = ByteReader(bytes)
+        let write: UUID = try reader.readIdentifier()
+        try self.init(decoding: reader.rest)
+        repeatable = write
+    }
 }
 
 /// The response to a prepare:
 ///
 ///     response := 0 (u8) · ballot (16) · is by priority u8
-///               | 1 (u8) · flags u8 (1 accepted, 2 committed, 4 page) · [proposal] · [proposal] · [page]
+///               | 1 (u8) · flags u8 (1 accepted, 2 committed, 4 page, 8 timestamp) · [proposal] · [proposal] · [i64] · [page]
 package struct PrepareResponse: Sendable, Hashable {
     package let promise: PaxosPromise
     package let page: ReadPage?
+    /// The timestamp of the repeatable write, if it has been decided before.
+    var firstTimestamp: Int64?
 
     package init(promise: PaxosPromise, page: ReadPage?) {
         self.promise = promise
@@ -84,9 +95,11 @@ package struct PrepareResponse: Sendable, Hashable {
             if accepted != nil { flags |= 1 }
             if committed != nil { flags |= 2 }
             if page != nil { flags |= 4 }
+            if firstTimestamp != nil { flags |= 8 }
             writer.write(flags)
             accepted?.write(to: &writer)
             committed?.write(to: &writer)
+            if let firstTimestamp { writer.write(firstTimestamp) }
             page?.write(to: &writer)
         }
     }
@@ -100,10 +113,11 @@ package struct PrepareResponse: Sendable, Hashable {
             return
         }
         let flags: UInt8 = try reader.readUInt8()
-        guard flags & ~7 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a promise") }
+        guard flags & ~15 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a promise") }
         let accepted: PaxosProposal? = flags & 1 != 0 ? try PaxosProposal(from: &reader) : nil
         let committed: PaxosProposal? = flags & 2 != 0 ? try PaxosProposal(from: &reader) : nil
         self.promise = .promised(accepted: accepted, committed: committed)
+        self.firstTimestamp = flags & 8 != 0 ? try reader.readInt64() : nil
         self.page = flags & 4 != 0 ? try ReadPage(decoding: reader.rest) : nil
     }
 }
@@ -161,6 +175,8 @@ package struct PaxosPropose: Sendable, Hashable {
 }
 
 /// The response to a proposal: 1 (u8) if it was accepted, or 0 (u8) followed by the higher ballot (16).
+///
+/// A second byte after an acceptance says that a backup needs the transaction as a whole (`WriteGroupRecorder`).
 package enum ProposeResponse {
     package static func write(refusedBy ballot: Ballot?, to writer: inout ByteWriter) {
         writer.write(UInt8(ballot == nil ? 1 : 0))

@@ -19,6 +19,7 @@ package struct PaxosProposal: Hashable, Sendable {
     package var transaction: TransactionRecord?
     /// The result of a transaction that has an ID, in the partition of that ID.
     package let outcome: [UInt8]?
+    var repeatable: RepeatableWrite.Record?
 
     package static let ancestorLimit = 16
 
@@ -54,33 +55,39 @@ package struct PaxosProposal: Hashable, Sendable {
     package var lineage: [Ballot] { Array(([origin] + ancestors).prefix(PaxosProposal.ancestorLimit)) }
 
     //     proposal := ballot (16) · origin (16) · u8 count · ancestor (16) * · u32 length · mutation
-    //                 · [transaction] · [u32 length · outcome]
+    //                 · [transaction] · [u32 length · outcome] · [write ID (16) · timestamp i64]
     //
-    // The two high bits of `count` flag the optional parts (format 12).
+    // The three high bits of `count` flag the optional parts (formats 12 and 15).
 
     private static let hasTransaction: UInt8 = 0x80
     private static let hasOutcome: UInt8 = 0x40
+    private static let isRepeatable: UInt8 = 0x20
 
     package func write(to writer: inout ByteWriter) {
         ballot.write(to: &writer)
         origin.write(to: &writer)
         let flags: UInt8 =
             (transaction == nil ? 0 : PaxosProposal.hasTransaction) | (outcome == nil ? 0 : PaxosProposal.hasOutcome)
+            | (repeatable == nil ? 0 : PaxosProposal.isRepeatable)
         writer.write(UInt8(truncatingIfNeeded: ancestors.count) | flags)
         for ancestor in ancestors { ancestor.write(to: &writer) }
         writer.write(UInt32(truncatingIfNeeded: mutation.count))
         writer.write(mutation)
         transaction?.write(to: &writer)
-        guard let outcome else { return }
-        writer.write(UInt32(truncatingIfNeeded: outcome.count))
-        writer.write(outcome)
+        if let outcome {
+            writer.write(UInt32(truncatingIfNeeded: outcome.count))
+            writer.write(outcome)
+        }
+        guard let repeatable else { return }
+        writer.writeIdentifier(repeatable.id)
+        writer.write(repeatable.timestamp)
     }
 
     package init(from reader: inout ByteReader) throws(DecodingError) {
         self.ballot = try Ballot(from: &reader)
         self.origin = try Ballot(from: &reader)
         let flags: UInt8 = try reader.readUInt8()
-        let count = Int(flags & ~(PaxosProposal.hasTransaction | PaxosProposal.hasOutcome))
+        let count = Int(flags & ~(PaxosProposal.hasTransaction | PaxosProposal.hasOutcome | PaxosProposal.isRepeatable))
         guard count <= PaxosProposal.ancestorLimit, origin <= ballot else {
             throw .invalid(offset: reader.offset, what: "an invalid proposal")
         }
@@ -91,6 +98,8 @@ package struct PaxosProposal: Hashable, Sendable {
         self.mutation = try reader.readArray(Int(try reader.readUInt32()))
         self.transaction = flags & PaxosProposal.hasTransaction == 0 ? nil : try TransactionRecord(from: &reader)
         self.outcome = flags & PaxosProposal.hasOutcome == 0 ? nil : try reader.readArray(Int(try reader.readUInt32()))
+        if flags & PaxosProposal.isRepeatable == 0 { return }
+        self.repeatable = RepeatableWrite.Record(id: try reader.readIdentifier(), timestamp: try reader.readInt64())
     }
 
     package var encoded: [UInt8] {

@@ -45,14 +45,23 @@ extension PaxosReplica {
             !proposerPriority.mustWait(token, since: run.since, now: now)
         else { return nil }
         let pages: [MergedPage] = try await readLocalPages(run)
+        if let write = request.repeatable {
+            write.noteFirstTimestamp(try await firstTimestamp(of: write.id, request.key, token))
+        }
         let ballot: Ballot = ballot(after: stored.state, clock)
         let choice: PaxosChoice<Result> = try body(pages, ballot)
         guard let mutation = choice.mutation, !mutation.isEmpty else {
+            // A transaction with an open promise may already be ordered before this read, which does not see it.
+            if stored.state.hasOpenPromise, stored.state.accepted?.ballot != stored.state.promised {
+                let empty: PaxosProposal = PaxosProposal(ballot: ballot, mutation: [])
+                _ = try await write(acceptor.propose(empty, stored.state).0, over: stored, request.table, request.key)
+            }
             return SoleReplicaDecision(result: choice.result, isWritten: false, position: shard.store.log.lastPosition)
         }
         guard let target = shard.store.table(request.table) else { throw ReplicaError.unknownTable(request.table) }
-        let decision = PaxosProposal(
+        var decision = PaxosProposal(
             ballot: ballot, ancestors: stored.state.committed?.lineage ?? [.none], mutation: mutation)
+        decision.repeatable = request.repeatable?.record
         let next: PaxosState = acceptor.commit(decision, stored.state).0
         // The rows may be stored without the state. A promise to another coordinator, which has read the old rows, must
         // not outlast them.
@@ -80,7 +89,7 @@ extension PaxosReplica {
         var pages: [MergedPage] = []
         var request: PageRequest = run.request.read
         var byteCount = 0
-        let admission: ReplicaAdmission = admitRead()
+        let admission: ReplicaAdmission = try await admitRead(until: run.deadlineNanoseconds) { true }
         defer { admission.permit.release() }
         while true {
             let page: ReadPage = try await readPage(request, admission)

@@ -23,14 +23,14 @@ package final class PaxosReplica: @unchecked Sendable {
     let locks = PartitionLocks()
     var proposerPriority: ProposerPriority
     var openIntents: OpenIntents = OpenIntents()
+    var fences: IntentFences = IntentFences()
+    /// `transaction_id_retention`; nil for the grace period of each table.
+    var outcomeRetentionSeconds: Int?
     private var scratch = ByteWriter(capacity: 256)
     private var lastClustering: (stateID: UUID, key: [UInt8])?
 
     /// How long a message waits for the partition lock.
     static let lockTimeout: Duration = .seconds(2)
-    /// How long a read may take with its waits for memory. It exceeds the default timeouts of coordinators.
-    private static let readTimeoutNanoseconds: UInt64 = 10_000_000_000
-
     /// How long a request may still be waiting for its value to be decided, including the tolerated clock drift.
     private static let requestMicroseconds: Int64 = 120_000_000
     /// Twice the age up to which a coordinator sends a decision with its mutation, since clocks differ.
@@ -52,7 +52,13 @@ package final class PaxosReplica: @unchecked Sendable {
     // MARK: Requests
 
     /// Promises a ballot and performs its read.
-    package func prepare(_ request: PaxosPrepare) async throws(ReplicaError) -> PrepareResponse {
+    ///
+    /// - Parameters:
+    ///   - deadline: on the monotonic clock.
+    ///   - isNeeded: whether the coordinator still waits for the response.
+    package func prepare(_ request: PaxosPrepare, until deadline: UInt64 = .max, while isNeeded: () -> Bool = { true })
+        async throws(ReplicaError) -> PrepareResponse
+    {
         let token: Token = request.token
         try await synchronizePlacement(on: request.placement, request.table, token)
         let truncation: Int64 = shard.admission.truncations?.finished(request.table) ?? 0
@@ -62,7 +68,7 @@ package final class PaxosReplica: @unchecked Sendable {
             return try await handlePrepare(request, token)
         }
         guard case .promised = promise else { return PrepareResponse(promise: promise, page: nil) }
-        let admission: ReplicaAdmission = admitRead()
+        let admission: ReplicaAdmission = try await admitRead(until: deadline, while: isNeeded)
         defer { admission.permit.release() }
         // Read the rows after the state, so that the page includes every decision that the state reports.
         var page: ReadPage?
@@ -70,16 +76,22 @@ package final class PaxosReplica: @unchecked Sendable {
             page = try await readPage(read, admission)
             page?.truncation = truncation
         }
+        if page?.fragments.count ?? 0 <= ReadMemory.smallByteCount { admission.permit.release() }
+        var response: PrepareResponse = PrepareResponse(promise: promise, page: page)
+        if let write = request.repeatable {
+            response.firstTimestamp = try await firstTimestamp(of: write, request.key, token)
+        }
         try await waitUntilDurable(position)
-        return PrepareResponse(promise: promise, page: page)
+        return response
     }
 
     /// The caller releases the permit when it no longer holds the pages.
-    func admitRead() -> ReplicaAdmission {
-        let (reads, time): (ReadScheduler, any TimeSource) = (shard.store.reads, shard.host.time)
-        return ReplicaAdmission(
-            permit: ReadPermit(reads, reads.replicas, shares: ServiceLevel.fullShares),
-            deadline: time.monotonicNanoseconds + PaxosReplica.readTimeoutNanoseconds, time: time)
+    func admitRead(until deadline: UInt64, while isNeeded: () -> Bool) async throws(ReplicaError) -> ReplicaAdmission {
+        let reads: ReadScheduler = shard.store.reads
+        guard isNeeded(),
+            let permit = await reads.admit(to: reads.replicas, on: shard.store.loop, until: deadline, while: isNeeded)
+        else { throw .storage(.overloaded) }
+        return ReplicaAdmission(permit: permit, deadline: deadline, time: shard.host.time)
     }
 
     func readPage(_ request: PageRequest, _ admission: ReplicaAdmission) async throws(ReplicaError) -> ReadPage {
@@ -148,7 +160,7 @@ package final class PaxosReplica: @unchecked Sendable {
                 _ = try await apply(decision, &stored, request.table, request.key, ticket, isCatchUp: true)
             }
             // The proposal's condition was evaluated on rows that a TRUNCATE is removing.
-            if isOvertaken {
+            if isOvertaken || fences.rejects(request, at: shard.host.time) {
                 proposerPriority.finished(token, request.proposal.ballot)
                 return (stored.state.floor, .start)
             }
@@ -253,6 +265,7 @@ package final class PaxosReplica: @unchecked Sendable {
         ticket.madeAt = decision.origin.microseconds
         do throws(ReplicaError) {
             _ = try await shard.applyWhenAdmitted(decision.mutation, to: target, ticket)
+            shard.recordDecision(decision.mutation)
             return true
         } catch {
             guard error == .obsolete else { throw error }
@@ -327,7 +340,7 @@ package final class PaxosReplica: @unchecked Sendable {
 
     // MARK: State
 
-    private func withPartitionLock<Value>(
+    func withPartitionLock<Value>(
         _ token: Token, _ body: () async throws(ReplicaError) -> Value
     ) async throws(ReplicaError) -> Value {
         if !locks.enterIfFree(token), await !locks.enter(token, within: PaxosReplica.lockTimeout, on: shard.store.loop)
@@ -376,22 +389,24 @@ package final class PaxosReplica: @unchecked Sendable {
     func read(
         _ table: UUID, _ key: [UInt8], _ token: Token
     ) async throws(ReplicaError) -> PaxosTable.Stored {
-        var stored: PaxosTable.Stored = try await readRow(table, key, token)
+        guard shard.store.table(table) != nil else { throw .unknownTable(table) }
+        var stored: PaxosTable.Stored = try await readRow(key, token) { try clustering(of: table) }
         guard let target = shard.store.table(table) else { return stored }
-        stored.expireAcceptedWrite(target.definition.options, now: shard.trustedSeconds)
+        stored.expireAcceptedWrite(
+            target.definition.options, graceSeconds: graceSeconds(of: table, key), now: shard.trustedSeconds)
         if let time = shard.admission.truncations?.paxosCutoff(of: target.definition), !OutcomeKey.matches(key) {
             stored.state = stored.state.truncated(at: time)
         }
         return stored
     }
 
-    private func readRow(_ table: UUID, _ key: [UInt8], _ token: Token) async throws(ReplicaError) -> PaxosTable.Stored
+    func readRow(_ key: [UInt8], _ token: Token, clustering: () throws -> [UInt8]) async throws(ReplicaError)
+        -> PaxosTable.Stored
     {
-        guard shard.store.table(table) != nil else { throw .unknownTable(table) }
         guard let store = shard.store.table(self.table.id) else { throw .unknownTable(self.table.id) }
         let now: Int64 = shard.trustedSeconds
         do {
-            let clustering: [UInt8] = try self.clustering(of: table)
+            let clustering: [UInt8] = try clustering()
             let response: SingleRowResult = try store.readRow(
                 token: token, key: key.span.bytes, clustering: clustering.span.bytes, columns: nil, scratch: &scratch)
             switch response {
@@ -423,13 +438,13 @@ package final class PaxosReplica: @unchecked Sendable {
         guard let store = shard.store.table(self.table.id) else { throw .unknownTable(self.table.id) }
         // The next truncation must come after this state, even if the ballot's clock is ahead.
         shard.admission.view.clock.observe(state.floor.microseconds)
-        let grace = Int(shard.store.table(table)?.definition.options.gcGraceSeconds ?? 0)
-        let lifetime = PaxosTable.Lifetime(now: shard.trustedSeconds, graceSeconds: grace)
+        let lifetime = PaxosTable.Lifetime(now: shard.trustedSeconds, graceSeconds: graceSeconds(of: table, key))
         if state.accepted != stored.state.accepted { trackIntent(state.accepted) }
         if state.committed != stored.state.committed { trackIntent(state.committed) }
         let isNew: Bool = renewsReceipt || state.committed != stored.state.committed
         let newReceipt: UInt32? = isNew ? state.committed.map { receipt(for: $0, in: table) } : nil
         do {
+            if isNew, let write = state.committed?.repeatable { try await remember(write, key, in: store) }
             let mutation: [UInt8] = self.table.mutation(
                 in: try clustering(of: table), key: key, from: stored, to: state, lifetime, receipt: newReceipt)
             return try await shard.applyWhenAdmitted(mutation, to: store, WriteTicket(.paxos))

@@ -40,6 +40,7 @@ package struct PaxosRequest {
     var datacenter: String?
     /// Nil outside a transaction.
     var memory: TransactionMemory?
+    package var repeatable: RepeatableWrite?
 
     package init(
         key: [UInt8], plan: ReplicaPlan, serial: Consistency, commit: Consistency, read: PageRequest,

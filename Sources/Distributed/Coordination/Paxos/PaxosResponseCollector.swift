@@ -9,7 +9,7 @@ final class PaxosResponseCollector<Round: ParticipantResponses>: ReplyReceiver, 
     private let loop: any Loop
     private var timer: (any LoopTimer)?
     private var rejectionTimer: (any LoopTimer)?
-    private var isEnded = false
+    private(set) var isEnded = false
     private var waiting: UnsafeContinuation<Void, Never>?
 
     /// How long to wait for further responses after a rejection, which makes the round likely to fail.

@@ -32,6 +32,7 @@ package struct PrepareRound: ParticipantResponses, Sendable {
     private(set) var hasMetOlderRequest: Bool = false
     /// The latest decision reported by any promiser; without its mutation if any of them recorded it that way.
     package private(set) var latestCommit: PaxosProposal?
+    private(set) var firstTimestamp: Int64?
     private var commitBallots: [Int: Ballot] = [:]
     private var lastAccepted: PaxosProposal?
     /// The ballots of the first promiser's accepted value and decision, and whether another one's differ.
@@ -61,7 +62,7 @@ package struct PrepareRound: ParticipantResponses, Sendable {
     package mutating func replied(_ position: Int, _ body: RawSpan) {
         do throws(DecodingError) {
             let response = try PrepareResponse(decoding: body)
-            recordResponse(position, response.promise, response.page)
+            record(response, of: position)
         } catch {
             failedPositions |= bit(position)
         }
@@ -70,6 +71,11 @@ package struct PrepareRound: ParticipantResponses, Sendable {
     package mutating func failed(_ position: Int, _ node: NodeID, _ reason: ReplicaFailure) {
         failures[node] = reason
         failedPositions |= bit(position)
+    }
+
+    mutating func record(_ response: PrepareResponse, of position: Int) {
+        firstTimestamp = response.firstTimestamp ?? firstTimestamp
+        recordResponse(position, response.promise, response.page)
     }
 
     package mutating func recordResponse(_ position: Int, _ promise: PaxosPromise, _ page: ReadPage?) {
@@ -138,13 +144,16 @@ package struct PrepareRound: ParticipantResponses, Sendable {
         promised & rule.members == rule.members && acceptedWrites.allSatisfy { ifUndecided($0) == nil }
     }
 
+    /// Whether a quorum has answered a read without a ballot with the same state.
+    var isUnanimous: Bool { isPromised && !hasOtherBallots && pages.count == promised.nonzeroBitCount }
+
     /// The page of a quorum whose members all have the same state and rows.
     var unanimousPage: ReadPage? {
         guard isPromised, let page = pages.first?.value else { return nil }
         #if PLANTS
         if InjectedBug.isEnabled(.readPastProposal) { return pages.min { $0.key < $1.key }?.value }
         #endif
-        guard !hasOtherBallots, pages.count == promised.nonzeroBitCount else { return nil }
+        guard isUnanimous else { return nil }
         return pages.values.allSatisfy { $0 == page } ? page : nil
     }
 
@@ -184,6 +193,8 @@ package struct ProposeRound: ParticipantResponses, Sendable {
     package let rule: ConsistencyRequirement
     package private(set) var asked: UInt64
     package private(set) var accepted: UInt64 = 0
+    /// Whether an acceptor records the table for a backup.
+    var isBackedUp: Bool = false
     /// The highest ballot reported in a rejection.
     package private(set) var highest: Ballot = .none
     package private(set) var failures: [NodeID: ReplicaFailure] = [:]
@@ -206,6 +217,7 @@ package struct ProposeRound: ParticipantResponses, Sendable {
     package mutating func replied(_ position: Int, _ body: RawSpan) {
         do throws(DecodingError) {
             recordResponse(position, refusedBy: try ProposeResponse.decode(body))
+            if body.byteCount == 2 { isBackedUp = true }
         } catch {
             failedPositions |= bit(position)
         }

@@ -30,6 +30,8 @@ final class PaxosRun: @unchecked Sendable {
     var proposedNanoseconds: UInt64?
     /// The origin of the last decision whose transaction this request has settled.
     var settledOrigin: Ballot = .none
+    /// Whether an acceptor of its intent records the table for a backup.
+    var isBackedUp: Bool = false
     /// The pages completed by the current catch-up copy, and the most that any copy has completed.
     var copiedPageCount: Int = 0
     private var furthestPageCount: Int = 0

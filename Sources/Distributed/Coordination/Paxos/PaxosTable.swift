@@ -68,14 +68,14 @@ package struct PaxosTable: Sendable {
         /// Drops an accepted proposal before the state of any later ballot can expire. Otherwise it would look in
         /// progress again. The proposal's TTL is not enough, because `gc_grace_seconds` may have been lowered since it
         /// was written.
-        mutating func expireAcceptedWrite(_ options: TableOptions, now: Int64) {
+        mutating func expireAcceptedWrite(_ options: TableOptions, graceSeconds: Int, now: Int64) {
             guard state.accepted?.isEmpty == false else { return }
             let graceFloorSeconds: Int64 = options.graceFloorMicroseconds / 1_000_000
             // The grace period may also have been lowered and raised again. A floor in the future comes from a wrong clock.
             let graceWasLowered: Bool =
                 graceFloorSeconds <= now && acceptedAtSeconds < graceFloorSeconds &+ Int64(Lifetime.minimum)
             let lifetime: Lifetime = Lifetime(
-                now: acceptedAtSeconds, graceSeconds: graceWasLowered ? 0 : Int(options.gcGraceSeconds))
+                now: acceptedAtSeconds, graceSeconds: graceWasLowered ? 0 : graceSeconds)
             if lifetime.expiry &- Lifetime.marginSeconds <= now { state.accepted = nil }
         }
     }
@@ -129,6 +129,8 @@ package struct PaxosTable: Sendable {
             self.now = now
             self.seconds = UInt32(max(Lifetime.minimum, min(Lifetime.maximum, graceSeconds)))
         }
+
+        init(now: Int64, seconds: UInt32) { (self.now, self.seconds) = (now, seconds) }
 
         /// Allows for clock drift, and for a proposal that arrives after a later ballot has begun elsewhere.
         fileprivate static let marginSeconds: Int64 = 120

@@ -39,7 +39,9 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
     ) {
         for (index, shard) in messages.enumerated() {
             let verbs = PaxosVerbs(index, shard, node, replicas, host)
-            for verb in [Verb.paxosPrepare, .paxosPropose, .paxosCommit] { shard.handle(verb, by: verbs) }
+            for verb in [Verb.paxosPrepare, .paxosPrepareWrite, .paxosPropose, .paxosCommit, .paxosRecordGroup] {
+                shard.handle(verb, by: verbs)
+            }
         }
     }
 
@@ -65,7 +67,11 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
     private func handle(_ verb: Verb, _ bytes: [UInt8], _ epoch: UInt64, _ reply: ReplyAddress) async {
         do {
             switch verb {
-            case .paxosPrepare: try await prepare(bytes, reply)
+            case .paxosPrepare: try await prepare(PaxosPrepare(decoding: bytes.span.bytes), reply)
+            case .paxosPrepareWrite: try await prepare(PaxosPrepare(decodingWrite: bytes.span.bytes), reply)
+            case .paxosRecordGroup:
+                node.shards[loop.index].recordGroup(try WriteGroup.decode(bytes.span.bytes))
+                beginReply(reply)?.end()
             case .paxosPropose: try await propose(bytes, reply)
             case .paxosCommit: try await commit(bytes, epoch, reply)
             default: messages.fail(reply, code: 0, reason: "This node does not support the message type")
@@ -78,13 +84,19 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
         }
     }
 
-    private func prepare(_ bytes: [UInt8], _ reply: ReplyAddress) async throws {
-        let request = try PaxosPrepare(decoding: bytes.span.bytes)
+    private func beginReply(_ reply: ReplyAddress) -> PeerLink? {
+        messages.renewClock()
+        return messages.beginReply(reply)
+    }
+
+    private func prepare(_ request: PaxosPrepare, _ reply: ReplyAddress) async throws {
         let shard: Int = node.slices.shard(of: request.token)
         let replica: PaxosReplica = replicas[shard]
-        let response: PrepareResponse = try await node.run(on: shard) { _ in try await replica.prepare(request) }
+        let response: PrepareResponse = try await node.run(on: shard) { [deadline = reply.deadlineNanoseconds] _ in
+            try await replica.prepare(request, until: deadline)
+        }
         messages.trace(of: reply)?.add(response, to: request)
-        guard let link = messages.beginReply(reply) else { return }
+        guard let link = beginReply(reply) else { return }
         response.write(to: &link.output)
         link.end()
     }
@@ -93,10 +105,13 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
         let request = try PaxosPropose(decoding: bytes.span.bytes)
         let shard: Int = node.slices.shard(of: request.token)
         let replica: PaxosReplica = replicas[shard]
-        let refusedBy: Ballot? = try await node.run(on: shard) { _ in try await replica.propose(request) }
+        let (refusedBy, isBackedUp): (Ballot?, Bool) = try await node.run(on: shard) { _ in
+            (try await replica.propose(request), replica.isBackedUp(request))
+        }
         messages.trace(of: reply)?.add(refusedBy: refusedBy, request)
-        guard let link = messages.beginReply(reply) else { return }
+        guard let link = beginReply(reply) else { return }
         ProposeResponse.write(refusedBy: refusedBy, to: &link.output)
+        if refusedBy == nil, isBackedUp { link.output.writeFlag(true) }
         link.end()
     }
 
@@ -106,6 +121,6 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
         let replica: PaxosReplica = replicas[shard]
         try await node.run(on: shard) { _ in try await replica.commit(request, plannedAt: epoch) }
         messages.trace(of: reply)?.addCommit(request)
-        messages.beginReply(reply)?.end()
+        beginReply(reply)?.end()
     }
 }

@@ -134,3 +134,11 @@ extension ConsistencyRequirement {
             groups(members, needed: needed, pending: addsPending ? pending : 0, factor: factor))
     }
 }
+
+extension ConsistencyRequirement {
+    /// Whether any replicas that meet this quorum also meet another requirement.
+    package func implies(_ other: ConsistencyRequirement) -> Bool {
+        other.others.allSatisfy { $0.needed == 0 } && other.needed <= needed
+            && ([first] + others).allSatisfy { $0.needed == 0 || $0.members & ~other.first.members == 0 }
+    }
+}

@@ -70,6 +70,7 @@ public final class ReplicaShard: @unchecked Sendable {
     private var unboundStages: WriteStages
     /// Performs the feed stage; nil for a replica without it.
     package private(set) var changes: ChangeCapture?
+    package var recorders: WriteGroupRecorders = WriteGroupRecorders()
     /// Performs the views stage; nil for a replica without it, and once view maintenance has stopped.
     private var views: (any ViewMaintenance)?
     /// The tables that have each stage in the current schema.

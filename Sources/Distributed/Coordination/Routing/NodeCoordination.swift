@@ -104,6 +104,7 @@ package final class NodeCoordination: Sendable {
     package let batchLog: BatchLog
     package let truncation: TruncationCoordinator
     package let transactions: TransactionCoordinator
+    package let intents: IntentBarrier
     package let lag: MetadataLag
     private let verbs: [ReplicaVerbs]
     private let rowVerbs: [RowReadVerb]
@@ -167,9 +168,9 @@ package final class NodeCoordination: Sendable {
                 writer, paxos, batches, node: replica, host: host, generation: services.generation)
         }
         self.transactions = TransactionCoordinator(TransactionResolver(shards.map(\.paxos), replica.slices, host))
+        self.intents = IntentBarrier(transactions.sweeper, shards.map(\.paxos), services.messages, host)
         self.verbs = ReplicaVerbs.register(on: services.messages.shards, replica, host)
         self.rowVerbs = RowReadVerb.register(on: services.messages.shards, replica)
-        PaxosVerbs.register(on: services.messages.shards, replica, paxosReplicas, host)
         register()
     }
 
@@ -181,6 +182,9 @@ package final class NodeCoordination: Sendable {
             on: services.messages.shards, replica, shards.map(\.counters), views: shards.map(\.view),
             tables: { tables.find($0) }, services.host)
         BatchVerbs.register(on: services.messages.shards, batchLog, services.host)
+        PaxosVerbs.register(on: services.messages.shards, replica, shards.map(\.paxos.replica), services.host)
+        intents.register()
+        truncation.barrier.set(intents)
         truncation.register()
         let view: ClusterView = shards[0].view
         let transfer = HintTransfer(store: services.hints, missed: services.missed, node: replica) { node in

@@ -1,10 +1,15 @@
 import Cluster
 import Environment
+package import Primitives
 import Synchronization
 
 /// Resolves the transactions that their coordinators have abandoned, even if no request meets their intents. Plain reads
 /// and change feeds would otherwise never see the rest of a transaction, and its intents would expire.
 package final class IntentSweeper: Sendable {
+    struct Unresolved: Error, CustomStringConvertible {
+        let description: String
+    }
+
     private struct State {
         var tasks: [any BackgroundWork] = []
         /// The number of intents that each shard's last sweep failed to resolve.
@@ -91,8 +96,54 @@ package final class IntentSweeper: Sendable {
 
     private func sweep(_ paxos: PaxosCoordinator) async -> [any Error] {
         let now: UInt64 = resolver.host.time.monotonicNanoseconds
-        var remaining: ArraySlice<OpenIntents.Entry> =
-            paxos.replica.openIntents.seen(before: now - min(now, IntentSweeper.resolutionDelayNanoseconds))[...]
+        return await resolve(
+            paxos.replica.openIntents.seen(before: now - min(now, IntentSweeper.resolutionDelayNanoseconds)), paxos)
+    }
+
+    /// Returns once the transactions that now have an intent in the tables on this node are committed or aborted everywhere.
+    ///
+    /// - Throws: `Unresolved`, or an error of storage.
+    package func settle(_ tables: Set<UUID>) async throws {
+        let tasks: [LoopWork<Void, any Error>] = resolver.shards.map { (paxos: PaxosCoordinator) in
+            LoopWork("settle transactions", on: paxos.loop, of: resolver.host) { [self] in
+                try await settle(tables, paxos)
+            }
+        }
+        var failure: (any Error)?
+        for work in tasks {
+            do { try await work.value() } catch { failure = error }
+        }
+        if let failure { throw failure }
+    }
+
+    private func settle(_ tables: Set<UUID>, _ paxos: PaxosCoordinator) async throws {
+        if paxos.replica.openIntents.scannedEpoch != paxos.view.placementEpoch {
+            try await paxos.replica.scanForIntents()
+        }
+        let entries: [OpenIntents.Entry] = paxos.replica.openIntents.seen(before: .max).filter {
+            $0.participant.map { tables.contains($0.table) } ?? false
+        }
+        var open: [OpenIntents.Entry] { entries.filter { paxos.replica.openIntents.contains($0.origin) } }
+        // Most are finished by their coordinators, which a resolution would disturb.
+        for _ in 0..<10 where !open.isEmpty { try await resolver.host.time.sleep(for: .milliseconds(20)) }
+        var failure: (any Error)?
+        for _ in 0..<3 { failure = await resolve(open, paxos).first }
+        if let failure { throw failure }
+    }
+
+    /// The intents on this node whose transactions are not known to have ended, oldest first on each shard.
+    package func openIntents() async -> [OpenIntent] {
+        var all: [OpenIntent] = []
+        for paxos in resolver.shards {
+            all += await paxos.loop.value {
+                paxos.replica.openIntents.seen(before: .max).prefix(1_000).compactMap { OpenIntent($0, paxos.replica) }
+            }
+        }
+        return all
+    }
+
+    private func resolve(_ entries: [OpenIntents.Entry], _ paxos: PaxosCoordinator) async -> [any Error] {
+        var remaining: ArraySlice<OpenIntents.Entry> = entries[...]
         var failures: [any Error] = []
         while !remaining.isEmpty, !Task.isCancelled {
             // Intents of the same transaction share one resolution.
@@ -113,8 +164,16 @@ package final class IntentSweeper: Sendable {
     private func resolve(_ entry: OpenIntents.Entry, since: Int64, _ paxos: PaxosCoordinator) async throws {
         if try await paxos.replica.hasUnsettledIntent(entry) {
             let timeouts: PaxosTimeouts = state.withLock(\.timeouts)
-            _ = try await resolver.resolve(
-                entry.record, since: since, deadline: timeouts.contentionDeadline(resolver.host.time), timeouts, nil)
+            do {
+                _ = try await resolver.resolve(
+                    entry.record, since: since, deadline: timeouts.contentionDeadline(resolver.host.time), timeouts, nil
+                )
+            } catch {
+                var obstacle: String = "the replicas of " + paxos.replica.tableNames(of: entry.record) + " (\(error))"
+                if case CoordinationFailure.blocked(_, _, _, let reason) = error { obstacle = reason }
+                paxos.replica.openIntents.setObstacle(obstacle, of: entry.origin)
+                throw Unresolved(description: "an open transaction waits for \(obstacle)")
+            }
         }
         paxos.replica.openIntents.remove(entry.origin)
     }

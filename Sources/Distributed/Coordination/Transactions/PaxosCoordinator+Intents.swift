@@ -33,10 +33,28 @@ extension PaxosCoordinator {
             run.settledOrigin = intent.origin
         } catch CoordinationFailure.unavailable(let level, let required, let alive) where run.attempts.isEmpty {
             throw CoordinationFailure.unavailable(level, required: required, alive: alive)
+        } catch CoordinationFailure.blocked(let level, let required, let alive, let reason) where run.attempts.isEmpty {
+            throw CoordinationFailure.blocked(level, required: required, alive: alive, reason: reason)
         } catch {
             // The error concerns another request's writes. This request continues until its own deadline.
             try await backOff(run)
         }
+    }
+
+    /// - Throws: `.blocked`, which names the participant's table and its replicas that are down.
+    func requireQuorum(toResolve run: PaxosRun) throws(CoordinationFailure) {
+        let alive: UInt64 = run.plan.writable(view.liveness)
+        guard let shortage = run.rule.shortage(alive: alive) else { return }
+        let down: [String] = (0..<run.plan.set.count).filter { (run.rule.members & ~alive) >> UInt64($0) & 1 != 0 }.map
+        { (position: Int) in
+            let node: NodeID = run.plan.set.node(at: position)
+            return view.topology.member(node)?.internode.description ?? node.description
+        }
+        throw .blocked(
+            run.request.serial, required: shortage.required, alive: shortage.alive,
+            reason:
+                "a quorum of \(replica.name(of: run.request.table)), whose replicas \(down.joined(separator: ", ")) are down"
+        )
     }
 
     /// Makes all participants of the last decision's transaction record it, because the next decision replaces it here.

@@ -1,5 +1,7 @@
+import Cluster
 import DataModel
 import Environment
+import Primitives
 import Storage
 
 /// A shard's unsettled intents, keyed by original ballot.
@@ -9,9 +11,15 @@ struct OpenIntents {
         let record: TransactionRecord
         /// The monotonic time at which the intent was seen.
         let seenNanoseconds: UInt64
+        /// Why the last attempt to resolve it failed.
+        var obstacle: String?
+
+        var participant: TransactionRecord.Participant? { record.participants.first { $0.origin == origin } }
     }
 
     private var entries: [Ballot: Entry] = [:]
+    /// The placement epoch at the start of the last complete scan. A ring change streams intents.
+    var scannedEpoch: UInt64?
 
     /// The maximum number of tracked intents. The next scan of the Paxos table finds the rest.
     private static let limit: Int = 65_536
@@ -24,6 +32,10 @@ struct OpenIntents {
     }
 
     mutating func remove(_ origin: Ballot) { entries[origin] = nil }
+
+    func contains(_ origin: Ballot) -> Bool { entries[origin] != nil }
+
+    mutating func setObstacle(_ text: String, of origin: Ballot) { entries[origin]?.obstacle = text }
 
     /// Returns the intents first seen before a time, oldest first.
     func seen(before nanoseconds: UInt64) -> [Entry] {
@@ -38,12 +50,28 @@ extension PaxosReplica {
         openIntents.add(value, at: shard.host.time.monotonicNanoseconds)
     }
 
+    /// Whether a proposal is an intent for a table that a backup is recording here.
+    func isBackedUp(_ request: PaxosPropose) -> Bool {
+        request.proposal.transaction != nil && shard.admission.view.messages.formats >= .wholeTransactions
+            && shard.recorders.all.contains { $0.isRecording(request.table, on: shard.store.loop.index) }
+    }
+
+    /// How long a partition's state is kept, unless that is below the minimum.
+    func graceSeconds(of table: UUID, _ key: [UInt8]) -> Int {
+        if let outcomeRetentionSeconds, OutcomeKey.matches(key) { return outcomeRetentionSeconds }
+        return Int(shard.store.table(table)?.definition.options.gcGraceSeconds ?? 0)
+    }
+
+    func name(of table: UUID) -> String {
+        shard.store.table(table).map { "\($0.definition.keyspace).\($0.definition.name)" } ?? "a dropped table"
+    }
+
     func recordSettlement(_ message: PaxosCommitMessage) {
         let origin: Ballot = message.decision.origin
         openIntents.remove(origin)
-        guard let store = shard.store.table(table.id), let baseStore = shard.store.table(message.table) else { return }
+        guard let store = shard.store.table(table.id), shard.store.table(message.table) != nil else { return }
         let lifetime: PaxosTable.Lifetime = PaxosTable.Lifetime(
-            now: shard.trustedSeconds, graceSeconds: Int(baseStore.definition.options.gcGraceSeconds))
+            now: shard.trustedSeconds, graceSeconds: graceSeconds(of: message.table, message.key))
         guard let clustering = try? clustering(of: message.table) else { return }
         let mutation: [UInt8] = table.mutation(in: clustering, key: message.key, settling: origin, lifetime)
         if (try? shard.write(mutation.span.bytes, to: store, WriteTicket(.paxos))) != nil { return }
@@ -55,7 +83,7 @@ extension PaxosReplica {
 
     /// Whether this node is still a replica of an intent, and stores it without a settlement.
     func hasUnsettledIntent(_ entry: OpenIntents.Entry) async throws(ReplicaError) -> Bool {
-        guard let participant = entry.record.participants.first(where: { $0.origin == entry.origin }) else {
+        guard let participant = entry.participant else {
             return false
         }
         try await shard.waitForSchema(entry.record.schemaEpoch)
@@ -64,7 +92,9 @@ extension PaxosReplica {
         else {
             return false
         }
-        let state: PaxosState = try await read(participant.table, participant.key, participant.token).state
+        let state: PaxosState = try await withPartitionLock(participant.token) { () throws(ReplicaError) in
+            try await read(participant.table, participant.key, participant.token).state
+        }
         return [state.accepted, state.committed].contains { $0?.origin == entry.origin && $0?.transaction != nil }
     }
 
@@ -72,13 +102,16 @@ extension PaxosReplica {
     func scanForIntents() async throws {
         guard let store = shard.store.table(table.id) else { return }
         let cursor: ReadCursor = store.cursor(ReadCommand(partitions: .all))
+        let epoch: UInt64 = shard.admission.view.placementEpoch
         for stepCount in 1... {
             if stepCount.isMultiple(of: 256) {
                 try Task.checkCancellation()
                 await Task.yield()
             }
             switch try cursor.step() {
-            case .end: return
+            case .end:
+                openIntents.scannedEpoch = epoch
+                return
             case .partition: continue
             case .blocked: try await cursor.load()
             case .row:

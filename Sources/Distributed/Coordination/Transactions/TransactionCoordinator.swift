@@ -21,6 +21,8 @@ package final class TransactionCoordinator: Sendable {
     private let seniority: Mutex<RetrySeniority> = Mutex(RetrySeniority())
     private var host: Host { resolver.host }
 
+    private static let sharedAttemptLimit: Int = 3
+
     init(_ resolver: TransactionResolver) {
         self.resolver = resolver
         sweeper = IntentSweeper(resolver)
@@ -54,23 +56,61 @@ package final class TransactionCoordinator: Sendable {
             seniority.withLock { $0.removeOldest(for: tokens, now: host.time.monotonicNanoseconds) }
             ?? resolver.shards[0].view.clock.next()
         let deadline: UInt64 = request.timeouts.contentionDeadline(host.time)
-        let parts: [TransactionPart] = try await resolver.map(request.partitions, by: \.token, waits: false) {
-            partition, paxos in
-            try TransactionPart(partition, of: request, since: since, deadline: deadline, paxos)
+        var mayShare: Bool = true
+        for count in 1... {
+            let parts: [TransactionPart] = try await resolver.map(request.partitions, by: \.token, waits: false) {
+                [mayShare] partition, paxos in
+                try TransactionPart(partition, of: request, since: since, deadline: deadline, mayShare: mayShare, paxos)
+            }
+            defer { end(parts.filter(\.isShared)) }
+            do {
+                do {
+                    return try await holding(parts.filter { !$0.isShared }, since: since) {
+                        try await execute(parts, request, since: since, body)
+                    }
+                } catch is TransactionPart.Disturbed {
+                    // A partition that is written all the time can only be read exclusively.
+                    mayShare =
+                        count < TransactionCoordinator.sharedAttemptLimit
+                        && parts[0].run.remainingTime(host.time) > request.timeouts.contention / 2
+                    if mayShare { try await makeQuiet(parts.filter(\.isDisturbed), since: since) }
+                }
+            } catch let failure as CoordinationFailure {
+                await recordSeniority(since, of: parts, for: tokens)
+                throw failure
+            }
         }
-        defer {
-            for part in parts { resolver.shard(of: part.token).loop.execute { part.end() } }
-        }
-        do {
-            guard await queue.enter(tokens, since: since, within: request.timeouts.contention, on: resolver.currentLoop)
-            else { throw try await each([parts[0]], waits: false) { $0.lockTimedOut() }[0] }
-            defer { queue.leave(tokens) }
-            try await lock(parts)
-            return try await execute(parts, request, since: since, body)
-        } catch let failure as CoordinationFailure {
-            await recordSeniority(since, of: parts, for: tokens)
-            throw failure
-        }
+        preconditionFailure("an exclusive attempt is never disturbed")
+    }
+
+    /// Runs `body` while no other request of this node uses the partitions, and then releases their ballots.
+    private func holding<Value>(_ parts: [TransactionPart], since: Int64, _ body: () async throws -> Value) async throws
+        -> Value
+    {
+        defer { end(parts) }
+        let tokens: [Token] = try await enterQueue(parts, since: since)
+        defer { queue.leave(tokens) }
+        try await lock(parts)
+        return try await body()
+    }
+
+    private func enterQueue(_ parts: [TransactionPart], since: Int64) async throws -> [Token] {
+        let tokens: [Token] = Set(parts.map(\.token)).sorted()
+        guard let first = parts.first,
+            await !queue.enter(
+                tokens, since: since, within: first.run.remainingTime(host.time), on: resolver.currentLoop)
+        else { return tokens }
+        throw try await each([first], waits: false) { $0.lockTimedOut() }[0]
+    }
+
+    /// The transaction holds nothing meanwhile, so it cannot be part of a cycle of waits.
+    private func makeQuiet(_ parts: [TransactionPart], since: Int64) async throws {
+        queue.leave(try await enterQueue(parts, since: since))
+        _ = try await each(parts) { try await $0.makeQuiet() }
+    }
+
+    private func end(_ parts: [TransactionPart]) {
+        for part in parts { resolver.shard(of: part.token).loop.execute { part.end() } }
     }
 
     private func recordSeniority(_ since: Int64, of parts: [TransactionPart], for tokens: [Token]) async {
@@ -92,14 +132,27 @@ package final class TransactionCoordinator: Sendable {
                     try await body(TransactionAttempt(snapshots: snapshots, parts: parts, resolver: resolver)))
             } catch is TransactionAttempt.Overtaken {
                 continue
+            } catch let error where error is TransactionPart.Disturbed || error is TransactionMemory.Shortage {
+                throw error
             } catch { choice = .failure(error) }
+            try await confirmUnchanged(parts.filter(\.isShared))
             guard case .success(let (effects, value)) = choice, !effects.allSatisfy(\.isEmpty) else {
                 // Validate after an error too: it may come from rows that never existed at the same time.
-                if try await each(parts, { try await $0.validate() }).contains(false) { continue }
+                if try await each(parts.filter { !$0.isShared }, { try await $0.validate() }).contains(false) {
+                    continue
+                }
                 return try choice.get().1
             }
             if try await decide(parts, snapshots, effects, request, since: since) == .committed { return value }
         }
+    }
+
+    /// The transaction takes effect at the start of this check, if its other partitions then accept its ballots.
+    private func confirmUnchanged(_ shared: [TransactionPart]) async throws {
+        #if PLANTS
+        if InjectedBug.isEnabled(.readWithoutIntent) { return }
+        #endif
+        if !shared.isEmpty { _ = try await each(shared) { try await $0.confirmUnchanged() } }
     }
 
     /// Whether another request came between the prepare rounds. Preparing again costs less than an abort.
@@ -124,11 +177,7 @@ package final class TransactionCoordinator: Sendable {
         _ parts: [TransactionPart], _ snapshots: [PartitionSnapshot], _ effects: [PartitionEffect],
         _ request: TransactionRequest, since: Int64
     ) async throws -> Verdict {
-        #if PLANTS
-        let indexes: [Int] = parts.indices.filter { !effects[$0].isEmpty || !InjectedBug.isEnabled(.readWithoutIntent) }
-        #else
-        let indexes: [Int] = Array(parts.indices)
-        #endif
+        let indexes: [Int] = parts.indices.filter { !parts[$0].isShared }
         let voters: [TransactionPart] = indexes.map { parts[$0] }
         let record: TransactionRecord = TransactionRecord(
             participants: indexes.map { snapshots[$0].participant }, schemaEpoch: request.schemaEpoch,
@@ -142,6 +191,7 @@ package final class TransactionCoordinator: Sendable {
         } catch { throw unknownOutcome(request) }
         if try await verdict(votes, of: voters, record, request, since: since) == .aborted { return .aborted }
         do {
+            try await resolver.recordForBackups(indexes.map { (parts[$0].run, effects[$0].mutation) })
             _ = try await each(voters) { try await $0.commit() }
             _ = try await each(voters, waits: false) { $0.announceSettlement() }
         } catch let failure as CoordinationFailure {

@@ -17,16 +17,27 @@ package struct TransactionMemory: Sendable {
     /// Pages grow with the reservation. Those of one ballot are consistent, whatever their size.
     func limited(_ request: PageRequest) -> PageRequest {
         var limited: PageRequest = request
-        let share: Int = max(64 << 10, permit.reservedByteCount / 6) / partitionCount
+        let share: Int = max(24 << 10, permit.reservedByteCount / 6) / partitionCount
         limited.byteLimit = min(request.byteLimit, max(1 << 10, share))
         return limited
     }
 
-    /// Waits until a read that has received `byteCount` bytes may request another page.
-    func waitToContinue(after byteCount: Int, until deadline: UInt64) async throws {
-        try TransactionMemory.check(permit, byteCount: byteCount * partitionCount / 4)
-        if permit.reservedByteCount > 0, await !permit.waitForMemory(until: deadline) {
-            throw CoordinationFailure.noReadMemory
+    /// Fetches a further page of a read that has received `byteCount` bytes, once there is memory for the copies of all replicas.
+    /// Pages double in size, so that a large partition among many small ones takes few round trips.
+    func fetch<Value>(
+        _ request: PageRequest, of read: PartitionRead, after byteCount: Int, until deadline: UInt64,
+        _ body: (PageRequest) async throws -> Value
+    ) async throws -> Value {
+        var page: PageRequest = limited(request)
+        if byteCount == 0 { return try await body(page) }
+        page.byteLimit = max(
+            page.byteLimit, min(request.byteLimit, byteCount, read.keepsPages ? .max : (8 << 20) / partitionCount))
+        let mustWait: Bool = permit.use(3 * page.byteLimit)
+        defer { permit.use(-3 * page.byteLimit) }
+        if mustWait {
+            if permit.reservedByteCount == 0 { throw Shortage() }
+            guard await permit.waitForMemory(until: deadline) else { throw CoordinationFailure.noReadMemory }
         }
+        return try await body(page)
     }
 }

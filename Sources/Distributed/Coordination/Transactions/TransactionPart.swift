@@ -15,6 +15,9 @@ final class TransactionPart: @unchecked Sendable {
         case unknown
     }
 
+    /// A shared partition is being written, or has changed since it was read.
+    struct Disturbed: Error {}
+
     /// What must remain unchanged for the partition's decision history to show the outcome of an intent.
     private struct PartitionVersion: Equatable {
         let replicas: UInt64?
@@ -24,10 +27,13 @@ final class TransactionPart: @unchecked Sendable {
 
     let token: Token
     let localDatacenter: String
+    /// Whether it is read without a ballot, a lock or an intent.
+    let isShared: Bool
+    private(set) var isDisturbed: Bool = false
     private let partition: TransactionRequest.Partition
     private let schemaEpoch: UInt64
     private let paxos: PaxosCoordinator
-    private let run: PaxosRun
+    let run: PaxosRun
     /// The promises of the present attempt, until something is proposed with them.
     private var round: PrepareRound? {
         didSet { renewal.take()?.cancel() }
@@ -45,7 +51,7 @@ final class TransactionPart: @unchecked Sendable {
     /// - Throws: `.unavailable` if too few replicas are up.
     init(
         _ partition: TransactionRequest.Partition, of request: TransactionRequest, since: Int64, deadline: UInt64,
-        _ paxos: PaxosCoordinator
+        mayShare: Bool, _ paxos: PaxosCoordinator
     ) throws {
         guard let plan = paxos.replica.placement?.plan(of: partition.table, partition.token),
             let first = partition.reads.first
@@ -58,6 +64,9 @@ final class TransactionPart: @unchecked Sendable {
         }
         (token, self.partition, schemaEpoch, self.paxos) = (partition.token, partition, request.schemaEpoch, paxos)
         localDatacenter = plan.set.local.datacenter
+        isShared =
+            mayShare && partition.isReadOnly && plan.set.isSettled && paxos.view.messages.formats >= .wholeTransactions
+        paxosRequest.repeatable = partition.repeatable
         run = PaxosRun(paxosRequest, isRead: false, since: since, deadline: deadline, paxos)
         try paxos.checkCommitLevel(of: paxosRequest)
         _ = try paxos.participants(run)
@@ -81,7 +90,8 @@ final class TransactionPart: @unchecked Sendable {
             let shard: ReplicaShard = paxos.replica.shard
             let truncation: Int64 = shard.admission.truncations?.finished(partition.table) ?? 0
             let incarnation: UInt64 = paxos.replica.incarnation(of: partition.table)
-            let promised: PrepareRound = try await paxos.prepareUntilPromised(run)
+            let promised: PrepareRound =
+                isShared ? try await readQuietly(run.request.read) : try await paxos.prepareUntilPromised(run)
             round = promised
             guard try await isClear(promised), let pages = try await read(partition.reads, first: promised, promised)
             else { continue }
@@ -89,7 +99,7 @@ final class TransactionPart: @unchecked Sendable {
                 replicas: run.plan.set.fingerprint, incarnation: incarnation, truncation: truncation)
             let participant: TransactionRecord.Participant = TransactionRecord.Participant(
                 table: partition.table, incarnation: incarnation, key: partition.key, origin: promised.ballot)
-            renewPriority(promised)
+            if !isShared { renewPriority(promised) }
             return PartitionSnapshot(
                 pages: pages, outcome: promised.latestCommit?.outcome, participant: participant,
                 wasContended: ballotCount > 1 || run.contentionCount > initialContentionCount)
@@ -102,14 +112,53 @@ final class TransactionPart: @unchecked Sendable {
             renewPriority(promised)
             paxos.host.background.run("keep a transaction's turn", on: paxos.loop) { [self] in
                 guard round?.ballot == promised.ballot else { return }
-                var emptyRead: PageRequest = run.request.read
-                emptyRead.command.slices = []
                 _ = await paxos.prepareRound(promised.ballot, emptyRead, promised.asked, run)
             }
         }
     }
 
-    private func isClear(_ promised: PrepareRound) async throws -> Bool {
+    private var emptyRead: PageRequest {
+        var read: PageRequest = run.request.read
+        read.command.slices = []
+        return read
+    }
+
+    private func readQuietly(_ read: PageRequest) async throws -> PrepareRound {
+        guard run.remainingTime(paxos.host.time) > .zero else { throw run.failure }
+        let responses: PrepareRound = await paxos.prepareRound(
+            .none, run.request.limited(read), try paxos.participants(run), run)
+        run.highest = max(run.highest, responses.highest)
+        run.received = run.rule.received(responses.promised)
+        isDisturbed = !responses.isUnanimous
+        if isDisturbed { throw Disturbed() }
+        return responses
+    }
+
+    /// Checks that nothing has been decided in a shared partition since its read, or is being decided.
+    func confirmUnchanged() async throws {
+        paxos.view.messages.renewClock()
+        let current: PrepareRound = try await readQuietly(emptyRead)
+        guard let read = round.take(), read.latestCommit?.origin == current.latestCommit?.origin else {
+            throw Disturbed()
+        }
+    }
+
+    /// Waits briefly for the writer of a shared partition. If the partition stays unquiet, an empty value ends its last ballot.
+    func makeQuiet() async throws {
+        defer { run.leave() }
+        for attempt in 0..<4 {
+            if attempt == 3 { try await lock() } else if attempt > 0 { try await paxos.backOff(run) }
+            do {
+                _ = try await readQuietly(emptyRead)
+                return
+            } catch is Disturbed { continue }
+        }
+        repeat { round = try await paxos.prepareUntilPromised(run) } while try await !isClear(round)
+        _ = try await validate()
+    }
+
+    private func isClear(_ promised: PrepareRound?) async throws -> Bool {
+        guard let promised, !promised.ballot.isNone else { return true }
         guard let value = promised.unfinished else { return try await !paxos.settleLastDecision(promised, run) }
         if let record = value.transaction {
             try await paxos.resolve(record, of: value, run)
@@ -134,6 +183,7 @@ final class TransactionPart: @unchecked Sendable {
         var all: [[MergedPage]] = []
         for read in reads {
             guard let pages = try await paxos.pages(of: read, first: all.isEmpty ? first : nil, promised, run) else {
+                if isShared { throw Disturbed() }
                 return nil
             }
             all.append(pages)
@@ -151,11 +201,12 @@ final class TransactionPart: @unchecked Sendable {
 
     func propose(_ effect: PartitionEffect, _ record: TransactionRecord) async -> Vote {
         guard let promised = round.take() else { return .refused(nil) }
-        let proposal: PaxosProposal
+        var proposal: PaxosProposal
         do {
             proposal = PaxosProposal(
                 ballot: promised.ballot, ancestors: promised.lineage, mutation: try stamped(effect.mutation),
                 transaction: record, outcome: effect.outcome)
+            proposal.repeatable = partition.repeatable?.record
             try checkSize(of: proposal)
         } catch { return .refused(error) }
         intent = proposal
@@ -211,7 +262,7 @@ final class TransactionPart: @unchecked Sendable {
 
     func end() {
         change.take()?.end()
-        if let promised = round.take() { paxos.release(promised.ballot, run) }
+        if let promised = round.take(), !promised.ballot.isNone { paxos.release(promised.ballot, run) }
         run.leave()
     }
 }

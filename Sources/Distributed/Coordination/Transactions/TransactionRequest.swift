@@ -10,9 +10,12 @@ package struct TransactionRequest: Sendable {
         package let key: [UInt8]
         /// The first read is sent with the prepare. Each further one takes a round trip.
         package let reads: [PartitionRead]
+        /// Whether its effect is always empty, so that other readers may use it at the same time.
+        let isReadOnly: Bool
+        package var repeatable: RepeatableWrite?
 
-        package init(table: UUID, key: [UInt8], reads: [PartitionRead]) {
-            (self.table, self.key, self.reads) = (table, key, reads)
+        package init(table: UUID, key: [UInt8], reads: [PartitionRead], isReadOnly: Bool = false) {
+            (self.table, self.key, self.reads, self.isReadOnly) = (table, key, reads, isReadOnly)
         }
 
         var token: Token { Token(ofKey: key.span.bytes) }

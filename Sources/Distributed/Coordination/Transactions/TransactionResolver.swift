@@ -110,7 +110,7 @@ final class TransactionResolver: Sendable {
             let run: PaxosRun = PaxosRun(request, isRead: false, since: since, deadline: deadline, paxos)
             inspection.run = run
             // Without a quorum in one participant, ballots in the others would only write their intents again.
-            _ = try paxos.participants(run)
+            try paxos.requireQuorum(toResolve: run)
         }
         var failure: (any Error)?
         do { try await finish(all) } catch { failure = error }
@@ -131,7 +131,13 @@ final class TransactionResolver: Sendable {
             inspection.finding = try await paxos.inspect(inspection.participant.origin, isAborted: false, run)
         }
         let areAllChosen: Bool = all.allSatisfy(\.finding.isChosen)
-        if !areAllChosen, !all.contains(where: { $0.finding == .recorded }) {
+        if areAllChosen {
+            try await recordForBackups(
+                all.compactMap { (inspection: Inspection) in
+                    guard case .chosen(let intent) = inspection.finding, let run = inspection.run else { return nil }
+                    return (run, intent.mutation)
+                })
+        } else if !all.contains(where: { $0.finding == .recorded }) {
             // An intent is also absent if the transaction was settled meanwhile. The others are then found recorded.
             try await each(all.filter(\.finding.isChosen)) { inspection, paxos in
                 guard let run = inspection.run else { return }

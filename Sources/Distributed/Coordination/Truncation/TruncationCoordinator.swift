@@ -56,6 +56,7 @@ package final class TruncationCoordinator: Sendable {
     private let host: Host
     private let emptied = Hook<@Sendable (UUID) async throws -> Void>()
     private let willEmpty: Hook<@Sendable (UUID) async -> Void> = Hook()
+    let barrier: Hook<IntentBarrier> = Hook()
     private let pausing: Hook<WritePause> = Hook()
     /// For each table that is being truncated here, its gate and how many truncations hold or await it.
     private let gates: Mutex<[UUID: (gate: SerialGate, count: Int)]> = Mutex([:])
@@ -154,13 +155,21 @@ package final class TruncationCoordinator: Sendable {
         } catch {
             throw error as? TruncationFailure ?? .timedOut(received: 0)
         }
+        let lease: IntentBarrier.Lease? = await barrier.function?.raise(on: [table], timeout: timeout)
         var failure: TruncationFailure?
         do throws(TruncationFailure) {
+            if let failures = lease?.failures, !failures.isEmpty {
+                for case (let member, MessageFailure.refused(_, _, let reason)) in failures {
+                    throw .failed(at: member.internode, reason: reason)
+                }
+                throw .timedOut(received: members.count - failures.count)
+            }
             try await truncate(table, on: members, since: start, timeout: timeout)
             for view in views {
                 try await truncate(view, on: members, since: host.time.monotonicNanoseconds, timeout: timeout)
             }
         } catch { failure = error }
+        barrier.function?.lift(lease)
         await resume?()
         if let failure { throw failure }
     }

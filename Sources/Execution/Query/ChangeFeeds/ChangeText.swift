@@ -24,7 +24,16 @@ struct ChangeText {
 
     /// Returns false, and writes nothing, for an empty snapshot row or a row that its own batch deletes.
     func write(_ event: FeedEvent, _ columns: [ChangeColumn], to output: inout ByteWriter) throws -> Bool {
-        guard let fields = try fields(of: event, columns) else { return false }
+        guard var fields = try fields(of: event, columns) else { return false }
+        if let transaction = event.transaction, let details = fields.details {
+            let block: String = ChangeValues.object([
+                ("id", "\"\(transaction.id)\""), ("total_order", "\(Int(transaction.overall.index) + 1)"),
+                ("data_collection_order", "\(Int(transaction.inTable.index) + 1)"),
+                ("event_count", "\(transaction.overall.count)"),
+                ("data_collection_event_count", "\(transaction.inTable.count)"),
+            ])
+            fields.details = "{\"transaction\": \(block), \(details.dropFirst())"
+        }
         let id: [UInt8] = event.id.bytes
         ChangeText.write(
             fields, id: "\(id.span.bytes.hexadecimal)-\(event.index)", time: event.time, event.position, columns,

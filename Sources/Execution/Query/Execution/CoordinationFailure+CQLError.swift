@@ -10,6 +10,12 @@ extension CoordinationFailure {
         switch self {
         case .unavailable(let level, let required, let alive):
             return .unavailable(level, required: required, alive: alive)
+        case .blocked(let level, let required, let alive, let reason):
+            return .unavailable(
+                message:
+                    "Cannot achieve consistency level \(level.name): an open transaction in this partition waits for "
+                    + "\(reason). Start or replace them; see system_views.open_transactions", consistency: level,
+                required: Int32(clamping: required), alive: Int32(clamping: alive))
         case .writeTimedOut(let kind, let level, let received, let required):
             return .writeTimeout(kind.writeType, level, received: received, required: required)
         case .writeFailed(let kind, let level, let received, let required, let failures):

@@ -135,5 +135,8 @@ struct PartitionWork: Sendable {
 }
 
 extension ModificationPlan {
+    /// Whether it needs a Paxos decision.
+    var isSerial: Bool { condition.isPresent || table.transactionalMode != .off }
+
     var deletesRanges: Bool { kind == .delete && !namesRows && staticChanges.isEmpty }
 }

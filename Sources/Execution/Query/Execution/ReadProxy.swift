@@ -12,10 +12,10 @@ final class ReadProxy: @unchecked Sendable {
     private let index: Int
     let loop: any Loop
     let host: Host
-    private unowned let group: ShardGroup
+    unowned let group: ShardGroup
     let coordination: ShardCoordination
     let placements: PlacementCache
-    private let configuration: ShardConfiguration
+    let configuration: ShardConfiguration
 
     init(
         index: Int, host: Host, group: ShardGroup, coordination: ShardCoordination, placements: PlacementCache,

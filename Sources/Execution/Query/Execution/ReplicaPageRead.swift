@@ -19,6 +19,7 @@ final class ReplicaPageRead: @unchecked Sendable {
     private let level: Consistency
     private let trace: RequestTrace?
     private let isReversed: Bool
+    private let serial: SerialRead?
     /// The largest mean size of the rows of a page. A page has at least one row, whatever its limit.
     private var rowByteCount: Int = 0
     /// The number of parts that are being read at once.
@@ -32,6 +33,7 @@ final class ReplicaPageRead: @unchecked Sendable {
         self.level = context.consistency
         self.trace = context.trace
         self.isReversed = plan.isReversed
+        self.serial = context.consistency.isSerial ? SerialRead(proxy: proxy, read: read, context: context) : nil
         run.tombstones.leaveChecksToReplicas()
     }
 
@@ -67,6 +69,7 @@ final class ReplicaPageRead: @unchecked Sendable {
 
     /// Reads parts until none remain or the page is full.
     func run(_ planned: [PlacedRead]) async throws {
+        if read.isOneTransaction, try await readSnapshot(planned) { return }
         var parts: [PlacedRead] = planned
         var window: ReadWindow
         if case .one = parts.first?.command.partitions {
@@ -97,6 +100,25 @@ final class ReplicaPageRead: @unchecked Sendable {
             window.record(completedCount: count, rows: run.rowCount, missingRowCount: run.missingRowCount)
         }
         read.isComplete = true
+    }
+
+    /// Returns false, with nothing consumed, if the parts must be read separately.
+    private func readSnapshot(_ parts: [PlacedRead]) async throws -> Bool {
+        let sizing: PageSizing = PageSizing(run.plan, perPartitionLimit: run.limits.perPartitionLimit, isRange: false)
+        guard let pages = try await serial?.snapshot(of: parts, rowLimit: min(run.rowCountToFetch, sizing.rowLimit))
+        else { return false }
+        for (index, part) in parts.enumerated() {
+            run.inputByteCount = 2 * pages[index].byteCount
+            switch try await consume(part, first: { SizedPage(merged: pages[index], sizing: sizing) }) {
+            case .needsMore: if run.isPageFull, index + 1 < parts.count { return true }
+            case .satisfied: return true
+            case .needsReplanning(let unread):
+                try await run(proxy.placed(unread + parts[(index + 1)...].map(\.command), of: table, level))
+                return true
+            }
+        }
+        read.isComplete = true
+        return true
     }
 
     /// Requests several parts concurrently and consumes them in order.
@@ -309,7 +331,7 @@ final class ReplicaPageRead: @unchecked Sendable {
                 affordable.byteLimit = min(
                     request.byteLimit, max(4 << 10, (64 << 10) / concurrentCount) * (1 + request.further.count))
             }
-            if case let page = try await proxy.page(affordable, plan, level, table, read.deadline, trace),
+            if case let page = try await page(affordable, from: plan),
                 affordable.byteLimit == request.byteLimit || page.covered == nil
                     || page.byteCount < affordable.byteLimit,
                 run.permit?.mayKeep(byteCount: page.byteCount) ?? true
@@ -327,6 +349,11 @@ final class ReplicaPageRead: @unchecked Sendable {
             trace?.add("Waiting for memory, and then reading again")
             try await read.waitForMemory()
         }
+    }
+
+    private func page(_ request: PageRequest, from plan: ReplicaPlan) async throws -> MergedPage {
+        if let serial { return try await serial.page(request, plan) }
+        return try await proxy.page(request, plan, level, table, read.deadline, trace)
     }
 
     /// Reads all pages of one part.

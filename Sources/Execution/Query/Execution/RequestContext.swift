@@ -10,6 +10,8 @@ package import Storage
 package struct RequestContext: Sendable {
     package var consistency: Consistency
     package var serialConsistency: Consistency
+    /// The level that the client has asked for, if `transactional_mode` has replaced it by a serial one.
+    var plainConsistency: Consistency?
     /// Rows per page. Zero or less disables paging.
     package var pageSize: Int
     package var pagingState: [UInt8]?

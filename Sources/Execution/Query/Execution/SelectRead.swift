@@ -18,6 +18,8 @@ final class SelectRead: @unchecked Sendable {
     /// Whether a scan may read the local replica without pages and digests, if its level needs no other replica.
     var mayScanLocalReplica = false
     var scansLocalReplica = false
+    /// Whether its partitions are read as one transaction, and nothing else has been read.
+    var isOneTransaction: Bool = false
     private let plan: SelectPlan
     private let isResuming: Bool
     /// What the largest response of an index search has counted as.

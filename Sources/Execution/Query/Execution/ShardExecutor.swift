@@ -93,6 +93,7 @@ public final class ShardExecutor: @unchecked Sendable {
             index: index, store: store, host: host, limits: node.limits, group: group, coordination: coordination,
             proxy: proxy, configuration: configuration, identifiers: identifiers)
         group.coordination.transactions.sweeper.configure(limits.timeouts.paxos(requested: nil))
+        coordination.paxos.keepOutcomes(for: node.limits.transactionIDRetention)
         configure(node.limits.guardrails)
     }
 
@@ -134,12 +135,12 @@ public final class ShardExecutor: @unchecked Sendable {
         switch statement.plan {
         case .access(let statement): return try await changeAccess(statement, in: keyspace, context)
         case .select(let plan):
-            context.consistency = plan.level(for: context)
+            plan.applyMode(to: &context)
             return try await reader.select(plan, values, context, text: statement.text).prepending(warnings)
         case .changes(let plan):
             return try await ChangesRun(plan: plan, executor: self, context: context).run(bindings(values, context))
         case .explain(let explained):
-            context.consistency = explained.plan.level(for: context)
+            explained.plan.applyMode(to: &context)
             return try await SelectExplainer(reader: reader, makeTrace: makeTrace).explain(explained, values, context)
                 .prepending(warnings)
         case .modification(let plan):
@@ -210,6 +211,10 @@ public final class ShardExecutor: @unchecked Sendable {
         let creator: Principal? = context.login?.principal
         let guardrails: SchemaGuardrails = SchemaGuardrails(self.guardrails(for: context.login))
         defer { for violation in guardrails.lastCheck.violations { node.guardrails.record(violation) } }
+        // A failure does not prevent the DROP, which may be the way to unblock the transactions of a lost table.
+        let lease: IntentBarrier.Lease? = await group.coordination.intents.raise(
+            on: catalog.schema.tables(droppedBy: change, in: keyspace), timeout: .seconds(2))
+        defer { group.coordination.intents.lift(lease) }
         let result: QueryResult? = try await host.within(configuration.timeouts.other, on: loop, "schema change") {
             try await changes.apply(change, keyspace: keyspace, by: creator, guardrails: guardrails)
         }

@@ -74,6 +74,7 @@ final class ShardReader: @unchecked Sendable {
         }
         try await read.expect(byteCount: store.table(plan.table.definition.id)?.readReservation ?? 0)
         read.mayScanLocalReplica = mayScanLocally && plan.isScan && context.trace == nil && store.log.failure == nil
+        let isAcrossPartitions: Bool = read.commands.count > 1 || !plan.restrictions.namesPartitions
         let placement: Placement? = plan.table.isComputed ? nil : try? proxy.placements.entry(of: plan.table).placement
         do {
             try await execute(read, plan, bindings, context)
@@ -91,9 +92,14 @@ final class ShardReader: @unchecked Sendable {
         }
         let warnings: [String] = read.run.tombstoneWarnings(text, limit: node.limits.tombstoneWarnCount)
         if !warnings.isEmpty { node.reportTombstones(TombstoneReport(read, plan, context, isFailure: false)) }
-        let scoringWarnings: [String] = read.run.bindings.texts?.warnings ?? []
-        return QueryResult(
-            .rows(read.result(complete: read.isComplete)), warnings: plan.warnings + warnings + scoringWarnings)
+        let rows: QueryRows = read.result(complete: read.isComplete)
+        var notes: [String] = read.run.bindings.texts?.warnings ?? []
+        if context.consistency.isSerial, isAcrossPartitions, !read.isOneTransaction || rows.pagingState != nil,
+            !plan.table.isComputed, !SystemKeyspaceNames.isLocal(plan.table.keyspace)
+        {
+            notes.append(SerialRead.warning(for: plan))
+        }
+        return QueryResult(.rows(rows), warnings: plan.warnings + warnings + notes)
     }
 
     /// Returns whether cleanup may have deleted local rows that a read had yet to reach. Remote replicas reject a
@@ -126,6 +132,9 @@ final class ShardReader: @unchecked Sendable {
                 if read.run.isDone { break }
             }
         } else if try await !readIndexed(read, plan, bindings, context) {
+            read.isOneTransaction =
+                context.consistency.isSerial && context.pagingState == nil
+                && (2...SerialRead.partitionLimit).contains(read.commands.count)
             try await readStored(read, plan, context)
         }
         try read.run.finish()
@@ -138,6 +147,8 @@ final class ShardReader: @unchecked Sendable {
         switch table.name {
         case RunningStatementsTable.definition.name:
             return try await RunningStatementsTable(group: group, context: context).rows()
+        case OpenTransactionsTable.definition.name:
+            return await group.coordination.transactions.sweeper.openIntents().map(OpenTransactionsTable.row)
         case AvailabilityTable.definition.name:
             return try await AvailabilityTable.rows(commands, context, on: group.executors[index])
         default: return try await node.sources.liveRows(table.name)

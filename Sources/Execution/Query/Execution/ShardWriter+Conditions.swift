@@ -18,6 +18,8 @@ struct PaxosOptions: Sendable {
     var permit: ReadPermit?
     /// The time that the client has set for the request.
     var nowSeconds: Int64?
+    /// The timestamp with which a driver has sent an unconditional write.
+    var driverTimestamp: Int64?
 }
 
 /// Lightweight transactions.
@@ -89,7 +91,8 @@ extension ShardWriter {
                 // The timestamp must exceed those of the overwritten data, so that the write wins. It goes no higher,
                 // so that a clock that was once wrong does not affect other rows.
                 let next: Int64 = try StoredTimes(pages).next(static: work.changesStatics, rows: work.changesRows)
-                let time: Int64 = max(commitTime.timestamp, next, minimumTimestamp)
+                let fresh: Int64 = max(commitTime.timestamp, next, minimumTimestamp)
+                let time: Int64 = request.repeatable?.timestamp(unlessRepeated: fresh) ?? fresh
                 let mutation: [UInt8] = try work.written(
                     at: time, tie: ballot.tie, host.entropy, isDecided: true
                 ).encoded(after: found)
@@ -118,10 +121,12 @@ extension ShardWriter {
         let read: PageRequest = work.table.pageRequest(
             readsFirstRow ? StoredPartition.first(work.key) : StoredPartition.command(work.key, clustering: keys),
             nowSeconds: host.time.wallSeconds, rowLimit: readsFirstRow ? 1 : StoredPartition.rowLimit)
-        return PaxosRequest(
+        var request: PaxosRequest = PaxosRequest(
             key: work.key, plan: try placements.replicaPlan(of: work.table, work.token), serial: options.serial,
             commit: options.commit, read: read, isOnePage: readsFirstRow,
             timeouts: configuration.timeouts.paxos(requested: options.timeout), trace: trace)
+        request.repeatable = repeatable(work, options)
+        return request
     }
 
     /// Withholds the acknowledgment if the replicas' responses show that this node's schema is out of date, and the

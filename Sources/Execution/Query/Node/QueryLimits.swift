@@ -10,6 +10,8 @@ package struct QueryLimits: Sendable, Hashable {
     package var tombstoneFailureCount = 100_000
     /// `transactions_enabled`.
     package var acceptsTransactions: Bool = true
+    /// `transaction_id_retention`.
+    package var transactionIDRetention: Duration = .zero
     /// The settings at startup. `NodeGuardrails` has the current ones.
     package var guardrails: GuardrailSettings = GuardrailSettings()
 

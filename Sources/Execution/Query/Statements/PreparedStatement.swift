@@ -132,8 +132,8 @@ public final class PreparedStatement: Sendable {
     /// Whether the statement holds stored rows in memory, so that it needs a read permit.
     package var readsRows: Bool {
         switch plan {
-        case .modification(let plan): plan.condition.isPresent
-        case .batch(let batch): batch.plans.contains { $0.condition.isPresent }
+        case .modification(let plan): plan.isSerial
+        case .batch(let batch): batch.plans.contains(where: \.isSerial)
         case .transaction: true
         default: isCancellable
         }

@@ -43,7 +43,7 @@ package enum NodeStateTables {
     static let definitions: [TableDefinition] =
         activityTables + storageTables + cluster + latencies("read") + latencies("write") + latencies("scan") + [
             perRead("rows_per_read", "rows per read"), perRead("tombstones_per_read", "tombstones per read"),
-            RunningStatementsTable.definition, AvailabilityTable.definition,
+            RunningStatementsTable.definition, AvailabilityTable.definition, OpenTransactionsTable.definition,
         ]
 
     /// Returns whether a table's rows come from live node state.

@@ -1,5 +1,6 @@
 import Cluster
 import Environment
+import Primitives
 
 /// The time of one attempt of a transaction or conditional write, for its TTLs, clock functions and timestamps.
 ///
@@ -7,6 +8,8 @@ import Environment
 /// requests, so times follow the serial order (docs/decisions/transactions.md).
 struct CommitTime {
     let timestamp: Int64
+    /// A time UUID of `timestamp`.
+    let id: UUID
     private let nowMicroseconds: Int64
     private let timeUUIDs: TimeUUIDSource
     private let clock: DataClock
@@ -16,6 +19,7 @@ struct CommitTime {
         (self.clock, timestamp) = (clock, clock.replacement ?? clock.next())
         nowMicroseconds = nowSeconds.map { $0 &* 1_000_000 } ?? timestamp
         timeUUIDs = TimeUUIDSource(from: timestamp, tie: entropy.next() | TimeUUIDSource.multicastBit, entropy: entropy)
+        id = timeUUIDs.next()
     }
 
     func applied(to bindings: Bindings) -> Bindings {

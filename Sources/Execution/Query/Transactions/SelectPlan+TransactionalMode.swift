@@ -4,10 +4,11 @@ extension SelectPlan {
     /// Whether the table's mode forces a serial read, regardless of the request's consistency level.
     var isSerialByMode: Bool { table.transactionalMode == .full && restrictions.namesPartitions }
 
-    /// Returns the effective consistency level of the read.
-    func level(for context: RequestContext) -> Consistency {
+    /// Makes the read serial if the table's mode demands it.
+    func applyMode(to context: inout RequestContext) {
         let requested: Consistency = context.consistency
-        guard isSerialByMode, !requested.isSerial, requested != .any, requested != .nodeLocal else { return requested }
-        return context.serialConsistency == .localSerial ? .localSerial : .serial
+        guard isSerialByMode, !requested.isSerial, requested != .any, requested != .nodeLocal else { return }
+        context.consistency = context.serialConsistency == .localSerial ? .localSerial : .serial
+        if requested != .one, requested != .localOne { context.plainConsistency = requested }
     }
 }

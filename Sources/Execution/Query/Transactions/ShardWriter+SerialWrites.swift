@@ -1,8 +1,10 @@
 import CQL
+import ChangeFeeds
 import Cluster
 import Coordination
 import DataModel
 import Environment
+import Primitives
 import Storage
 
 /// Unconditional writes to tables with a `transactional_mode`. They keep their semantics but run as one serial step.
@@ -12,7 +14,8 @@ extension ShardWriter {
         async throws
         -> QueryResult
     {
-        let options: PaxosOptions = try paxosOptions(context)
+        var options: PaxosOptions = try paxosOptions(context)
+        if coordination.view.messages.formats >= .wholeTransactions { options.driverTimestamp = context.timestamp }
         if workItems.contains(where: { $0.steps.contains { $0.plan.timestamp != nil } }) {
             for work in workItems { try work.table.checkAcceptsTimestamps() }
         }
@@ -23,6 +26,14 @@ extension ShardWriter {
             for var work in workItems { try size.add(&work) }
             warnings = size.warnings(workItems, kind)
         }
+        if context.permit == nil {
+            // Admission cannot tell from a statement's text that it reads.
+            let deadline: Deadline = Deadline((context.timeout ?? configuration.timeouts.write) / 4, host.time)
+            options.permit = await store.reads.admit(
+                to: store.reads.coordinators, on: loop, until: deadline.nanoseconds)
+            if options.permit == nil { throw CQLError.noReadMemory }
+        }
+        defer { if context.permit == nil { options.permit?.release() } }
         do {
             if workItems.count == 1, !workItems[0].deletesRanges {
                 _ = try await decide(workItems[0], isBatch: kind != nil, options, context.trace)
@@ -41,10 +52,6 @@ extension ShardWriter {
         if workItems.count > 1, !limits.acceptsTransactions { throw TransactionPlanner.disabled }
         try TransactionRun.check(
             partitionCount: workItems.count, keyByteCount: workItems.reduce(0) { $0 + $1.key.count })
-        let ownPermit: ReadPermit? = options.permit == nil ? ReadPermit(store.reads, wanting: 2 << 20) : nil
-        defer { ownPermit?.release() }
-        var options: PaxosOptions = options
-        options.permit = options.permit ?? ownPermit
         let (budget, now): (TransactionBudget, Int64) = (
             TransactionBudget(host.time, permit: options.permit), host.time.wallSeconds
         )
@@ -53,9 +60,11 @@ extension ShardWriter {
             try TransactionPlanner.check(work.table)
             let rows: PartitionRead = budget.read(
                 rows: try work.clusteringKeys(), of: work.key, in: work.table, nowSeconds: now)
-            return TransactionRequest.Partition(
+            var partition: TransactionRequest.Partition = TransactionRequest.Partition(
                 table: work.table.definition.id, key: work.key,
                 reads: [rows] + (try times.reads(of: work, nowSeconds: now)))
+            partition.repeatable = repeatable(work, options)
+            return partition
         }
         let request: TransactionRequest = TransactionRequest(partitions, options, configuration.timeouts, trace)
         let mutations: [[UInt8]] = try await group.coordination.transactions.run(request) { attempt in
@@ -64,14 +73,58 @@ extension ShardWriter {
             defer { commitTime.end() }
             let mutations: [[UInt8]] = try workItems.indices.map { (index: Int) in
                 let (work, pages): (PartitionWork, [MergedPage]) = (workItems[index], attempt.snapshots[index].pages[0])
-                let time: Int64 = max(commitTime.timestamp, try deleted[index].time(after: pages, of: work))
+                let fresh: Int64 = max(commitTime.timestamp, try deleted[index].time(after: pages, of: work))
+                let time: Int64 = partitions[index].repeatable?.timestamp(unlessRepeated: fresh) ?? fresh
                 return try commitTime.applied(to: work).written(at: time, tie: host.entropy.next(), host.entropy)
                     .encoded(after: try StoredPartition(pages))
             }
             try TransactionRun.check(writtenByteCount: mutations.reduce(0) { $0 + $1.count })
-            return (mutations.map { PartitionEffect(mutation: $0) }, mutations)
+            return (try identified(mutations, as: commitTime.id).map { PartitionEffect(mutation: $0) }, mutations)
         }
         for mutation in mutations where !mutation.isEmpty { try await confirmSchema(of: mutation, options) }
+    }
+
+    /// Identifies a write by the mutation that it would be at its driver's timestamp, which is the same on every coordinator.
+    func repeatable(_ work: PartitionWork, _ options: PaxosOptions) -> RepeatableWrite? {
+        #if PLANTS
+        if InjectedBug.isEnabled(.copyIsNewWrite) { return nil }
+        #endif
+        guard let timestamp = options.driverTimestamp else { return nil }
+        // The timestamp may be any number, so it is hashed and not used as a time.
+        let (start, entropy): (Int64, any Entropy) = (1_000_000, host.entropy)
+        var fixed: PartitionWork = work
+        let mutation: [UInt8]? = try? {
+            fixed.steps = try work.steps.map { (step: ModificationExecution) in
+                var bindings: Bindings = step.bindings
+                (bindings.nowMicroseconds, bindings.timeUUIDs) = (
+                    start, TimeUUIDSource(from: start, tie: 0, entropy: entropy)
+                )
+                return try step.rebound(to: bindings, renewsRows: false)
+            }
+            return try fixed.written(at: start, tie: 0, entropy).evaluated(after: StoredPartition())
+        }()
+        // A write that depends on the stored rows is not idempotent on a plain table either.
+        guard let mutation, !mutation.isEmpty else { return nil }
+        let digest: [UInt8] = MD5.digest(mutation + withUnsafeBytes(of: timestamp.bigEndian) { [UInt8]($0) })
+        return UUID(digest.span.bytes).map(RepeatableWrite.init)
+    }
+
+    /// Marks the mutations that enter change feeds as those of one transaction.
+    func identified(_ mutations: [[UInt8]], as id: UUID) throws -> [[UInt8]] {
+        guard let feeds = replica.changes, feeds.hasFeeds, coordination.view.messages.formats >= .wholeTransactions
+        else { return mutations }
+        let changes: [(table: UUID, eventCount: Int)] = try mutations.map { (mutation: [UInt8]) in
+            guard let table = UUID(mutation.span.bytes), feeds.log(of: table) != nil else { return (id, 0) }
+            return (
+                table,
+                try FeedEvent.contents(of: mutation, ChangeLayout(mutation.span.bytes)).count { try $0.isVisible() }
+            )
+        }
+        return try mutations.indices.map { (index: Int) in
+            changes[index].eventCount == 0
+                ? mutations[index]
+                : try ChangeTransaction(id: id, of: index, among: changes).attached(to: mutations[index])
+        }
     }
 
     /// A client that has sent a plain write does not expect the errors of a conditional one.

@@ -33,6 +33,13 @@ struct TransactionEvaluation {
         defer { time.end() }
         let plan: TransactionPlan = run.plan
         var bindings: Bindings = time.applied(to: run.bindings)
+        #if PLANTS
+        if InjectedBug.isEnabled(.commitAtArrivalTime) {
+            bindings = run.bindings
+            bindings.timeUUIDs = TimeUUIDSource(
+                from: bindings.nowMicroseconds, tie: time.id.low, entropy: run.executor.host.entropy)
+        }
+        #endif
         bindings.meter = WorkMeter()
         var output: Output = Output(mutations: Array(repeating: [], count: stored.count))
         let results: [QueryRows] = try await results(bindings, warnings: &output.warnings)
@@ -45,13 +52,18 @@ struct TransactionEvaluation {
         case .none: break
         case .select: output.rows = results.last
         case .values(let expressions):
-            let number: Expression = .constant(
-                withUnsafeBytes(of: Int32(branch.map { $0 + 1 } ?? 0).bigEndian) { [UInt8]($0) })
-            let row: [[UInt8]?] = try expressions.map { try ($0 ?? number).evaluate(bindings).bytes }
+            let row: [[UInt8]?] = try expressions.map { (value: TransactionPlan.Value) in
+                switch value {
+                case .expression(let expression): try expression.evaluate(bindings).bytes
+                case .call(.branch): withUnsafeBytes(of: Int32(branch.map { $0 + 1 } ?? 0).bigEndian) { [UInt8]($0) }
+                case .call(.commitID): time.id.bytes
+                }
+            }
             try TransactionBudget.check(byteCount: row.reduce(0) { $0 + ($1?.count ?? 0) })
             output.rows = QueryRows(columns: plan.metadata.columns, rows: [row], hasOwnMetadata: false)
         }
         try await write(branch: branch, bindings, into: &output)
+        output.mutations = try run.executor.writer.identified(output.mutations, as: time.id)
         return output
     }
 

@@ -1,46 +1,67 @@
 import CQL
+import Cluster
 import Coordination
 import DataModel
+import Environment
 import Primitives
 
 /// The stored result of a transaction with an ID, which a retry returns instead of running again.
 ///
 /// It is the Paxos decision of a partition without rows, which takes part in the transaction like any other. The
-/// partition belongs to the first table that the transaction writes, and its key consists of the ID and the role.
+/// partition belongs to the written table whose name sorts first. Before format 15 it belonged to the first table written, and its
+/// key had the role. That place is still read.
 ///
 ///     outcome := digest of the request (16) · row count u32 · rows as in the native protocol
 struct TransactionOutcome {
-    let partition: TransactionRequest.Partition
+    /// The outcome is written to the first.
+    private(set) var partitions: [TransactionRequest.Partition] = []
     let work: PartitionWork
-    private let digest: [UInt8]
+    /// The digest that a retry has in each of the partitions.
+    private var digests: [[UInt8]] = []
     private let plan: TransactionPlan
 
     static let byteLimit: Int = 1 << 20
 
     /// Nil if the transaction has no ID.
-    init?(_ plan: TransactionPlan, _ text: String, _ values: [TermValue], _ bindings: Bindings, role: String?) throws {
-        guard let expression = plan.id, let table = plan.writes.first?.plan.table else { return nil }
+    init?(
+        _ plan: TransactionPlan, _ text: String, _ values: [TermValue], _ bindings: Bindings, role: String,
+        formats: FormatVersion
+    ) throws {
+        guard let expression = plan.id, let firstTable = plan.writes.first?.plan.table else { return nil }
         guard let id = try expression.evaluate(bindings).bytes, id.count == 16 else {
             throw CQLError.invalid(message: "The ID of a transaction cannot be null, empty or unset")
         }
-        let key: [UInt8] = OutcomeKey.make(id: id, role: role ?? "")
-        let emptyRead: PageRequest = table.pageRequest(
-            StoredPartition.command(key, clustering: []), nowSeconds: bindings.nowSeconds, rowLimit: 1)
-        partition = TransactionRequest.Partition(
-            table: table.definition.id, key: key, reads: [PartitionRead(emptyRead) { _ in true }])
-        work = PartitionWork(table: table, key: key, steps: [])
         var request: ByteWriter = ByteWriter()
         request.write(plan.metadata.id)
         for value in [TermValue.bytes([UInt8](text.utf8))] + values {
             request.write(Int32(truncatingIfNeeded: value.bytes?.count ?? (value.isNull ? -1 : -2)))
             request.write(value.bytes ?? [])
         }
-        (digest, self.plan) = (MD5.digest(request.array()), plan)
+        let digest: [UInt8] = MD5.digest(request.array())
+        let table: CompiledTable =
+            plan.writes.map(\.plan.table).min { ($0.keyspace, $0.name) < ($1.keyspace, $1.name) } ?? firstTable
+        (self.plan, work) = (plan, PartitionWork(table: table, key: OutcomeKey.make(id: id, role: ""), steps: []))
+        if formats >= .wholeTransactions {
+            // Another role must not get the result, which may have masked values.
+            add(table, work.key, digest: role.isEmpty ? digest : MD5.digest(digest + role.utf8), bindings)
+            if role.isEmpty, table === firstTable { return }
+        }
+        add(firstTable, OutcomeKey.make(id: id, role: role), digest: digest, bindings)
     }
 
-    func encoded(_ rows: QueryRows?) throws(CQLError) -> [UInt8] {
+    private mutating func add(_ table: CompiledTable, _ key: [UInt8], digest: [UInt8], _ bindings: Bindings) {
+        let emptyRead: PageRequest = table.pageRequest(
+            StoredPartition.command(key, clustering: []), nowSeconds: bindings.nowSeconds, rowLimit: 1)
+        partitions.append(
+            TransactionRequest.Partition(
+                table: table.definition.id, key: key, reads: [PartitionRead(emptyRead) { _ in true }],
+                isReadOnly: !partitions.isEmpty))
+        digests.append(digest)
+    }
+
+    func effects(storing rows: QueryRows?) throws(CQLError) -> [PartitionEffect] {
         var writer: ByteWriter = ByteWriter()
-        writer.write(digest)
+        writer.write(digests[0])
         writer.write(UInt32(truncatingIfNeeded: rows?.rowCount ?? 0))
         writer.write(rows?.bytes ?? [])
         guard writer.count <= TransactionOutcome.byteLimit else {
@@ -48,16 +69,29 @@ struct TransactionOutcome {
                 message: "The result of a transaction with USING ID can have at most "
                     + "\(TransactionOutcome.byteLimit) bytes")
         }
-        return writer.array()
+        return [PartitionEffect(outcome: writer.array())] + partitions.dropFirst().map { _ in PartitionEffect() }
     }
 
-    func rows(of outcome: [UInt8]) throws -> QueryRows? {
+    /// Returns the result of an earlier execution, if there was one.
+    ///
+    /// - Parameter snapshots: ends with those of `partitions`.
+    func storedResult(in snapshots: [PartitionSnapshot]) throws -> TransactionEvaluation.Output? {
+        #if PLANTS
+        if InjectedBug.isEnabled(.applyRetryTwice) { return nil }
+        #endif
+        for case (let outcome?, let digest) in zip(snapshots.suffix(partitions.count).map(\.outcome), digests) {
+            return TransactionEvaluation.Output(rows: try rows(of: outcome, digest: digest))
+        }
+        return nil
+    }
+
+    private func rows(of outcome: [UInt8], digest: [UInt8]) throws -> QueryRows? {
         var reader: ByteReader = ByteReader(outcome.span.bytes)
         guard try reader.readArray(digest.count) == digest else {
             throw CQLError.invalid(
                 message:
                     "A transaction with this ID has committed, but with another text, other values or other result "
-                    + "columns. This one was not applied")
+                    + "columns, or under another role. This one was not applied")
         }
         if plan.metadata.columns.isEmpty { return nil }
         let rowCount: Int = Int(try reader.readUInt32())

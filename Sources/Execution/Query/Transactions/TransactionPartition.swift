@@ -52,7 +52,8 @@ struct TransactionPartition {
         for step in known where step.execution.plan.deletesRanges {
             reads += try times(of: step.write.branch).reads(of: work(of: [step]), nowSeconds: nowSeconds)
         }
-        return TransactionRequest.Partition(table: table.definition.id, key: key, reads: reads)
+        return TransactionRequest.Partition(
+            table: table.definition.id, key: key, reads: reads, isReadOnly: steps.isEmpty)
     }
 
     private func times(of branch: Int?) -> DeletedTimes { deletedTimes[branch.map { $0 + 1 } ?? 0] }

@@ -19,10 +19,14 @@ package struct TransactionPlan: Sendable {
         let hasLateKeys: Bool
     }
 
+    enum Value: Sendable {
+        case expression(Expression)
+        case call(TransactionStatement.Function)
+    }
+
     enum Output: Sendable {
         case none
-        /// Nil stands for `branch()`.
-        case values([Expression?])
+        case values([Value])
         case select(SelectPlan)
     }
 

@@ -97,25 +97,30 @@ struct TransactionPlanner {
             let plan: SelectPlan = try select(statement, &markers)
             return (.select(plan), plan.metadata)
         case .references(let outputs):
-            var (expressions, columns): ([Expression?], [ColumnSpecification]) = ([], [])
+            var (expressions, columns): ([TransactionPlan.Value], [ColumnSpecification]) = ([], [])
             for output in outputs {
-                guard let reference = output.reference else {
-                    guard let name = transaction.branches.first?.modifications.first?.table
-                    else {
+                switch output.value {
+                case .call(let function):
+                    if function == .branch, transaction.branches.isEmpty {
                         throw .invalid(message: "branch() needs a transaction with IF")
                     }
-                    expressions.append(nil)
-                    columns.append(try preparer.table(name).specification(named: output.alias ?? "branch", type: .int))
-                    continue
+                    guard let (write, _) = transaction.writes.first else {
+                        throw .invalid(message: "\(function.rawValue)() needs a transaction with writes")
+                    }
+                    expressions.append(.call(function))
+                    columns.append(
+                        try preparer.table(write.table).specification(
+                            named: output.alias ?? function.rawValue, type: function == .branch ? .int : .timeuuid))
+                case .reference(let reference):
+                    let table: CompiledTable = try values.value(of: reference).table
+                    var binder: TermBinder = TermBinder(
+                        markers: markers, table: table, keyspace: try preparer.keyspace(table))
+                    binder.markers.transaction = values
+                    let (expression, type): (Expression, CQLType) = try binder.bind(reference)
+                    markers = binder.markers
+                    expressions.append(.expression(expression))
+                    columns.append(table.specification(named: output.alias ?? reference.resultName, type: type))
                 }
-                let table: CompiledTable = try values.value(of: reference).table
-                var binder: TermBinder = TermBinder(
-                    markers: markers, table: table, keyspace: try preparer.keyspace(table))
-                binder.markers.transaction = values
-                let (expression, type): (Expression, CQLType) = try binder.bind(reference)
-                markers = binder.markers
-                expressions.append(expression)
-                columns.append(table.specification(named: output.alias ?? reference.resultName, type: type))
             }
             return (.values(expressions), ResultMetadata(columns: columns))
         }

@@ -63,7 +63,9 @@ final class TransactionRun: @unchecked Sendable {
         )
         bindings = executor.bindings(
             values + Array(repeating: .null, count: plan.slotCount - values.count), transactionContext)
-        outcome = try TransactionOutcome(plan, text, values, bindings, role: context.login?.principal.role)
+        outcome = try TransactionOutcome(
+            plan, text, values, bindings, role: context.login?.principal.role ?? "",
+            formats: executor.coordination.view.messages.formats)
         try checkMasks()
         let deadline: Deadline = budget.evaluationDeadline()
         for select in plan.selects {
@@ -189,17 +191,17 @@ final class TransactionRun: @unchecked Sendable {
             try $0.request(nowSeconds: bindings.nowSeconds, budget)
         }
         let request: TransactionRequest = TransactionRequest(
-            requested + (outcome.map { [$0.partition] } ?? []), options, executor.configuration.timeouts, context.trace)
+            requested + (outcome?.partitions ?? []), options, executor.configuration.timeouts, context.trace)
         do {
             let last: TransactionEvaluation.Output = try await executor.group.coordination.transactions.run(request) {
                 attempt in
-                if let outcome, let stored = storedOutcome(in: attempt.snapshots) {
+                if let stored = try outcome?.storedResult(in: attempt.snapshots) {
                     context.trace?.add("Returning the stored result of the transaction with this ID")
-                    return ([], TransactionEvaluation.Output(rows: try outcome.rows(of: stored)))
+                    return ([], stored)
                 }
                 let evaluation: TransactionEvaluation.Output = try await TransactionEvaluation(self, attempt).evaluate()
                 var effects: [PartitionEffect] = evaluation.mutations.map { PartitionEffect(mutation: $0) }
-                if let outcome { effects.append(PartitionEffect(outcome: try outcome.encoded(evaluation.rows))) }
+                if let outcome { effects += try outcome.effects(storing: evaluation.rows) }
                 return (effects, evaluation)
             }
             for mutation in last.mutations where !mutation.isEmpty {
@@ -211,13 +213,6 @@ final class TransactionRun: @unchecked Sendable {
         } catch ReplicaError.unknownTable {
             throw CQLError.invalid(message: "A table of the transaction has been dropped")
         }
-    }
-
-    private func storedOutcome(in snapshots: [PartitionSnapshot]) -> [UInt8]? {
-        #if PLANTS
-        if InjectedBug.isEnabled(.applyRetryTwice) { return nil }
-        #endif
-        return snapshots.last?.outcome
     }
 
     /// Uses the error codes of a lightweight transaction. Before protocol v5, two cases differ only in their message.

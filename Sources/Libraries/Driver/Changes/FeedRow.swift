@@ -19,6 +19,13 @@ package struct FeedRow: Equatable, Sendable {
     package var timeMilliseconds: Int64?
     package var id: String?
 
+    /// The JSON object that places the change in its transaction. It leads the details, and has no nested object.
+    package var transaction: String? {
+        let prefix: String = #"{"transaction": "#
+        guard let details, details.hasPrefix(prefix) else { return nil }
+        return details.dropFirst(prefix.count).prefix { $0 != "}" } + "}"
+    }
+
     package var isFromSnapshot: Bool { operation == .snapshot || details?.hasPrefix(#"{"snapshot": true"#) == true }
 }
 

@@ -67,6 +67,8 @@ package struct FormatVersion: RawRepresentable, Hashable, Comparable, Sendable, 
     package static let textIndexes: FormatVersion = FormatVersion(rawValue: 14)
     /// Manifests store range states, ring changes have a phase, handovers have epochs, and the metadata has a lineage.
     package static let rangeStates: FormatVersion = FormatVersion(rawValue: 15)
+    /// Transactions share the partitions that they only read, and are identified in feeds and recorded whole for backups.
+    package static let wholeTransactions: FormatVersion = FormatVersion(rawValue: 15)
 
     /// The newest version that this release supports.
     package static let newest: FormatVersion = rangeStates

@@ -86,7 +86,8 @@ extension Verb {
             .backupProgress, .viewStatus, .changeStatus, .memberClaim:
             .control
         case .mutation, .readRow, .readRepair, .counterMutation, .forwardedMutation, .truncate, .paxosPrepare,
-            .paxosPropose, .paxosCommit, .batchStore, .batchRemove, .checkedMutation, .checkedForwardedMutation,
+            .paxosPropose, .paxosCommit, .paxosPrepareWrite, .paxosRecordGroup, .intentFence, .batchStore, .batchRemove,
+            .checkedMutation, .checkedForwardedMutation,
             .changePublish:
             .data
         case .readRange, .findPlaces, .hint, .streamOpen, .streamFile, .streamRows, .streamClose, .streamTruncated,

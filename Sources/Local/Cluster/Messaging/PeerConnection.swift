@@ -270,7 +270,10 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
             let end: Int = offset &+ header.messageByteCount
             let body = UnsafeRawBufferPointer(rebasing: payload[(offset &+ MessageHeader.byteCount)..<end])
             if header.epoch > shard.turn.epoch, !isUnverified { shard.observeEpoch(header.epoch, of: link.peer) }
-            latestClock = max(latestClock, header.clock)
+            if header.clock > latestClock {
+                latestClock = header.clock
+                shard.context.callbacks.clockSeen(latestClock)
+            }
             shard.dispatch(header, body, link)
             guard phase == .open else { return nil }
             offset = end
@@ -280,7 +283,6 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
                 break
             }
         }
-        shard.context.callbacks.clockSeen(latestClock)
         return nil
     }
 }

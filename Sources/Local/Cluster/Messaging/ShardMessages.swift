@@ -197,6 +197,10 @@ public final class ShardMessages: @unchecked Sendable {
         return turn.nanoseconds
     }
 
+    /// Makes the next messages carry the current clock, and not that of the iteration's start. Their effects then have later
+    /// times than everything that this node has done.
+    package func renewClock() { beginTurn() }
+
     private func beginTurn() {
         turn.begin(
             nanoseconds: context.host.time.monotonicNanoseconds, clock: context.callbacks.clock(),

@@ -38,6 +38,12 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     case paxosPrepare = 48
     case paxosPropose = 49
     case paxosCommit = 50
+    /// `paxosPrepare` with the ID of a repeatable write in front.
+    case paxosPrepareWrite = 51
+    /// All mutations of a transaction, for the receiver's backups.
+    case paxosRecordGroup = 52
+    /// Excludes transactions from tables that are about to be truncated or dropped.
+    case intentFence = 53
 
     // Hints and the batchlog.
     case hint = 64

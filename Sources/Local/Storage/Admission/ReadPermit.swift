@@ -51,7 +51,7 @@ package final class ReadPermit: Sendable {
     }
 
     /// For a running statement that needs a known amount of memory. It holds nothing until `waitForMemory` returns.
-    package init(_ scheduler: ReadScheduler, wanting byteCount: Int) {
+    init(_ scheduler: ReadScheduler, wanting byteCount: Int) {
         (self.scheduler, self.memory, self.forecast, self.shares) = (
             scheduler, scheduler.coordinators, nil, ServiceLevel.fullShares
         )

@@ -41,6 +41,19 @@ package final class ReadScheduler: Sendable {
         return nil
     }
 
+    /// Takes a slot for a read that no queue has admitted. Returns nil at the deadline, or once the read is no longer needed.
+    package func admit(
+        to memory: ReadMemory, on loop: any Loop, until deadline: UInt64, while isNeeded: () -> Bool = { true }
+    ) async -> ReadPermit? {
+        var delay: UInt64 = 1_000_000
+        while !memory.hasSmallSlot(forBusyClient: true) {
+            await loop.pause(nanoseconds: delay)
+            guard isNeeded(), host.time.monotonicNanoseconds < deadline else { return nil }
+            delay = min(2 * delay, 64_000_000)
+        }
+        return ReadPermit(self, memory, shares: ServiceLevel.fullShares)
+    }
+
     /// Records a request with full priority. Hot: it rarely writes to shared memory.
     package func noteRequest(at now: UInt64) {
         guard contendedUntil.load(ordering: .relaxed) < now &+ ReadScheduler.activityNanoseconds / 2 else { return }

@@ -49,36 +49,26 @@ extension ArchivePlan {
             next = span.upperBound
             var segment: ArchiveSegment
             do {
-                segment = try await ArchivePlan.segment(object, in: repository)
+                segment = try await ArchivePlan.segment(object.key, byteCount: object.byteCount, in: repository)
             } catch {
                 guard BackupError(error).kind == .corrupt else { throw error }
                 losses.append((ArchiveCoverage.Hole(node: source.keys.node, span: span), "\(error)"))
                 continue
             }
-            while true {
-                let batch: ReplayBatch
-                do {
-                    guard let selected = try filter.nextBatch(of: &segment) else { break }
-                    batch = selected
-                } catch { throw repository.corrupt(object.key, "is malformed (\(error))") }
-                if !batch.isEmpty { try await apply(batch) }
-                try Task.checkCancellation()
-                await Task.yield()
-            }
+            try await filter.replay(&segment, key: object.key, of: repository, apply)
         }
         skip(to: needed.upperBound)
         return losses
     }
 
-    private static func segment(_ object: StoredObject, in repository: BackupRepository) async throws -> ArchiveSegment
-    {
+    static func segment(_ key: String, byteCount: Int, in repository: BackupRepository) async throws -> ArchiveSegment {
         try await repository.retrying {
             do {
-                return try await ArchiveSegment(try await repository.get(object.key, object.byteCount), key: object.key)
+                return try await ArchiveSegment(try await repository.get(key, byteCount), key: key)
             } catch ArchiveSegment.Defect.wrongChecksum {
-                throw repository.corrupt(object.key, "has a wrong checksum")
+                throw repository.corrupt(key, "has a wrong checksum")
             } catch ArchiveSegment.Defect.unknownFormat {
-                throw repository.corrupt(object.key, "has an unknown format")
+                throw repository.corrupt(key, "has an unknown format")
             }
         }
     }
@@ -100,5 +90,23 @@ extension ArchivePlan {
         throw BackupError.corrupt(
             "Too few replicas have intact archive segments. Choose a time before \(ArchiveLog.text(first)), or after a "
                 + "later backup. " + losses.prefix(5).map(\.problem).joined(separator: " "))
+    }
+}
+
+extension ReplayFilter {
+    func replay(
+        _ segment: inout ArchiveSegment, key: String, of repository: BackupRepository,
+        _ apply: (ReplayBatch) async throws -> Void
+    ) async throws {
+        while true {
+            let batch: ReplayBatch
+            do {
+                guard let selected = try nextBatch(of: &segment) else { return }
+                batch = selected
+            } catch { throw repository.corrupt(key, "is malformed (\(error))") }
+            if !batch.isEmpty { try await apply(batch) }
+            try Task.checkCancellation()
+            await Task.yield()
+        }
     }
 }

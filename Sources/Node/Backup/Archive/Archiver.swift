@@ -158,7 +158,8 @@ package final class Archiver: @unchecked Sendable {
         for shard in context.engine.shards {
             let tap: ArchiveTap = ArchiveTap(
                 shard: shard.index, buffers: all, truncations: context.coordination.services.truncations)
-            await shard.loop.value { shard.observer = all.isEmpty ? nil : tap }
+            let replica: ReplicaShard = context.coordination.replica.shards[shard.index]
+            await shard.loop.value { (shard.observer, replica.recorders.archives) = (all.isEmpty ? nil : tap, all) }
         }
     }
 }

@@ -16,6 +16,8 @@ struct NodeTask: Sendable {
     /// Set for a backup.
     let hold: BackupHold?
 
+    let backup: NodeBackup.State?
+
     /// The error for an object that the driver sees and this node does not.
     var unsharedDestination: BackupError {
         .invalid(
@@ -50,6 +52,7 @@ final class NodeTasks: @unchecked Sendable {
         let progress: TransferProgress
         let work: any BackgroundWork
         let hold: BackupHold?
+        let backup: NodeBackup.State?
         var status: TaskStatus
 
         /// Releases the hold immediately, since the work may be blocked in a system call.
@@ -81,10 +84,18 @@ final class NodeTasks: @unchecked Sendable {
         }
         let hasLostHold: Bool =
             request.input["follows_hold"] == .boolean(true) && previous?.request.input != BackupHold.input
+            && !continues(previous, with: request)
         guard request.input != .null, !hasLostHold else {
             return TaskStatus(hasEnded: true, failure: .unavailable("The node has restarted."))
         }
         return try start(request, of: job, after: previous)
+    }
+
+    /// Whether a task is a later stage of a backup, whose previous stage has succeeded here.
+    private func continues(_ previous: Entry?, with request: TaskRequest) -> Bool {
+        guard let previous, NodeBackup.Stage(request.input) ?? .record != .record else { return false }
+        return previous.request.term == request.term && previous.request.serial + 1 == request.serial
+            && previous.status.hasEnded && previous.status.failure == nil
     }
 
     private func start(_ request: TaskRequest, of job: BackupJob, after previous: Entry?) throws -> TaskStatus {
@@ -94,11 +105,13 @@ final class NodeTasks: @unchecked Sendable {
         let progress: TransferProgress = TransferProgress(of: throttle)
         let hold: BackupHold? = job.request.kind == .backup ? try BackupHold(job.request.scope, context) : nil
         let initial: TaskStatus = TaskStatus(hasEnded: request.input == BackupHold.input)
+        let backup: NodeBackup.State? =
+            continues(previous, with: request) ? previous?.backup : hold.map { _ in NodeBackup.State(context) }
+        if previous?.backup !== backup { previous?.backup?.discard() }
         previous?.cancel()
         let work: any BackgroundWork = host.background.run("backup task", on: host.loops[0]) { [self] in
             await previous?.work.wait()
             if initial.hasEnded { return }
-            defer { hold?.release() }
             var status: TaskStatus = TaskStatus(hasEnded: true)
             do {
                 let repository: BackupRepository = try await context.destinations.open(job.request.destination)
@@ -106,11 +119,16 @@ final class NodeTasks: @unchecked Sendable {
                     NodeTask(
                         context: context, job: job, input: request.input, repository: repository, throttle: throttle,
                         progress: progress,
-                        hold: hold))
-            } catch { status.failure = BackupError(error) }
+                        hold: hold, backup: backup))
+            } catch {
+                status.failure = BackupError(error)
+                hold?.release()
+                backup?.discard()
+            }
             if let index = entries.firstIndex(where: { $0.progress === progress }) { entries[index].status = status }
         }
-        entries.append(Entry(request: request, progress: progress, work: work, hold: hold, status: initial))
+        entries.append(
+            Entry(request: request, progress: progress, work: work, hold: hold, backup: backup, status: initial))
         return initial
     }
 
@@ -119,13 +137,16 @@ final class NodeTasks: @unchecked Sendable {
         entries.removeAll { entry in
             if open.contains(where: { $0.id == entry.request.job && $0.term == entry.request.term }) { return false }
             entry.cancel()
+            entry.backup?.discard()
             return entry.status.hasEnded
         }
     }
 
     func stop() async {
         isStopped = true
+        let tails: [BackupTail] = entries.compactMap { $0.backup?.tail }
         follow([])
+        for tail in tails { await tail.waitForUploads() }
         for entry in entries { await entry.work.wait() }
     }
 }

@@ -20,6 +20,7 @@ struct BackupLayout: Sendable {
 
     func catalog(of backup: UUID, unique: UUID) -> String { "\(parts)\(backup)/\(unique).catalog" }
 
+    func tail(of backup: UUID, unique: UUID) -> String { "\(parts)\(backup)/\(unique).tail" }
     func data(of node: NodeID) -> String { "\(data)\(node)/" }
 
     func file(of node: NodeID, generation: UUID, fingerprint: UUID) -> String {
@@ -33,7 +34,7 @@ struct BackupLayout: Sendable {
 
     /// Whether a key below a folder has the format of the keys above. Foreign objects are left alone.
     static func isOwn(_ key: String, below folder: String) -> Bool {
-        guard let suffix = [".json", ".catalog", ".sst"].first(where: key.hasSuffix) else { return false }
+        guard let suffix = [".json", ".catalog", ".sst", ".tail"].first(where: key.hasSuffix) else { return false }
         let path: Substring = key.dropFirst(folder.count).dropLast(suffix.count)
         return !path.isEmpty && path.split(separator: "/").allSatisfy { UUID(text: String($0)) != nil }
     }

@@ -48,6 +48,9 @@ package struct BackupManifest {
     /// The warnings that the backup may lack QUORUM writes. Only release 1.10 writes such backups, with this wording.
     var unstreamedWarnings: [String] { warnings.filter { $0.contains("changed owners without streaming") } }
 
+    /// The warnings that a verification or a restore repeats.
+    var lastingWarnings: [String] { unstreamedWarnings + warnings.filter { $0.hasPrefix(BackupTail.warningPrefix) } }
+
     /// Whether a scope can be restored from it.
     func holds(_ requested: BackupScope) -> Bool {
         scope.contains(requested) && (requested == .cluster || contents.contains(requested))

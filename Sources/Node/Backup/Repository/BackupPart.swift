@@ -46,6 +46,10 @@ struct BackupPart {
     let sentByteCount: Int
     let warnings: [String]
     let tables: [Table]
+    /// The segments of the `BackupTail`.
+    var tail: [BackupObject] = []
+
+    var objects: [BackupObject] { files.map(\.object) + tail }
 
     var files: [File] { tables.flatMap(\.files) }
 
@@ -105,7 +109,7 @@ extension BackupPart: Report {
         .record([
             "node": .id(node.uuid), "began_microseconds": .time(startedMicroseconds),
             "captured_microseconds": .time(capturedMicroseconds), "sent_byte_count": .integer(sentByteCount),
-            "warnings": .texts(warnings), "tables": .reports(tables),
+            "warnings": .texts(warnings), "tables": .reports(tables), "tail": tail.isEmpty ? .null : .reports(tail),
         ])
     }
 
@@ -117,5 +121,6 @@ extension BackupPart: Report {
         sentByteCount = try record.integer("sent_byte_count")
         warnings = try record.texts("warnings")
         tables = try record.reports("tables", of: Table.self)
+        if record["tail"] != nil { tail = try record.reports("tail", of: BackupObject.self) }
     }
 }

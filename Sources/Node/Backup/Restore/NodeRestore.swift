@@ -64,7 +64,7 @@ struct NodeRestore {
             try await merge(from: peer)
         }
         try await download()
-        if ready != nil, let archive = source.archive { try await replay(archive) }
+        if ready != nil { try await replay() }
         let problems: [String] = source.contents.problems + ledger.corrupt.values.sorted()
         return .record([
             "byte_count": .integer(ledger.downloadedByteCount), "is_intact": .boolean(problems.isEmpty),
@@ -149,7 +149,9 @@ struct NodeRestore {
         }
     }
 
-    private func replay(_ archive: ArchivePlan) async throws {
+    /// Replays the tails of the backup, and then the archive.
+    private func replay() async throws {
+        if source.archive == nil, source.contents.parts.allSatisfy(\.tail.isEmpty) { return }
         var neededTokens: [UUID: TokenRanges] = [:]
         var targets: [UUID: UUID] = [:]
         for (table, id, tokens) in tables {
@@ -157,16 +159,39 @@ struct NodeRestore {
             if !rest.isEmpty { (neededTokens[id], targets[id]) = (rest, table.id) }
         }
         if neededTokens.isEmpty { return }
-        let warnings: [String] = try await archive.replay(task.repository, tables: neededTokens) { batch in
+        func write(_ batch: ReplayBatch) async throws {
             let byteCount: Int = batch.byteCount
             try await task.throttle.acquire(byteCount)
             ledger.downloadedByteCount &+= byteCount
             try await context.staging.whileStaged(task.job.id) { try await apply(batch, to: targets) }
         }
+        try await replayTails(neededTokens.filter { source.archive?.usesBase($0.key) ?? true }, write)
+        let warnings: [String] = try await source.archive?.replay(task.repository, tables: neededTokens, write) ?? []
         ledger.archiveWarnings += warnings
         // Staging tables bypass the commit log.
         try await context.engine.flush(tables: tables.map(\.definition.id))
         for (table, _, tokens) in tables { ledger.replayed[table.id] = tokens }
+    }
+
+    private func replayTails(_ neededTokens: [UUID: TokenRanges], _ write: (ReplayBatch) async throws -> Void)
+        async throws
+    {
+        // Nodes stop recording at different times, so a later transaction may lack one that it has read.
+        let end: Int64 = source.contents.manifest.capturedMicroseconds + 1
+        let filter: ReplayFilter = ReplayFilter(source.catalog.tables, tokens: neededTokens, times: Int64.min..<end)
+        for object in source.contents.parts.flatMap(\.tail) where !neededTokens.isEmpty {
+            var segment: ArchiveSegment
+            do {
+                segment = try await ArchivePlan.segment(object.key, byteCount: object.byteCount, in: task.repository)
+            } catch  where BackupError(error).kind == .corrupt {
+                ledger.corrupt[object.key] = "\(error)"
+                for table in tables {
+                    try source.requireCoverage(of: table.source, in: table.tokens, corrupt: ledger.corrupt)
+                }
+                continue
+            }
+            try await filter.replay(&segment, key: object.key, of: task.repository, write)
+        }
     }
 
     private func apply(_ batch: ReplayBatch, to targets: [UUID: UUID]) async throws {

@@ -1,5 +1,6 @@
 import AdminProtocol
 import Cluster
+import Coordination
 import DataModel
 import Environment
 import Primitives
@@ -134,13 +135,18 @@ struct RestoreDriver {
         warnings += absent.map {
             "Node \(context.name(of: $0)) was down. It fetches the restored rows from the other replicas when it returns."
         }
-        warnings += source.contents.manifest.unstreamedWarnings + loads.warnings.sorted()
+        warnings += source.contents.manifest.lastingWarnings + loads.warnings.sorted()
+        warnings += source.partialWarning.map { [$0] } ?? []
         let files: [BackupPart.File] = staged.sources.values.flatMap(source.replicas).flatMap(\.copy.files)
         let name: String = run.request.target.map { " as \($0.names.joined(separator: "."))" } ?? ""
         let outcome: BackupJob.Outcome = BackupJob.Outcome(
             message: "Restored the \(run.request.scope)\(name).", backup: source.contents.manifest.id,
             byteCount: files.reduce(0) { $0 &+ $1.object.byteCount },
             transferredByteCount: loads.byteCounts.values.reduce(0, &+), warnings: warnings)
+        let live: Schema = try context.current().schema
+        let lease: IntentBarrier.Lease? = await context.coordination.intents.raise(
+            on: staged.tables.compactMap { live.table($0.keyspace, $0.name)?.id }, timeout: .seconds(2))
+        defer { context.coordination.intents.lift(lease) }
         try await run.succeed(outcome) { metadata in
             guard try RestorePlacement(staged, in: metadata)?.shares == placement.shares else {
                 throw PlacementChanged()

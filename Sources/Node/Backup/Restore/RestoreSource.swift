@@ -8,6 +8,7 @@ struct RestoreSource: Sendable {
     let archive: ArchivePlan?
     /// Limited to the scope.
     let catalog: BackupCatalog
+    private let scope: BackupScope
     private let tables: [UUID: TableDefinition]
 
     /// - Parameter backup: nil for the newest.
@@ -15,7 +16,7 @@ struct RestoreSource: Sendable {
         let manifest: BackupManifest = try await repository.manifest(
             archive?.base ?? backup, holding: archive == nil ? scope : nil)
         self.contents = try await BackupContents(of: manifest, in: repository)
-        self.archive = archive
+        (self.archive, self.scope) = (archive, scope)
         self.catalog = (archive?.catalog ?? contents.catalog).limited(to: scope)
         self.tables = catalog.tables.reduce(into: [:]) { $0[$1.id] = $1 }
         try catalog.require(scope)
@@ -28,6 +29,17 @@ struct RestoreSource: Sendable {
             }
             try requireCoverage(of: table.id, in: .all, corrupt: [:])
         }
+    }
+
+    /// Nil unless the backup has further tables.
+    var partialWarning: String? {
+        let omitted: [String] = contents.catalog.tables.filter { !scope.contains($0) }.map {
+            "\($0.keyspace).\($0.name)"
+        }
+        if omitted.isEmpty { return nil }
+        return
+            "Only some of the backup's tables were restored. Transactions and logged batches that also wrote to the others "
+            + "(\(omitted.prefix(3).joined(separator: ", "))\(omitted.count > 3 ? ", …" : "")) are restored in part."
     }
 
     /// Returns each node's backed-up replica of a table, given the table's ID in the backup.

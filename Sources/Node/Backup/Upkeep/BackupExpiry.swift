@@ -82,7 +82,7 @@ struct BackupExpiry {
         if let corrupt = remaining.unreadable.first { throw BackupError.corrupt(corrupt.reason) }
         var used: Set<String> = []
         func keep(_ part: BackupPart) {
-            for file in part.files { used.formUnion([file.object.key, BackupLayout.corruptMarks + file.object.key]) }
+            for object in part.objects { used.formUnion([object.key, BackupLayout.corruptMarks + object.key]) }
         }
         for manifest in remaining.backups {
             used.formUnion(manifest.catalogs.map(\.key) + manifest.parts.map(\.object.key))

@@ -14,8 +14,8 @@ struct BackupVerifier {
         let nodes: [NodeID] = run.context.liveMembers(in: try run.context.current())
         guard !nodes.isEmpty else { throw BackupError.unavailable("No node is up.") }
         var shares: [NodeID: [BackupObject]] = [:]
-        for (index, file) in contents.parts.flatMap(\.files).enumerated() {
-            shares[nodes[index % nodes.count], default: []].append(file.object)
+        for (index, object) in contents.parts.flatMap(\.objects).enumerated() {
+            shares[nodes[index % nodes.count], default: []].append(object)
         }
         run.note("verifying")
         let findings: [JSONValue.Member] = try await run.perform(on: shares.keys.sorted()) {
@@ -26,7 +26,7 @@ struct BackupVerifier {
         var problems: [String] = contents.problems + findings.map(\.value.plainText)
         // Nodes of release 1.10 do not mark corrupt objects themselves.
         let unmarked: [String] = await repository.markCorrupt(corrupt.sorted()).map { [$0] } ?? []
-        var warnings: [String] { manifest.unstreamedWarnings + unmarked + problems }
+        var warnings: [String] { manifest.lastingWarnings + unmarked + problems }
         for table in contents.catalog.tables {
             let uncovered: TokenRanges = try contents.uncovered(table, without: corrupt)
             if uncovered.isEmpty { continue }

@@ -1,3 +1,4 @@
+import AdminProtocol
 import Cluster
 import DataModel
 
@@ -39,7 +40,7 @@ struct BackupDriver {
         run.note("uploading")
         let earlier: [BackupManifest] = try await repository.listing(of: metadata.clusterID).backups
         let catalogs: [BackupObject] = [try await putCatalog(of: plan), try await putCatalog(of: plan)]
-        let results: [(NodeID, Result<JSONValue, BackupError>)] = try await holdAndUpload(on: live) {
+        let results: [(NodeID, Result<JSONValue, BackupError>)] = try await runStages(on: live, metadata.formats) {
             plan.order(for: $0, catalog: catalogs[0], earlier: earlier).json
         }
         var parts: [BackupPart] = []
@@ -71,6 +72,24 @@ struct BackupDriver {
             endedMicroseconds: context.now, byteCount: parts.flatMap(\.files).reduce(0) { $0 + $1.object.byteCount },
             sentByteCount: parts.reduce(0) { $0 + $1.sentByteCount }, warnings: plan.warnings(after: failures),
             contents: plan.catalog.contents, catalogs: catalogs, coverage: plan.coverage, parts: entries)
+    }
+
+    /// Returns each node's part, or its first failure.
+    private func runStages(on nodes: [NodeID], _ formats: FormatVersion, _ order: (NodeID) -> JSONValue) async throws
+        -> [(NodeID, Result<JSONValue, BackupError>)]
+    {
+        guard formats >= .wholeTransactions else { return try await holdAndUpload(on: nodes, order) }
+        var results: [(NodeID, Result<JSONValue, BackupError>)] = nodes.map { ($0, .success(.null)) }
+        for stage in [NodeBackup.Stage.record, .capture, .upload] {
+            let remaining: [Int] = results.indices.filter { (try? results[$0].1.get()) != nil }
+            let outcomes: [Result<JSONValue, BackupError>] = try await run.perform(on: remaining.map { nodes[$0] }) {
+                .object(
+                    [JSONValue.Member(name: "stage", value: .string(stage.rawValue))]
+                        + (stage == .record ? [] : order($0).members))
+            }
+            for (index, outcome) in zip(remaining, outcomes) { results[index].1 = outcome }
+        }
+        return results
     }
 
     /// Sends the upload orders once every node has acquired its `BackupHold` or has been excluded.

@@ -10,7 +10,29 @@ import Storage
 /// One node's task in a backup. It captures all tables first, so that the upload is independent of later ring and
 /// schema changes.
 struct NodeBackup {
-    private struct Captured {
+    /// The `stage` of a task's input. All nodes finish one before any starts the next. Before format 15, a `BackupHold` is followed
+    /// by one task without a stage.
+    enum Stage: String {
+        case record, capture, upload
+
+        init?(_ input: JSONValue) { self.init(rawValue: input["stage"].plainText) }
+    }
+
+    /// What the stages pass on. Confined to loop 0; `Sendable` is unchecked for that reason.
+    final class State: @unchecked Sendable {
+        let tail: BackupTail
+        fileprivate var waiting: [Captured] = []
+        fileprivate var microseconds: (started: Int64, captured: Int64) = (0, 0)
+
+        init(_ context: BackupContext) { self.tail = BackupTail(context) }
+
+        func discard() {
+            tail.cancel()
+            waiting = []
+        }
+    }
+
+    fileprivate struct Captured {
         let table: TableDefinition
         let owned: TokenRanges
         let complete: TokenRanges
@@ -30,18 +52,35 @@ struct NodeBackup {
     }
 
     func perform() async throws -> JSONValue {
+        guard let state = task.backup else { throw BackupError.unavailable("The node has restarted.") }
+        let stage: Stage? = Stage(task.input)
+        if stage == .record {
+            try await state.tail.start(task)
+            return .null
+        }
         let order: BackupOrder = try BackupOrder(json: task.input)
         let catalog: BackupCatalog = try await readCatalog(order.catalog)
-        let startedMicroseconds: Int64 = context.now
-        var waiting: [Captured] = try await capture(catalog, order).reversed()
+        if stage != .upload {
+            let startedMicroseconds: Int64 = context.now
+            state.waiting = try await capture(catalog, order).reversed()
+            state.microseconds = (startedMicroseconds, context.now)
+        }
         task.hold?.release()
         // A cancellation releases the hold early.
         try Task.checkCancellation()
-        let capturedMicroseconds: Int64 = context.now
+        if stage == .capture { return .null }
+        try await state.tail.finish(task)
+        if !state.tail.segments.isEmpty { _ = try requireUnchangedMetadata(catalog, order) }
+        try Task.checkCancellation()
+        return try await upload(state, order)
+    }
+
+    private func upload(_ state: State, _ order: BackupOrder) async throws -> JSONValue {
+        var waiting: [Captured] = exchange(&state.waiting, with: [])
         let uploader: SSTableUploader = try await SSTableUploader(task, earlier: order.earlier)
         for file in waiting.flatMap(\.files) { uploader.expect(file) }
         var tables: [BackupPart.Table] = []
-        var warnings: [String] = []
+        var warnings: [String] = state.tail.warnings
         var sentByteCount: Int = 0
         // Pop each table off the list, so that a compaction can delete its SSTables once they are uploaded.
         while let captured = waiting.popLast() {
@@ -63,9 +102,10 @@ struct NodeBackup {
                     + "\(captured.table.name) for \(captured.owned.subtracting(complete).summary).")
         }
         let part: BackupPart = BackupPart(
-            node: context.local, startedMicroseconds: startedMicroseconds, capturedMicroseconds: capturedMicroseconds,
+            node: context.local, startedMicroseconds: state.microseconds.started,
+            capturedMicroseconds: state.microseconds.captured,
             sentByteCount: sentByteCount,
-            warnings: warnings, tables: tables)
+            warnings: warnings, tables: tables, tail: state.tail.segments)
         let key: String = uploader.layout.part(of: task.job.id, unique: context.newID())
         return try await task.repository.put(key, document: part).json
     }

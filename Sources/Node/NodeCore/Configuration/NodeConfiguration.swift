@@ -146,6 +146,7 @@ package struct NodeConfiguration: Sendable {
         limits.tombstoneWarnCount = self[.tombstoneWarnThreshold]
         limits.tombstoneFailureCount = self[.tombstoneFailureThreshold]
         limits.acceptsTransactions = self[.transactionsEnabled]
+        limits.transactionIDRetention = self[.transactionIDRetention]
         limits.guardrails = try guardrails()
         return limits
     }

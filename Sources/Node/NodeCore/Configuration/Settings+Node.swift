@@ -31,7 +31,8 @@ extension Settings {
         .unloggedBatchAcrossPartitionsWarnThreshold, .tracingEndpoint, .slowQueryLogTimeout, .tombstoneWarnThreshold,
         .tombstoneFailureThreshold, .incrementalBackups, .backupDestinations, .snapshotLinksPerSecond,
         .streamThroughputOutbound, .interDCStreamThroughputOutbound, .materializedViewsEnabled, .autoSnapshot,
-        .autoSnapshotTTL, .userDefinedFunctionsEnabled, .transactionsEnabled, .logLevel, .logLevelOverrides, .logFile,
+        .autoSnapshotTTL, .userDefinedFunctionsEnabled, .transactionsEnabled, .transactionIDRetention, .logLevel,
+        .logLevelOverrides, .logFile,
     ]
 }
 
@@ -331,6 +332,9 @@ extension Setting {
         meaning: "Whether this node creates and runs user-defined functions and aggregates.")
     package static let transactionsEnabled: SettingKey<Bool> = .boolean(
         "transactions_enabled", default: "true", meaning: "Whether this node runs transactions across partitions.")
+    package static let transactionIDRetention: SettingKey<Duration> = .duration(
+        "transaction_id_retention", default: "0s",
+        meaning: "How long the ID of a transaction is kept, at least three hours; 0s for its table's gc_grace_seconds.")
     package static let logLevel: SettingKey<String> = .oneOf(
         "log_level", choices: LogLevels.names, default: "info", meaning: "The minimum level of log messages.")
     package static let logLevelOverrides: SettingKey<String> = .text(

@@ -9,7 +9,7 @@ import Primitives
 /// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 final class BackupWorkload: @unchecked Sendable {
     enum Table: String, CaseIterable {
-        case rows, counters
+        case rows, counters, bank
 
         var columns: String { self == .rows ? "p, c, v, WRITETIME(v), TTL(v)" : "k, n" }
     }
@@ -27,6 +27,8 @@ final class BackupWorkload: @unchecked Sendable {
     static let schema: [String] = [
         "CREATE TABLE sim.rows (p int, c int, v int, PRIMARY KEY (p, c))",
         "CREATE TABLE sim.counters (k int PRIMARY KEY, n counter)",
+        "CREATE TABLE sim.bank (k int PRIMARY KEY, n int)",
+        "UPDATE sim.bank USING TIMESTAMP 1 SET n = 0 WHERE k IN (0, 1, 2, 3)",
     ]
 
     init(_ clock: HistoryClock, hasOrderedTimestamps: Bool) {
@@ -46,7 +48,8 @@ final class BackupWorkload: @unchecked Sendable {
             let text: String = "DELETE FROM sim.rows USING TIMESTAMP ? WHERE \(condition)"
             await send(.delete(rows: rows, timestamp: timestamp), text, [timestamp] + values, client)
         }
-        switch client.generator.below(20) {
+        switch client.generator.below(28) {
+        case 20...27: await moveMoney(Int32(number), client)
         case 0: await delete(partition, "p = ?", [key[0]])
         case 1: await delete(row...partition.upperBound, "p = ? AND c >= ?", key)
         case 2, 3: await delete(row...row, "p = ? AND c = ?", key)
@@ -65,6 +68,23 @@ final class BackupWorkload: @unchecked Sendable {
         }
     }
 
+    /// Transactions and logged batches keep the total of the bank at zero.
+    private func moveMoney(_ amount: Int32, _ client: WorkloadClient) async {
+        let accounts: [Int32] = (0..<4).shuffled(using: &client.generator)
+        var text: String =
+            "BEGIN TRANSACTION UPDATE sim.bank SET n -= ? WHERE k = ?; UPDATE sim.bank SET n += ? WHERE k = ?; COMMIT TRANSACTION"
+        var values: [Int32] = [amount, accounts[0], amount, accounts[1]]
+        if client.generator.oneIn(3) {
+            text =
+                "BEGIN BATCH UPDATE sim.bank SET n = ? WHERE k = ?; UPDATE sim.bank SET n = ? WHERE k = ?; APPLY BATCH"
+            values = [-amount, -4 - amount, amount, 4 + amount]
+        }
+        let node: Int = client.nextNode()
+        let attempt: Attempt<QueryResult> = await client.send(
+            text, values, QueryOptions(consistency: .quorum), to: node)
+        clock.note("node\(node + 1) moves \(values): \(attempt.summary)")
+    }
+
     /// All attempts count as one truncation.
     func truncate(_ console: OperatorConsole) async throws {
         let index: Int = begin(.truncate)
@@ -81,7 +101,7 @@ final class BackupWorkload: @unchecked Sendable {
         var cells: [Int: RestoreChecker.Cell] = [:]
         for row in rows {
             let numbers: [Int64] = try (0..<row.count).map { try row[$0, as: Int64.self] ?? 0 }
-            if table == .counters {
+            if table != .rows {
                 counters[Int(numbers[0])] = numbers[1]
             } else {
                 cells[Int(numbers[0]) * BackupWorkload.rowsPerPartition + Int(numbers[1])] = RestoreChecker.Cell(
@@ -90,6 +110,13 @@ final class BackupWorkload: @unchecked Sendable {
         }
         guard cells.count + counters.count == rows.count else {
             return Violation(.scansAreComplete, subject: subject, reason: "a row is returned twice", history: [])
+        }
+        if table == .bank {
+            let total: Int64 = counters.values.reduce(0, +)
+            return total == 0
+                ? nil
+                : Violation(
+                    .transactionsAreAtomic, subject: subject, reason: "the total is \(total), not 0", history: [])
         }
         return table == .rows ? checker.violation(rows: cells, reading: reading) : checker.violation(counters: counters)
     }

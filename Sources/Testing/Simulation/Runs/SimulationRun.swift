@@ -126,7 +126,8 @@ package final class SimulationRun: @unchecked Sendable {
         case .statics: return RowWorkload(clock, shape, hasStatic: true)
         case .queues: return RowWorkload(clock, shape, hasStatic: false, isQueue: true, partitionCount: 2)
         case .registers: return ConditionalWorkload(clock, shape)
-        case .transactions: return TransactionWorkload(clock, shape)
+        case .transactions:
+            return TransactionWorkload(clock, shape, hasSteadyClocks: plan.hasCorrectClocks)
         case .counters: return CounterWorkload(clock)
         case .schema: return SchemaWorkload(clock, cluster)
         case .batches: return BatchWorkload(clock)

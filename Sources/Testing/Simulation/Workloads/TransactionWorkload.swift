@@ -20,12 +20,16 @@ final class TransactionWorkload: Workload, @unchecked Sendable {
 
     private let clock: HistoryClock
     private let shape: ClusterShape
+    /// Nil if clocks jump or drift.
+    private let timed: SerialTimeWorkload?
+    private var isTruncating: Bool = false
     private var history: [Transaction] = []
     private var reportedViolations: [Violation] = []
     private var groupCount: Int = 1
     private var isComplete: Bool = false
 
-    init(_ clock: HistoryClock, _ shape: ClusterShape) {
+    init(_ clock: HistoryClock, _ shape: ClusterShape, hasSteadyClocks: Bool) {
+        self.timed = hasSteadyClocks ? SerialTimeWorkload(clock) : nil
         (self.clock, self.shape) = (clock, shape)
     }
 
@@ -34,15 +38,18 @@ final class TransactionWorkload: Workload, @unchecked Sendable {
             "CREATE TABLE lists0 (k int PRIMARY KEY, l list<bigint>, unused int)",
             "CREATE TABLE lists1 (k int PRIMARY KEY, l list<bigint>, unused int) WITH transactional_mode = 'full'",
             "CREATE TABLE accounts (id int PRIMARY KEY, balance int)",
-        ]
+            "CREATE TABLE journal (id int PRIMARY KEY)",
+        ] + (timed?.schema ?? [])
     }
 
     func act(_ client: WorkloadClient) async {
         groupCount = 1 + history.count / TransactionWorkload.operationsPerGroup
         var keys: [Int] = keys(of: groupCount - 1)
         keys.shuffle(using: &client.generator)
-        switch client.generator.below(15) {
-        case 0: await transfer(client)
+        switch client.generator.below(20) {
+        case 15...17: await timed?.act(client)
+        case 18 where client.generator.oneIn(4): await truncateJournal(client)
+        case 0, 18, 19: await transfer(client)
         case 1: _ = client.generator.oneIn(2) ? await audit(client) : await openAccounts(client)
         case 2:
             let text: String = "UPDATE \(Self.table(keys[0])) SET l = l + ? WHERE k = ? IF unused = null"
@@ -63,6 +70,7 @@ final class TransactionWorkload: Workload, @unchecked Sendable {
     }
 
     func finalRead(_ client: WorkloadClient) async -> Bool {
+        if await timed?.finalRead(client) == false { return false }
         for group in 0..<groupCount {
             let keys: [Int] = keys(of: group)
             let request: Request = Self.transaction(0, reading: keys, appending: [], hasID: false)
@@ -74,6 +82,7 @@ final class TransactionWorkload: Workload, @unchecked Sendable {
 
     func violations() -> [Violation] {
         reportedViolations.prefix(1) + [ListAppendChecker(history).violation(isComplete: isComplete)].compactMap(\.self)
+            + (timed?.violations() ?? [])
     }
 
     // MARK: Lists
@@ -194,12 +203,19 @@ final class TransactionWorkload: Workload, @unchecked Sendable {
         let text: String =
             "BEGIN TRANSACTION LET sender = (SELECT balance FROM sim.accounts WHERE id = ?); IF sender.balance >= ? THEN "
             + "UPDATE sim.accounts SET balance -= ? WHERE id = ?; UPDATE sim.accounts SET balance += ? WHERE id = ?; "
-            + "END IF COMMIT TRANSACTION"
+            + "INSERT INTO sim.journal (id) VALUES (?); END IF COMMIT TRANSACTION"
         let sender: Int32 = Int32(client.generator.below(Self.accountCount))
         let receiver: Int32 = Int32(client.generator.below(Self.accountCount))
         let amount: Int32 = Int32(1 + client.generator.below(Self.openingBalance))
         _ = clock.nextOperation()
-        _ = await send((text, [sender, amount, amount, sender, amount, receiver]), client)
+        _ = await send((text, [sender, amount, amount, sender, amount, receiver, amount]), client)
+    }
+
+    private func truncateJournal(_ client: WorkloadClient) async {
+        if exchange(&isTruncating, with: true) { return }
+        let attempt: Attempt<QueryResult> = await send(("TRUNCATE sim.journal", []), client)
+        clock.note("TRUNCATE journal: \(attempt.summary)")
+        isTruncating = false
     }
 
     private func audit(_ client: WorkloadClient) async -> Bool {

@@ -30,6 +30,19 @@ import Testing
         #expect(try cluster.rows("SELECT v FROM t WHERE k = 1") == (0...30).map(String.init))
     }
 
+    @Test func anIDIsAppliedOnceWhateverTheOrderOfItsWrites() throws {
+        let cluster = try ClusterUnderTest(
+            formats: .newest, "CREATE TABLE a (k int PRIMARY KEY, v int)", "CREATE TABLE b (k int PRIMARY KEY, v int)")
+        func text(_ tables: [String]) -> String {
+            "BEGIN TRANSACTION USING ID 00000000-0000-4000-8000-000000000001 SELECT commit_id(); "
+                + tables.map { "UPDATE \($0) SET v = 1 WHERE k = 1; " }.joined() + "COMMIT TRANSACTION"
+        }
+        let id = try cluster.rows(text(["b", "a"]))
+        #expect(try cluster.rows(text(["b", "a"]), on: 1) == id)
+        #expect(cluster.refusal(text(["a", "b"]))?.message.contains("has committed") == true)
+        #expect(try cluster.rows("SELECT writetime(v) / 1000 - toUnixTimestamp((timeuuid) \(id[0])) FROM a") == ["0"])
+    }
+
     @Test(arguments: [
         ("BEGIN TRANSACTION USING TIMEOUT 60s SELECT c FROM t WHERE k = 1 LIMIT 1; COMMIT TRANSACTION", "2"),
         ("UPDATE t USING TIMEOUT 60s SET v = 1 WHERE k = 1 AND c = 1 IF EXISTS", "false"),

@@ -50,6 +50,34 @@ import Testing
         }
     }
 
+    @Test(arguments: [false, true]) func readersShareAPartition(isRewritten: Bool) throws {
+        let durations = try [false, true].map { isShared in
+            let cluster = try ClusterUnderTest(formats: .newest, "CREATE TABLE t (k int PRIMARY KEY, v int)")
+            cluster.world.network.defaultLink.latency = SimulatedLatency(
+                minimum: .milliseconds(2), maximum: .milliseconds(4))
+            let (nodes, host, start) = (
+                cluster.nodes.compactMap(\.self), cluster.machines[0].host, cluster.world.nowNanoseconds
+            )
+            try cluster.world.run(on: host.loops[0]) {
+                let clients = (1...24).map { client in
+                    LoopWork("client", on: host.loops[0], of: host) {
+                        for round in 0..<20 {
+                            let text =
+                                isRewritten && client == 1 && round % 8 == 4
+                                ? "INSERT INTO t (k, v) VALUES (0, 1) IF NOT EXISTS"
+                                : "BEGIN TRANSACTION LET tariff = (SELECT v FROM t WHERE k = \(isShared ? 0 : -client)); "
+                                    + "UPDATE t SET v = tariff.v WHERE k = \(client); COMMIT TRANSACTION"
+                            _ = try await nodes[client % 3].execute(text, [], Self.context)
+                        }
+                    }
+                }
+                for client in clients { try await client.value() }
+            }
+            return cluster.world.nowNanoseconds - start
+        }
+        #expect(durations[1] < 2 * durations[0], "in simulated time")
+    }
+
     /// The load goes to the first `loadedCount` nodes, and the other requests to each node.
     @Test(arguments: cases([2], long: [1, 3])) func noRequestStarvesUnderOverload(loadedCount: Int) throws {
         let cluster = try ClusterUnderTest(formats: .newest, "CREATE TABLE t (k int PRIMARY KEY, v int, w int)")

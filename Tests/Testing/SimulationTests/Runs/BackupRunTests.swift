@@ -23,7 +23,9 @@ extension RunTests {
     }
 
     #if PLANTS
-    @Test(.enabled(if: isAlone && runsLongTests), arguments: [InjectedBug.backupOmitsRange, .archiveHidesGap])
+    @Test(
+        .enabled(if: isAlone && runsLongTests),
+        arguments: [InjectedBug.backupOmitsRange, .archiveHidesGap, .backupTearsGroups])
     func everyPlantedBugOfBackupsIsFound(plant: InjectedBug) throws {
         guard RunTests.isChosen(plant) else { return }
         defer { InjectedBug.active = nil }
@@ -32,7 +34,7 @@ extension RunTests {
             FaultEvent(startMilliseconds: 3_000, durationMilliseconds: 2_100, fault: .objectStore(.unreachable)),
             FaultEvent(startMilliseconds: 5_000, durationMilliseconds: 200, fault: .powerLoss(nodes: [0, 1, 2])),
         ])
-        let rules: [Rule] = [.restoreIsComplete, .nothingDeletedReturns, .counterIsExact]
+        let rules: [Rule] = [.restoreIsComplete, .nothingDeletedReturns, .counterIsExact, .transactionsAreAtomic]
         for seed: UInt64 in 1...8 {
             InjectedBug.active = plant
             let report: RunReport = try Self.backupReport(seed: seed, faults: faults)

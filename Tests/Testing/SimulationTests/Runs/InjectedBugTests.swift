@@ -140,6 +140,10 @@ extension RunTests {
         Planted(
             plant: .readPastProposal, work: [.transactions],
             faults: [event(500, 5_500, .unreliableMessages(probability: 0.1))], rules: [.transactionsAreSerializable]),
+        Planted(plant: .commitAtArrivalTime, work: [.transactions], faults: [], rules: [.transactionsAreSerializable]),
+        Planted(
+            plant: .copyIsNewWrite, work: [.transactions], faults: [], rules: [.transactionsApplyOnce],
+            lengthMilliseconds: 2_000),
         Planted(
             plant: .applyRetryTwice, work: [.transactions], faults: [], rules: [.transactionsApplyOnce],
             lengthMilliseconds: 2_000),

@@ -79,19 +79,21 @@ extension StatementParser {
             advance()
             resultClause = .references(
                 try commaSeparated { parser throws(CQLSyntaxError) -> TransactionStatement.Output in
-                    let reference: RowReference? = try parser.acceptBranchCall() ? nil : parser.rowReference()
-                    return .init(reference: reference, alias: parser.accept(.as) ? try parser.name() : nil)
+                    .init(value: try parser.outputValue(), alias: parser.accept(.as) ? try parser.name() : nil)
                 })
         }
         _ = accept(.semicolon)
         return resultClause
     }
 
-    private mutating func acceptBranchCall() throws(CQLSyntaxError) -> Bool {
-        guard peek(1).kind == .leftParenthesis, accept(words: "branch") else { return false }
+    private mutating func outputValue() throws(CQLSyntaxError) -> TransactionStatement.Output.Value {
+        guard peek(1).kind == .leftParenthesis else { return .reference(try rowReference()) }
+        let function: TransactionStatement.Function? =
+            accept(words: "branch") ? .branch : accept(words: "commit_id") ? .commitID : nil
+        guard let function else { return .reference(try rowReference()) }
         advance()
         try expect(.rightParenthesis)
-        return true
+        return .call(function)
     }
 
     private mutating func branches() throws(CQLSyntaxError) -> [TransactionStatement.Branch] {

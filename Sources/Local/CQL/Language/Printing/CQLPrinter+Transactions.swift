@@ -17,7 +17,11 @@ extension CQLPrinter {
             text +=
                 "SELECT "
                 + list(outputs) { (output: TransactionStatement.Output) in
-                    let value: String = output.reference.map(reference) ?? "branch()"
+                    let value: String =
+                        switch output.value {
+                        case .reference(let column): reference(column)
+                        case .call(let function): function.rawValue + "()"
+                        }
                     return output.alias.map { "\(value) AS \(name($0))" } ?? value
                 }
             text += "; "

@@ -6,10 +6,20 @@ package struct TransactionStatement: Hashable, Sendable {
         package let select: SelectStatement
     }
 
+    /// The functions that describe the transaction itself.
+    package enum Function: String, Sendable {
+        case branch
+        case commitID = "commit_id"
+    }
+
     /// One column of `SELECT row.column, …`.
     package struct Output: Hashable, Sendable {
-        /// Nil for `branch()`.
-        package let reference: RowReference?
+        package enum Value: Hashable, Sendable {
+            case reference(RowReference)
+            case call(Function)
+        }
+
+        package let value: Value
         package let alias: String?
     }
 

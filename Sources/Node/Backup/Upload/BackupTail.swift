@@ -1,0 +1,103 @@
+import Archiving
+import Cluster
+import Coordination
+import DataModel
+import Environment
+import Primitives
+import Storage
+
+/// Records the transactions, logged batches and Paxos decisions on one node while the cluster captures its tables. A restore
+/// replays them, which completes those that the SSTables have in part (docs/decisions/backup.md).
+///
+/// Confined to loop 0; `Sendable` is unchecked for that reason.
+final class BackupTail: @unchecked Sendable {
+    private let context: BackupContext
+    private let buffer: ArchiveBuffer
+    private var tables: [TableDefinition] = []
+    private var initialTruncations: [[Int64]] = []
+    private var uploads: (any BackgroundWork)?
+    private var failure: (any Error)?
+    private var isStopped: Bool = false
+    private(set) var segments: [BackupObject] = []
+    private(set) var warnings: [String] = []
+
+    /// Begins each warning that a restore repeats.
+    static let warningPrefix: String = "The backup may have parts of transactions or logged batches"
+
+    init(_ context: BackupContext) {
+        self.context = context
+        self.buffer = ArchiveBuffer(
+            context.coordination.replica.slices, clock: context.coordination.services.clock.data)
+    }
+
+    /// Starts recording, and returns once everything that had begun unrecorded is recorded or finished.
+    func start(_ task: NodeTask) async throws {
+        let coordination: NodeCoordination = context.coordination
+        tables = BackupCatalog(of: try context.current(), scope: task.job.request.scope).tables
+        initialTruncations = truncations
+        buffer.setTables(Set(tables.map(\.id)))
+        for replica in coordination.replica.shards {
+            if isStopped { throw CancellationError() }
+            await replica.store.loop.value { [buffer] in replica.recorders.tails.append(buffer) }
+        }
+        uploads = context.host.background.run("upload a backup's tail", on: context.host.loops[0]) { [self] in
+            do {
+                while !isStopped {
+                    await buffer.due.wait()
+                    if !isStopped { try await upload(task) }
+                }
+            } catch { failure = error }
+        }
+        try await coordination.batchLog.forEachStoredBatch { coordination.replica.shards[0].record($0, in: [buffer]) }
+        do { try await coordination.transactions.sweeper.settle(Set(tables.map(\.id))) } catch { warn("\(error)") }
+    }
+
+    /// Call after all nodes have captured their tables.
+    func finish(_ task: NodeTask) async throws {
+        stop()
+        await uploads?.wait()
+        if let failure { throw failure }
+        try await upload(task)
+        // The tail has no order with respect to a truncation.
+        for (table, stamps) in zip(tables, zip(initialTruncations, truncations))
+        where stamps.0 != stamps.1 && !segments.isEmpty {
+            throw BackupError.unavailable("The table \(table.keyspace).\(table.name) is being truncated.")
+        }
+    }
+
+    func cancel() {
+        stop()
+        uploads?.cancel()
+    }
+
+    func waitForUploads() async { await uploads?.wait() }
+
+    private func stop() {
+        if exchange(&isStopped, with: true) { return }
+        buffer.due.signal()
+        for replica in context.coordination.replica.shards {
+            replica.store.loop.execute { [buffer] in replica.recorders.tails.removeAll { $0 === buffer } }
+        }
+    }
+
+    private var truncations: [[Int64]] {
+        let times: TruncationTimes = context.coordination.services.truncations
+        return tables.map { [times.started($0.id), times.finished($0.id)] }
+    }
+
+    private func upload(_ task: NodeTask) async throws {
+        var batch: ArchiveBuffer.Batch = buffer.drain(through: 0)
+        if batch.lostFrom != .max { warn("they arrived faster than the destination took them") }
+        if batch.blocks.isEmpty { return }
+        let byteCount: Int = batch.blocks.reduce(0) { $0 + $1.count }
+        defer { buffer.release(byteCount) }
+        let key: String = BackupLayout(cluster: try context.current().clusterID).tail(
+            of: task.job.id, unique: context.newID())
+        segments.append(try await task.repository.put(key, await ArchiveSegment.encode(&batch.blocks, key: key)))
+    }
+
+    private func warn(_ reason: String) {
+        let warning: String = "\(BackupTail.warningPrefix): on node \(context.name(of: context.local)), \(reason)."
+        if !warnings.contains(warning) { warnings.append(warning) }
+    }
+}

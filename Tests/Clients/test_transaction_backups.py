@@ -1,0 +1,87 @@
+"""Backups and points in time of a bank under load have each transaction and logged batch wholly or not at all."""
+
+import concurrent.futures
+import contextlib
+import datetime
+import random
+import signal
+import threading
+import time
+
+import pytest
+from cassandra import ConsistencyLevel, DriverException
+from cassandra.cluster import NoHostAvailable
+
+from martlet_cluster import MartletCluster
+
+ACCOUNTS = tuple(range(20))
+TABLES = "checking", "savings"
+TRANSFER = """BEGIN TRANSACTION
+    UPDATE bank.checking SET balance -= ? WHERE id = ?; UPDATE bank.savings SET balance += ? WHERE id = ?;
+COMMIT TRANSACTION"""
+LOAN = """BEGIN BATCH
+    UPDATE bank.checking SET balance = -5 WHERE id = :id; UPDATE bank.savings SET balance = 5 WHERE id = :id;
+APPLY BATCH"""
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    (tmp_path / "backups").mkdir()
+    made = MartletCluster(tmp_path / "cluster")
+    yield made.up("--nodes", 4, "--set", f"backup_destinations=file://{tmp_path}/backups")
+    made.destroy()
+
+
+@contextlib.contextmanager
+def load(session):
+    stopped, transfer, loan = threading.Event(), session.prepare(TRANSFER), session.prepare(LOAN)
+
+    def work(client):
+        generator = random.Random(client)
+        while not stopped.is_set():
+            amount = generator.randint(1, 999)
+            with contextlib.suppress(DriverException, NoHostAvailable):
+                session.execute(transfer, [amount, generator.choice(ACCOUNTS), amount, generator.choice(ACCOUNTS)])
+                if amount < 200:
+                    session.execute(loan, {"id": generator.randrange(100, 1 << 30)})
+
+    with concurrent.futures.ThreadPoolExecutor(6) as pool:
+        futures = [pool.submit(work, client) for client in range(6)]
+        try:
+            yield
+        finally:
+            stopped.set()
+    for future in futures:
+        future.result()
+
+
+@pytest.mark.slow
+def test_every_restore_has_the_exact_total_although_a_node_is_killed(cluster, tmp_path):
+    url, backups, times = f"'file://{tmp_path}/backups'", [], []
+    with (
+        cluster.session(1, timeout=120, consistency_level=ConsistencyLevel.QUORUM) as admin,
+        cluster.session(consistency_level=ConsistencyLevel.QUORUM) as clients,
+    ):
+        admin.execute("CREATE KEYSPACE bank WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
+        for table in TABLES:
+            admin.execute(f"CREATE TABLE bank.{table} (id int PRIMARY KEY, balance bigint)")
+            admin.execute(f"UPDATE bank.{table} SET balance = 0 WHERE id IN {ACCOUNTS}")
+        admin.execute(f"CREATE BACKUP SCHEDULE s FOR KEYSPACE bank TO {url} WITH every = '24h' AND continuous = true")
+        with load(clients):
+            for count in range(20):
+                backups.append(admin.execute(f"BACKUP KEYSPACE bank TO {url}").one()[0])
+                if count == 10:
+                    cluster.signal(4, signal.SIGKILL)
+                for _ in range(2 + count % 2):
+                    time.sleep(0.05)
+                    times.append(datetime.datetime.now(datetime.UTC).isoformat(timespec="milliseconds"))
+        cluster.run("start", 4)
+        moved = set()
+        for point in [f"WITH backup = '{backup}' AND" for backup in backups] + [f"AS OF '{at}' WITH" for at in times]:
+            admin.execute(f"RESTORE KEYSPACE bank FROM {url} AS copy {point} overwrite = true")
+            sums = [admin.execute(f"SELECT sum(balance) FROM copy.{table}").one()[0] for table in TABLES]
+            assert sum(sums) == 0, point
+            moved.add(sums[0])
+        assert len(moved) > 10
+        partial = admin.execute(f"RESTORE TABLE bank.savings FROM {url} AS copy.alone")
+        assert "(bank.checking) are restored in part" in " ".join(partial.response_future.warnings)
