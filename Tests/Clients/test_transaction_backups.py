@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import datetime
+import itertools
 import random
 import signal
 import threading
@@ -67,6 +68,8 @@ def test_every_restore_has_the_exact_total_although_a_node_is_killed(cluster, tm
             admin.execute(f"CREATE TABLE bank.{table} (id int PRIMARY KEY, balance bigint)")
             admin.execute(f"UPDATE bank.{table} SET balance = 0 WHERE id IN {ACCOUNTS}")
         admin.execute(f"CREATE BACKUP SCHEDULE s FOR KEYSPACE bank TO {url} WITH every = '24h' AND continuous = true")
+        while not admin.execute(f"SHOW BACKUPS IN {url}").all():
+            time.sleep(0.1)
         with load(clients):
             for count in range(20):
                 backups.append(admin.execute(f"BACKUP KEYSPACE bank TO {url}").one()[0])
@@ -85,3 +88,23 @@ def test_every_restore_has_the_exact_total_although_a_node_is_killed(cluster, tm
         assert len(moved) > 10
         partial = admin.execute(f"RESTORE TABLE bank.savings FROM {url} AS copy.alone")
         assert "(bank.checking) are restored in part" in " ".join(partial.response_future.warnings)
+
+
+@pytest.mark.slow
+def test_a_batch_is_not_restored_without_the_plain_deletion_before_it(cluster, tmp_path):
+    url, keys = f"'file://{tmp_path}/backups'", itertools.count()
+    with cluster.session(timeout=120, consistency_level=ConsistencyLevel.ALL) as session:
+        session.execute("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}")
+        for table in "abcdef":
+            session.execute(f"CREATE TABLE k.{table} (k int PRIMARY KEY, old int, new int)")
+            session.execute(f"UPDATE k.{table} SET old = 1 WHERE k IN {tuple(range(300))}")
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            backup = pool.submit(session.execute, f"BACKUP KEYSPACE k TO {url}")
+            while not backup.done():
+                row = f"WHERE k = {next(keys)};"
+                session.execute(f"DELETE FROM k.a {row}")
+                session.execute(f"BEGIN BATCH UPDATE k.a SET new = 1 {row} UPDATE k.f SET new = 1 {row} APPLY BATCH")
+        session.execute(f"RESTORE KEYSPACE k FROM {url} AS copy WITH backup = '{backup.result().one()[0]}'")
+        first, last = (session.execute(f"SELECT * FROM copy.{table}").all() for table in "af")
+        assert not [row for row in first if row.old and row.new]
+        assert {row.k for row in first if row.new} == {row.k for row in last if row.new}

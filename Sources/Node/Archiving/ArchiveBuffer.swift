@@ -40,6 +40,7 @@ package final class ArchiveBuffer: WriteGroupRecorder {
     /// Compressed bytes, including those that are being uploaded.
     private let usedByteCount: Atomic<Int> = Atomic(0)
     private let waitingByteCount: Atomic<Int> = Atomic(0)
+    private let groupFlag: Atomic<Bool> = Atomic(false)
     /// Tests lower it.
     let byteLimit: Atomic<Int> = Atomic(32 << 20)
 
@@ -83,6 +84,9 @@ package final class ArchiveBuffer: WriteGroupRecorder {
         }
     }
 
+    /// Whether it has been given a transaction or logged batch. Those are buffered twice, so the limit then doubles.
+    package var hasGroups: Bool { groupFlag.load(ordering: .relaxed) }
+
     package func isRecording(_ table: UUID, on shard: Int) -> Bool {
         lanes[shard].state.withLock { $0.tables.contains(table) }
     }
@@ -93,6 +97,8 @@ package final class ArchiveBuffer: WriteGroupRecorder {
             ($0.mutation, $0.table.id, $0.table.incarnation)
         }
         lanes[shard].state.withLock { state in
+            guard records.contains(where: { state.tables.contains($0.table) }) else { return }
+            groupFlag.store(true, ordering: .relaxed)
             guard state.batch.lostFrom == .max else { return }
             let now: Int64 = max(state.batch.latest, clock.current)
             state.batch.latest = now
@@ -156,7 +162,7 @@ package final class ArchiveBuffer: WriteGroupRecorder {
         let block: [UInt8] = ArchiveSegment.block(of: state.records)
         state.records.removeAll(keepingAtMost: 4 * ArchiveBuffer.blockByteCount)
         let totalByteCount: Int = usedByteCount.add(block.count, ordering: .relaxed).newValue
-        guard isReadable, totalByteCount <= byteLimit.load(ordering: .relaxed) else {
+        guard isReadable, totalByteCount / (hasGroups ? 2 : 1) <= byteLimit.load(ordering: .relaxed) else {
             release(block.count)
             state.batch.lostFrom = min(state.batch.lostFrom, state.recordsFrom)
             return true

@@ -1,11 +1,18 @@
 package import Coordination
 package import Storage
 
-/// Copies the changes of one shard into the buffers of all continuous schedules.
+/// Copies the changes of one shard into the buffers of all continuous schedules, and of the backups that are capturing.
 package final class ArchiveTap: ShardObserver {
     private let shard: Int
     private let buffers: [ArchiveBuffer]
     private let truncations: TruncationTimes
+
+    /// Makes a shard report its changes to its current recorders. Called on its loop.
+    package static func install(on replica: ReplicaShard, _ truncations: TruncationTimes) {
+        let buffers: [ArchiveBuffer] = replica.recorders.all.compactMap { $0 as? ArchiveBuffer }
+        replica.store.observer =
+            buffers.isEmpty ? nil : ArchiveTap(shard: replica.store.index, buffers: buffers, truncations: truncations)
+    }
 
     package init(shard: Int, buffers: [ArchiveBuffer], truncations: TruncationTimes) {
         self.shard = shard

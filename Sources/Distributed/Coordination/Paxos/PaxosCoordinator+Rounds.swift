@@ -18,7 +18,7 @@ extension PaxosCoordinator {
     }
 
     /// Switches the run to the partition's current replicas if they have changed.
-    private func followPlacement(_ run: PaxosRun) throws {
+    func followPlacement(_ run: PaxosRun) throws {
         guard let placement = replica.placement, let plan = placement.plan(of: run.request.table, run.request.token),
             plan.set.fingerprint != run.plan.set.fingerprint
         else { return }
@@ -48,30 +48,36 @@ extension PaxosCoordinator {
     /// - Throws: `CoordinationFailure`.
     func prepareUntilPromised(_ run: PaxosRun) async throws -> PrepareRound {
         while true {
-            guard run.remainingTime(host.time) > .zero else { throw run.failure }
-            try followPlacement(run)
-            let round: PrepareRound = await prepareRound(
-                nextBallot(run), run.request.limited(run.request.read), try participants(run), run)
-            run.highest = max(run.highest, round.highest)
-            if round.isPromised {
-                run.request.repeatable?.noteFirstTimestamp(round.firstTimestamp)
-                run.truncation = view.messages.checksWrites ? round.pages.values.map(\.truncation).min() : nil
-                return round
-            }
-            run.received = run.rule.received(round.promised)
-            if round.hasMetOlderRequest { run.hasYielded = true }
-            if round.hasOtherPlacement {
-                // Either this node has just learned that its metadata is stale, or the replicas soon will.
-                try await host.time.sleep(for: run.backoff.next(host.entropy))
-            } else if round.hasRefusal {
-                try await backOff(run)
-            } else if round.failures.values.contains(where: { $0 != .nodeDown }) {
-                throw round.failures.areAllUnresponsive ? run.failure : run.failure(round.failures)
-            } else if round.isLost {
-                // Connections have just broken, but the nodes may be back immediately.
-                try await host.time.sleep(for: run.backoff.next(host.entropy))
-            }
+            if let round = try await prepareOnce(run) { return round }
         }
+    }
+
+    /// Returns nil, after a backoff, if another ballot may succeed.
+    func prepareOnce(_ run: PaxosRun) async throws -> PrepareRound? {
+        guard run.remainingTime(host.time) > .zero else { throw run.failure }
+        try followPlacement(run)
+        let round: PrepareRound = await prepareRound(
+            nextBallot(run), run.request.limited(run.request.read), try participants(run), run)
+        run.highest = max(run.highest, round.highest)
+        if round.isPromised {
+            run.request.repeatable?.noteFirstTimestamp(round.firstTimestamp)
+            run.truncation = view.messages.checksWrites ? round.pages.values.map(\.truncation).min() : nil
+            return round
+        }
+        run.received = run.rule.received(round.promised)
+        if round.hasMetOlderRequest { run.hasYielded = true }
+        if round.hasOtherPlacement {
+            // Either this node has just learned that its metadata is stale, or the replicas soon will.
+            try await host.time.sleep(for: run.backoff.next(host.entropy))
+        } else if round.hasRefusal {
+            try await backOff(run)
+        } else if round.failures.values.contains(where: { $0 != .nodeDown }) {
+            throw round.failures.areAllUnresponsive ? run.failure : run.failure(round.failures)
+        } else if round.isLost {
+            // Connections have just broken, but the nodes may be back immediately.
+            try await host.time.sleep(for: run.backoff.next(host.entropy))
+        }
+        return nil
     }
 
     /// Prepares one ballot on `targets`, together with a read.
@@ -88,7 +94,7 @@ extension PaxosCoordinator {
             var message = PaxosPrepare(
                 ballot: ballot, since: run.since, placement: stamp(run), table: run.request.table,
                 key: run.request.key, read: read)
-            message.repeatable = run.request.repeatable?.id
+            (message.repeatable, message.isHolding) = (run.request.repeatable?.id, ballot.isNone && run.isHolding)
             if position == plan.localPosition {
                 prepareLocally(message, position, run, collector)
             } else {
@@ -104,7 +110,7 @@ extension PaxosCoordinator {
     ) {
         let link: PeerLink = view.messages.link(to: node, lane: .data)
         let outcome: SendOutcome = link.begin(
-            message.repeatable == nil ? .paxosPrepare : .paxosPrepareWrite, for: collector, tag: UInt64(position),
+            message.verb, for: collector, tag: UInt64(position),
             timeoutMilliseconds: limit.paxosMilliseconds,
             trace: run.trace)
         guard outcome == .ready else { return collector.update { $0.failed(position, node, .nodeDown) } }

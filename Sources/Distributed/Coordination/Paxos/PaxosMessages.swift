@@ -1,3 +1,4 @@
+import Cluster
 package import DataModel
 package import Primitives
 import Storage
@@ -18,6 +19,10 @@ package struct PaxosPrepare: Sendable, Hashable {
     package let read: PageRequest?
     /// The ID of a `RepeatableWrite`, which `paxosPrepareWrite` sends before the rest.
     var repeatable: UUID?
+    /// Whether a read without a ballot takes priority until its request reads without this flag.
+    var isHolding: Bool = false
+
+    var verb: Verb { isHolding ? .paxosHoldingRead : repeatable == nil ? .paxosPrepare : .paxosPrepareWrite }
 
     package init(
         ballot: Ballot, since: Int64, placement: PlacementStamp = .none, table: UUID, key: [UInt8], read: PageRequest?
@@ -60,11 +65,11 @@ package struct PaxosPrepare: Sendable, Hashable {
         self.read = pageRequest
     }
 
-    init(decodingWrite bytes: RawSpan) throws(DecodingError) {
+    init(_ verb: Verb, decoding bytes: RawSpan) throws(DecodingError) {
         var reader: ByteReader = ByteReader(bytes)
-        let write: UUID = try reader.readIdentifier()
+        let write: UUID? = verb == .paxosPrepareWrite ? try reader.readIdentifier() : nil
         try self.init(decoding: reader.rest)
-        repeatable = write
+        (repeatable, isHolding) = (write, verb == .paxosHoldingRead)
     }
 }
 

@@ -113,6 +113,11 @@ package final class PaxosReplica: @unchecked Sendable {
         let stored: PaxosTable.Stored = try await load(request.table, request.key, token)
         guard mayPromise(stored, request.table, token) else { throw .storage(.overloaded) }
         if request.ballot.isNone {
+            if request.isHolding {
+                proposerPriority.hold(token, since: request.since, now: shard.host.time.monotonicNanoseconds)
+            } else if stored.state.isQuiet {
+                proposerPriority.endHold(token, since: request.since)
+            }
             guard stored.state.isQuiet else { return (.refused(by: stored.state.floor, isByPriority: false), .start) }
             let (accepted, committed): (PaxosProposal?, PaxosProposal?) = (
                 stored.state.accepted, stored.state.committed
@@ -265,7 +270,6 @@ package final class PaxosReplica: @unchecked Sendable {
         ticket.madeAt = decision.origin.microseconds
         do throws(ReplicaError) {
             _ = try await shard.applyWhenAdmitted(decision.mutation, to: target, ticket)
-            shard.recordDecision(decision.mutation)
             return true
         } catch {
             guard error == .obsolete else { throw error }

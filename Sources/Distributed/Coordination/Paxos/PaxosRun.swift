@@ -32,6 +32,8 @@ final class PaxosRun: @unchecked Sendable {
     var settledOrigin: Ballot = .none
     /// Whether an acceptor of its intent records the table for a backup.
     var isBackedUp: Bool = false
+    /// `PaxosPrepare.isHolding` for its next reads.
+    var isHolding: Bool = false
     /// The pages completed by the current catch-up copy, and the most that any copy has completed.
     var copiedPageCount: Int = 0
     private var furthestPageCount: Int = 0

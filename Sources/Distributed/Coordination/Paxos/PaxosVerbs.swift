@@ -39,7 +39,10 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
     ) {
         for (index, shard) in messages.enumerated() {
             let verbs = PaxosVerbs(index, shard, node, replicas, host)
-            for verb in [Verb.paxosPrepare, .paxosPrepareWrite, .paxosPropose, .paxosCommit, .paxosRecordGroup] {
+            for verb in [
+                Verb.paxosPrepare, .paxosPrepareWrite, .paxosHoldingRead, .paxosPropose, .paxosCommit,
+                .paxosRecordGroup,
+            ] {
                 shard.handle(verb, by: verbs)
             }
         }
@@ -67,8 +70,8 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
     private func handle(_ verb: Verb, _ bytes: [UInt8], _ epoch: UInt64, _ reply: ReplyAddress) async {
         do {
             switch verb {
-            case .paxosPrepare: try await prepare(PaxosPrepare(decoding: bytes.span.bytes), reply)
-            case .paxosPrepareWrite: try await prepare(PaxosPrepare(decodingWrite: bytes.span.bytes), reply)
+            case .paxosPrepare, .paxosPrepareWrite, .paxosHoldingRead:
+                try await prepare(PaxosPrepare(verb, decoding: bytes.span.bytes), reply)
             case .paxosRecordGroup:
                 node.shards[loop.index].recordGroup(try WriteGroup.decode(bytes.span.bytes))
                 beginReply(reply)?.end()

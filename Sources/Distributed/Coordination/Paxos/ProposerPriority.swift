@@ -15,6 +15,9 @@ struct ProposerPriority {
     }
 
     private var holders: [Token: Holder] = [:]
+    /// The readers of a partition that a writer has disturbed: the end of their priority, by their start.
+    private var readers: [Token: [Int64: UInt64]] = [:]
+    private var nextExpiry: UInt64 = 0
     private let nanoseconds: UInt64
     /// The maximum number of tracked partitions. Further ones get no priority.
     private static let limit = 16_384
@@ -25,6 +28,7 @@ struct ProposerPriority {
 
     /// Whether a request that started at `since` must wait for an older one.
     func mustWait(_ token: Token, since: Int64, now: UInt64) -> Bool {
+        if readers[token]?.contains(where: { $0.key < since && now < $0.value }) == true { return true }
         guard let holder = holders[token], now < holder.untilNanoseconds else { return false }
         return holder.since < since
     }
@@ -35,6 +39,18 @@ struct ProposerPriority {
             if holders.count >= ProposerPriority.limit { return }
         }
         holders[token] = Holder(since: since, ballot: ballot, untilNanoseconds: now &+ nanoseconds)
+    }
+
+    mutating func hold(_ token: Token, since: Int64, now: UInt64) {
+        if now >= nextExpiry {
+            readers = readers.mapValues { $0.filter { now < $0.value } }.filter { !$0.value.isEmpty }
+            nextExpiry = now &+ nanoseconds
+        }
+        readers[token, default: [:]][since] = now &+ nanoseconds
+    }
+
+    mutating func endHold(_ token: Token, since: Int64) {
+        if readers[token]?.removeValue(forKey: since) != nil, readers[token]?.isEmpty == true { readers[token] = nil }
     }
 
     /// Ends the priority of a ballot whose work is done.

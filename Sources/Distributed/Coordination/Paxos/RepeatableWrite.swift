@@ -10,13 +10,13 @@ package final class RepeatableWrite: Sendable {
         let timestamp: Int64
     }
 
-    let id: UUID
+    package let id: UUID
     private let timestamps: Mutex<(first: Int64?, assigned: Int64?)> = Mutex((nil, nil))
 
     /// About as long as TCP retransmits.
     static let retentionSeconds: UInt32 = 15 * 60
 
-    /// - Parameter id: a digest of the driver's timestamp and of what is written.
+    /// - Parameter id: a digest of the driver's timestamp and of the request.
     package init(id: UUID) { self.id = id }
 
     /// Returns the timestamp of an earlier copy, or else `fresh`. Call it for each attempt, after the read.

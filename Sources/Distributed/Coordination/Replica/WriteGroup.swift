@@ -12,12 +12,12 @@ package protocol WriteGroupRecorder: AnyObject, Sendable {
 
 /// The recorders of one shard.
 package struct WriteGroupRecorders {
-    /// Those of continuous schedules, which also observe every write in storage.
+    /// Those of continuous schedules.
     package var archives: [any WriteGroupRecorder] = []
     /// Those of the backups that are capturing their tables.
     package var tails: [any WriteGroupRecorder] = []
 
-    var all: [any WriteGroupRecorder] { archives + tails }
+    package var all: [any WriteGroupRecorder] { archives + tails }
 }
 
 /// The mutations of a transaction or logged batch, without their change stamps.
@@ -57,11 +57,6 @@ extension ReplicaShard {
         if InjectedBug.isEnabled(.backupTearsGroups) { return }
         #endif
         record(changes, in: recorders.all)
-    }
-
-    /// Records a Paxos decision, because a recorded transaction may have read it.
-    func recordDecision(_ change: [UInt8]) {
-        if !recorders.tails.isEmpty { record([change], in: recorders.tails) }
     }
 
     package func record(_ changes: [[UInt8]], in chosen: [any WriteGroupRecorder]) {

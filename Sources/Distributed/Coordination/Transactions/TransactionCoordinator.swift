@@ -21,8 +21,6 @@ package final class TransactionCoordinator: Sendable {
     private let seniority: Mutex<RetrySeniority> = Mutex(RetrySeniority())
     private var host: Host { resolver.host }
 
-    private static let sharedAttemptLimit: Int = 3
-
     init(_ resolver: TransactionResolver) {
         self.resolver = resolver
         sweeper = IntentSweeper(resolver)
@@ -56,61 +54,25 @@ package final class TransactionCoordinator: Sendable {
             seniority.withLock { $0.removeOldest(for: tokens, now: host.time.monotonicNanoseconds) }
             ?? resolver.shards[0].view.clock.next()
         let deadline: UInt64 = request.timeouts.contentionDeadline(host.time)
-        var mayShare: Bool = true
-        for count in 1... {
-            let parts: [TransactionPart] = try await resolver.map(request.partitions, by: \.token, waits: false) {
-                [mayShare] partition, paxos in
-                try TransactionPart(partition, of: request, since: since, deadline: deadline, mayShare: mayShare, paxos)
-            }
-            defer { end(parts.filter(\.isShared)) }
-            do {
-                do {
-                    return try await holding(parts.filter { !$0.isShared }, since: since) {
-                        try await execute(parts, request, since: since, body)
-                    }
-                } catch is TransactionPart.Disturbed {
-                    // A partition that is written all the time can only be read exclusively.
-                    mayShare =
-                        count < TransactionCoordinator.sharedAttemptLimit
-                        && parts[0].run.remainingTime(host.time) > request.timeouts.contention / 2
-                    if mayShare { try await makeQuiet(parts.filter(\.isDisturbed), since: since) }
-                }
-            } catch let failure as CoordinationFailure {
-                await recordSeniority(since, of: parts, for: tokens)
-                throw failure
-            }
+        let parts: [TransactionPart] = try await resolver.map(request.partitions, by: \.token, waits: false) {
+            partition, paxos in
+            try TransactionPart(partition, of: request, since: since, deadline: deadline, paxos)
         }
-        preconditionFailure("an exclusive attempt is never disturbed")
-    }
-
-    /// Runs `body` while no other request of this node uses the partitions, and then releases their ballots.
-    private func holding<Value>(_ parts: [TransactionPart], since: Int64, _ body: () async throws -> Value) async throws
-        -> Value
-    {
-        defer { end(parts) }
-        let tokens: [Token] = try await enterQueue(parts, since: since)
-        defer { queue.leave(tokens) }
-        try await lock(parts)
-        return try await body()
-    }
-
-    private func enterQueue(_ parts: [TransactionPart], since: Int64) async throws -> [Token] {
-        let tokens: [Token] = Set(parts.map(\.token)).sorted()
-        guard let first = parts.first,
-            await !queue.enter(
-                tokens, since: since, within: first.run.remainingTime(host.time), on: resolver.currentLoop)
-        else { return tokens }
-        throw try await each([first], waits: false) { $0.lockTimedOut() }[0]
-    }
-
-    /// The transaction holds nothing meanwhile, so it cannot be part of a cycle of waits.
-    private func makeQuiet(_ parts: [TransactionPart], since: Int64) async throws {
-        queue.leave(try await enterQueue(parts, since: since))
-        _ = try await each(parts) { try await $0.makeQuiet() }
-    }
-
-    private func end(_ parts: [TransactionPart]) {
-        for part in parts { resolver.shard(of: part.token).loop.execute { part.end() } }
+        defer {
+            for part in parts { resolver.shard(of: part.token).loop.execute { part.end() } }
+        }
+        let exclusive: [TransactionPart] = parts.filter { !$0.isShared }
+        let queued: [Token] = exclusive.count == parts.count ? tokens : Set(exclusive.map(\.token)).sorted()
+        do {
+            guard await queue.enter(queued, since: since, within: request.timeouts.contention, on: resolver.currentLoop)
+            else { throw try await each([parts[0]], waits: false) { $0.lockTimedOut() }[0] }
+            defer { queue.leave(queued) }
+            try await lock(exclusive)
+            return try await execute(parts, request, since: since, body)
+        } catch let failure as CoordinationFailure {
+            await recordSeniority(since, of: parts, for: tokens)
+            throw failure
+        }
     }
 
     private func recordSeniority(_ since: Int64, of parts: [TransactionPart], for tokens: [Token]) async {
@@ -123,8 +85,12 @@ package final class TransactionCoordinator: Sendable {
         _ parts: [TransactionPart], _ request: TransactionRequest, since: Int64,
         _ body: (TransactionAttempt) async throws -> (effects: [PartitionEffect], Value)
     ) async throws -> Value {
+        var isRetry: Bool = false
         while true {
-            let snapshots: [PartitionSnapshot] = try await each(parts) { try await $0.prepare() }
+            let snapshots: [PartitionSnapshot] = try await each(parts) { [isRetry] in
+                try await $0.prepare(isRetry: isRetry)
+            }
+            isRetry = true
             if isLikelyToAbort(snapshots) { continue }
             let choice: Result<(effects: [PartitionEffect], Value), any Error>
             do {
@@ -132,10 +98,10 @@ package final class TransactionCoordinator: Sendable {
                     try await body(TransactionAttempt(snapshots: snapshots, parts: parts, resolver: resolver)))
             } catch is TransactionAttempt.Overtaken {
                 continue
-            } catch let error where error is TransactionPart.Disturbed || error is TransactionMemory.Shortage {
+            } catch let error as TransactionMemory.Shortage {
                 throw error
             } catch { choice = .failure(error) }
-            try await confirmUnchanged(parts.filter(\.isShared))
+            guard try await areUnchanged(parts.filter(\.isShared)) else { continue }
             guard case .success(let (effects, value)) = choice, !effects.allSatisfy(\.isEmpty) else {
                 // Validate after an error too: it may come from rows that never existed at the same time.
                 if try await each(parts.filter { !$0.isShared }, { try await $0.validate() }).contains(false) {
@@ -148,11 +114,11 @@ package final class TransactionCoordinator: Sendable {
     }
 
     /// The transaction takes effect at the start of this check, if its other partitions then accept its ballots.
-    private func confirmUnchanged(_ shared: [TransactionPart]) async throws {
+    private func areUnchanged(_ shared: [TransactionPart]) async throws -> Bool {
         #if PLANTS
-        if InjectedBug.isEnabled(.readWithoutIntent) { return }
+        if InjectedBug.isEnabled(.readWithoutIntent) { return true }
         #endif
-        if !shared.isEmpty { _ = try await each(shared) { try await $0.confirmUnchanged() } }
+        return try await !each(shared) { try await $0.isUnchanged() }.contains(false)
     }
 
     /// Whether another request came between the prepare rounds. Preparing again costs less than an abort.

@@ -15,9 +15,6 @@ final class TransactionPart: @unchecked Sendable {
         case unknown
     }
 
-    /// A shared partition is being written, or has changed since it was read.
-    struct Disturbed: Error {}
-
     /// What must remain unchanged for the partition's decision history to show the outcome of an intent.
     private struct PartitionVersion: Equatable {
         let replicas: UInt64?
@@ -27,9 +24,8 @@ final class TransactionPart: @unchecked Sendable {
 
     let token: Token
     let localDatacenter: String
-    /// Whether it is read without a ballot, a lock or an intent.
-    let isShared: Bool
-    private(set) var isDisturbed: Bool = false
+    /// Whether it needs no lock and no intent. It changes only while the part is prepared.
+    private(set) var isShared: Bool
     private let partition: TransactionRequest.Partition
     private let schemaEpoch: UInt64
     private let paxos: PaxosCoordinator
@@ -45,13 +41,16 @@ final class TransactionPart: @unchecked Sendable {
 
     /// Half the time for which a replica gives a promised ballot priority.
     private static let renewalInterval: Duration = .milliseconds(100)
+    /// After so many reads have met the same ballot, its proposer is taken to be gone or waiting.
+    private static let stallLimit: Int = 3
+
     /// What the Paxos state adds to a proposal in the commit log, besides its key.
     private static let overheadByteCount: Int = 1_024
 
     /// - Throws: `.unavailable` if too few replicas are up.
     init(
         _ partition: TransactionRequest.Partition, of request: TransactionRequest, since: Int64, deadline: UInt64,
-        mayShare: Bool, _ paxos: PaxosCoordinator
+        _ paxos: PaxosCoordinator
     ) throws {
         guard let plan = paxos.replica.placement?.plan(of: partition.table, partition.token),
             let first = partition.reads.first
@@ -65,7 +64,7 @@ final class TransactionPart: @unchecked Sendable {
         (token, self.partition, schemaEpoch, self.paxos) = (partition.token, partition, request.schemaEpoch, paxos)
         localDatacenter = plan.set.local.datacenter
         isShared =
-            mayShare && partition.isReadOnly && plan.set.isSettled && paxos.view.messages.formats >= .wholeTransactions
+            partition.isReadOnly && plan.set.isSettled && paxos.view.messages.formats >= .wholeTransactions
         paxosRequest.repeatable = partition.repeatable
         run = PaxosRun(paxosRequest, isRead: false, since: since, deadline: deadline, paxos)
         try paxos.checkCommitLevel(of: paxosRequest)
@@ -80,7 +79,10 @@ final class TransactionPart: @unchecked Sendable {
     var hasYielded: Bool { run.hasYielded }
 
     /// Gets promises, finishes any unfinished proposal in the partition, and reads it.
-    func prepare() async throws -> PartitionSnapshot {
+    ///
+    /// - Parameter isRetry: makes younger writers of a shared partition wait.
+    func prepare(isRetry: Bool) async throws -> PartitionSnapshot {
+        run.isHolding = isRetry
         change.take()?.end()
         round = nil
         let initialContentionCount: Int = run.contentionCount
@@ -90,19 +92,26 @@ final class TransactionPart: @unchecked Sendable {
             let shard: ReplicaShard = paxos.replica.shard
             let truncation: Int64 = shard.admission.truncations?.finished(partition.table) ?? 0
             let incarnation: UInt64 = paxos.replica.incarnation(of: partition.table)
-            let promised: PrepareRound =
-                isShared ? try await readQuietly(run.request.read) : try await paxos.prepareUntilPromised(run)
+            let attempt: PrepareRound? =
+                isShared ? try await readShared(run.request.read) : try await paxos.prepareUntilPromised(run)
+            guard let promised = attempt else {
+                isShared = false
+                continue
+            }
             round = promised
-            guard try await isClear(promised), let pages = try await read(partition.reads, first: promised, promised)
-            else { continue }
+            if !isShared, try await !isClear(promised) { continue }
+            guard let pages = try await read(partition.reads, first: promised, promised) else {
+                run.isHolding = isShared
+                continue
+            }
             versionAtRead = PartitionVersion(
                 replicas: run.plan.set.fingerprint, incarnation: incarnation, truncation: truncation)
             let participant: TransactionRecord.Participant = TransactionRecord.Participant(
                 table: partition.table, incarnation: incarnation, key: partition.key, origin: promised.ballot)
-            if !isShared { renewPriority(promised) }
+            if !isShared || run.isHolding { renewPriority(promised) }
             return PartitionSnapshot(
                 pages: pages, outcome: promised.latestCommit?.outcome, participant: participant,
-                wasContended: ballotCount > 1 || run.contentionCount > initialContentionCount)
+                wasContended: !isShared && (ballotCount > 1 || run.contentionCount > initialContentionCount))
         }
     }
 
@@ -112,7 +121,7 @@ final class TransactionPart: @unchecked Sendable {
             renewPriority(promised)
             paxos.host.background.run("keep a transaction's turn", on: paxos.loop) { [self] in
                 guard round?.ballot == promised.ballot else { return }
-                _ = await paxos.prepareRound(promised.ballot, emptyRead, promised.asked, run)
+                _ = await paxos.prepareRound(isShared ? .none : promised.ballot, emptyRead, promised.asked, run)
             }
         }
     }
@@ -123,42 +132,50 @@ final class TransactionPart: @unchecked Sendable {
         return read
     }
 
-    private func readQuietly(_ read: PageRequest) async throws -> PrepareRound {
-        guard run.remainingTime(paxos.host.time) > .zero else { throw run.failure }
-        let responses: PrepareRound = await paxos.prepareRound(
-            .none, run.request.limited(read), try paxos.participants(run), run)
-        run.highest = max(run.highest, responses.highest)
-        run.received = run.rule.received(responses.promised)
-        isDisturbed = !responses.isUnanimous
-        if isDisturbed { throw Disturbed() }
-        return responses
+    /// Reads at a moment when nothing is being decided. Returns nil if the partition has begun to move.
+    ///
+    /// - Parameter isLast: whether the read ends the part's priority, instead of taking it when it meets a writer.
+    private func readShared(_ read: PageRequest, isLast: Bool = false) async throws -> PrepareRound? {
+        var stallCount: Int = 0
+        while true {
+            guard run.remainingTime(paxos.host.time) > .zero else { throw run.failure }
+            try paxos.followPlacement(run)
+            guard run.plan.set.isSettled else { return nil }
+            let responses: PrepareRound = await paxos.prepareRound(
+                .none, run.request.limited(read), try paxos.participants(run), run)
+            if responses.isUnanimous { return responses }
+            stallCount = responses.highest > run.highest ? 0 : stallCount + 1
+            (run.highest, run.received, run.isHolding) = (
+                max(run.highest, responses.highest), run.rule.received(responses.promised), !isLast
+            )
+            if stallCount >= TransactionPart.stallLimit, let promised = try await endStalledBallot() { return promised }
+            try await paxos.backOff(run)
+        }
     }
 
-    /// Checks that nothing has been decided in a shared partition since its read, or is being decided.
-    func confirmUnchanged() async throws {
+    /// Reads with a ballot and an empty value, after which the partition is quiet. One reader of each node tries at a time.
+    private func endStalledBallot() async throws -> PrepareRound? {
+        guard paxos.quieting.insert(token).inserted else { return nil }
+        defer { paxos.quieting.remove(token) }
+        guard let promised = try await paxos.prepareOnce(run) else { return nil }
+        defer { paxos.release(promised.ballot, run) }
+        if promised.unfinished != nil, try await !isClear(promised) { return nil }
+        round = promised
+        return try await validate() ? promised : nil
+    }
+
+    /// Returns whether nothing has been decided in a shared partition since its read.
+    func isUnchanged() async throws -> Bool {
+        guard let read = round.take() else { return false }
+        if !read.ballot.isNone { paxos.release(read.ballot, run) }
+        run.isHolding = false
         paxos.view.messages.renewClock()
-        let current: PrepareRound = try await readQuietly(emptyRead)
-        guard let read = round.take(), read.latestCommit?.origin == current.latestCommit?.origin else {
-            throw Disturbed()
-        }
+        guard let current = try await readShared(emptyRead, isLast: true) else { return false }
+        return current.latestCommit?.origin == read.latestCommit?.origin
+            && versionAtRead?.replicas == run.plan.set.fingerprint
     }
 
-    /// Waits briefly for the writer of a shared partition. If the partition stays unquiet, an empty value ends its last ballot.
-    func makeQuiet() async throws {
-        defer { run.leave() }
-        for attempt in 0..<4 {
-            if attempt == 3 { try await lock() } else if attempt > 0 { try await paxos.backOff(run) }
-            do {
-                _ = try await readQuietly(emptyRead)
-                return
-            } catch is Disturbed { continue }
-        }
-        repeat { round = try await paxos.prepareUntilPromised(run) } while try await !isClear(round)
-        _ = try await validate()
-    }
-
-    private func isClear(_ promised: PrepareRound?) async throws -> Bool {
-        guard let promised, !promised.ballot.isNone else { return true }
+    private func isClear(_ promised: PrepareRound) async throws -> Bool {
         guard let value = promised.unfinished else { return try await !paxos.settleLastDecision(promised, run) }
         if let record = value.transaction {
             try await paxos.resolve(record, of: value, run)
@@ -183,7 +200,6 @@ final class TransactionPart: @unchecked Sendable {
         var all: [[MergedPage]] = []
         for read in reads {
             guard let pages = try await paxos.pages(of: read, first: all.isEmpty ? first : nil, promised, run) else {
-                if isShared { throw Disturbed() }
                 return nil
             }
             all.append(pages)

@@ -11,7 +11,7 @@ package struct TransactionRequest: Sendable {
         /// The first read is sent with the prepare. Each further one takes a round trip.
         package let reads: [PartitionRead]
         /// Whether its effect is always empty, so that other readers may use it at the same time.
-        let isReadOnly: Bool
+        package let isReadOnly: Bool
         package var repeatable: RepeatableWrite?
 
         package init(table: UUID, key: [UInt8], reads: [PartitionRead], isReadOnly: Bool = false) {

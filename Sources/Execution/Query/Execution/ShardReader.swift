@@ -94,7 +94,8 @@ final class ShardReader: @unchecked Sendable {
         if !warnings.isEmpty { node.reportTombstones(TombstoneReport(read, plan, context, isFailure: false)) }
         let rows: QueryRows = read.result(complete: read.isComplete)
         var notes: [String] = read.run.bindings.texts?.warnings ?? []
-        if context.consistency.isSerial, isAcrossPartitions, !read.isOneTransaction || rows.pagingState != nil,
+        if context.consistency.isSerial, isAcrossPartitions,
+            !read.isOneTransaction || !plan.restrictions.namesPartitions || rows.pagingState != nil,
             !plan.table.isComputed, !SystemKeyspaceNames.isLocal(plan.table.keyspace)
         {
             notes.append(SerialRead.warning(for: plan))
@@ -132,6 +133,14 @@ final class ShardReader: @unchecked Sendable {
                 if read.run.isDone { break }
             }
         } else if try await !readIndexed(read, plan, bindings, context) {
+            if context.consistency.isSerial, context.pagingState == nil, plan.table.transactionalMode == .full,
+                !plan.restrictions.namesPartitions, read.commands.count == 1,
+                let found = try await SerialRead(proxy: proxy, read: read, context: context).partitions(
+                    of: read.commands[0]), found.count > 1
+            {
+                // It can still miss a partition that is being inserted, so it keeps its warning.
+                read.setCommands(found, endsInside: false)
+            }
             read.isOneTransaction =
                 context.consistency.isSerial && context.pagingState == nil
                 && (2...SerialRead.partitionLimit).contains(read.commands.count)

@@ -18,8 +18,8 @@ struct PaxosOptions: Sendable {
     var permit: ReadPermit?
     /// The time that the client has set for the request.
     var nowSeconds: Int64?
-    /// The timestamp with which a driver has sent an unconditional write.
-    var driverTimestamp: Int64?
+    /// Identifies the copies of an unconditional write that has a driver's timestamp.
+    var requestDigest: [UInt8]?
 }
 
 /// Lightweight transactions.
@@ -94,7 +94,7 @@ extension ShardWriter {
                 let fresh: Int64 = max(commitTime.timestamp, next, minimumTimestamp)
                 let time: Int64 = request.repeatable?.timestamp(unlessRepeated: fresh) ?? fresh
                 let mutation: [UInt8] = try work.written(
-                    at: time, tie: ballot.tie, host.entropy, isDecided: true
+                    at: time, tie: work.listTie(of: request.repeatable) ?? ballot.tie, host.entropy, isDecided: true
                 ).encoded(after: found)
                 try checkSize(mutation, work.key)
                 guard mutation.isEmpty || replica.isCurrent(mutation, schemaEpoch: options.schemaEpoch) else {

@@ -95,13 +95,16 @@ package final class ModificationPlan: Sendable {
     /// entire partition or a range.
     package let namesRows: Bool
     private let hasVolatileKeys: Bool
+    /// The MD5 of the statement if its table has a `transactional_mode`; otherwise empty.
+    let digest: [UInt8]
     /// If clustering keys have been evaluated, the restrictions from before that. Their partition key is stable.
     let volatileRows: Restrictions?
 
     package init(
         kind: Kind, table: CompiledTable, restrictions: Restrictions, changes: [ColumnChange], timestamp: Expression?,
-        timeToLive: Expression?, condition: WriteCondition, namesRows: Bool
+        timeToLive: Expression?, condition: WriteCondition, namesRows: Bool, digest: [UInt8] = []
     ) {
+        self.digest = digest
         self.kind = kind
         self.table = table
         self.restrictions = restrictions
@@ -124,6 +127,7 @@ package final class ModificationPlan: Sendable {
             key.isVolatile ? .constant(try key.evaluate(bindings).bytes) : key
         }
         let routed: Restrictions = try keys.mappingPartitionKey(stable)
+        self.digest = plan.digest
         self.kind = plan.kind
         self.table = plan.table
         self.restrictions = try routed.mappingKeys(stable)

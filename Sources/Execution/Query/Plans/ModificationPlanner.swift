@@ -3,6 +3,8 @@ import DataModel
 
 /// Plans INSERT, UPDATE and DELETE: validates them against the table and determines the change to each column.
 package struct ModificationPlanner {
+    /// `ModificationPlan.digest`.
+    var digest: [UInt8] = []
     package let table: CompiledTable
     package var binder: TermBinder
 
@@ -465,6 +467,6 @@ package struct ModificationPlanner {
         }
         return ModificationPlan(
             kind: kind, table: table, restrictions: restrictions, changes: changes, timestamp: boundTimestamp,
-            timeToLive: boundTTL, condition: condition, namesRows: namesRows)
+            timeToLive: boundTTL, condition: condition, namesRows: namesRows, digest: digest)
     }
 }

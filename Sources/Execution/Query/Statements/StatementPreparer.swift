@@ -1,5 +1,6 @@
 package import CQL
 import DataModel
+import Primitives
 
 /// Parses and plans statements.
 package struct StatementPreparer {
@@ -156,16 +157,10 @@ package struct StatementPreparer {
     func modification(
         _ statement: Modification, _ markers: inout MarkerSpecifications
     ) throws(CQLError) -> ModificationPlan {
-        let name: QualifiedName
-        switch statement {
-        case .insert(let insert): name = insert.table
-        case .insertJSON(let insert): name = insert.table
-        case .update(let update): name = update.table
-        case .delete(let delete): name = delete.table
-        }
-        let table = try self.table(name)
+        let table = try self.table(statement.table)
         var planner = try ModificationPlanner(
             table, TermBinder(markers: markers, table: table, keyspace: try keyspace(table)))
+        if table.transactionalMode != .off { planner.digest = MD5.digest(Array(Statement(statement).cqlText.utf8)) }
         let plan: ModificationPlan
         switch statement {
         case .insert(let insert): plan = try planner.plan(insert)

@@ -32,7 +32,11 @@ struct CommitTime {
     func applied(to work: PartitionWork) throws -> PartitionWork {
         var timed: PartitionWork = work
         timed.steps = try work.steps.map { (step: ModificationExecution) in
-            try step.rebound(to: applied(to: step.bindings), renewsRows: step.plan.volatileRows?.namesNewRow == true)
+            let timed: ModificationExecution = try step.rebound(
+                to: applied(to: step.bindings), renewsRows: step.plan.volatileRows?.namesNewRow == true)
+            guard step.plan.volatileRows?.namesNewRow == false else { return timed }
+            // Its key has the time of its arrival, and all clock functions of a statement must agree.
+            return ModificationExecution(plan: step.plan, bindings: step.bindings, times: timed.times)
         }
         return timed
     }

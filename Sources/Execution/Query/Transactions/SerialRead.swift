@@ -33,6 +33,35 @@ struct SerialRead: Sendable {
         return merged(page, plain)
     }
 
+    /// Returns a command for each partition that a scan finds, or nil if it finds more rows than a transaction has partitions.
+    func partitions(of scan: ReadCommand) async throws -> [ReadCommand]? {
+        var (commands, rowCount): ([ReadCommand], Int) = ([], 0)
+        for part in try proxy.joined(
+            proxy.placed([scan], of: table, context.consistency), of: table, context.consistency)
+        {
+            var request: PageRequest = table.pageRequest(
+                part.command, nowSeconds: read.run.now, rowLimit: TransactionRun.partitionLimit + 1 - rowCount)
+            (request.command.columns, request.byteLimit) = (nil, 24 << 10)
+            // The scan itself retries or reports a failure.
+            guard
+                let page = try? await proxy.page(
+                    request, part.plan, context.consistency, table, read.deadline, context.trace), page.covered == nil
+            else { return nil }
+            let cursor: ReadCursor = page.cursor(isReversed: false)
+            while case let step = try cursor.step(), step != .end {
+                guard step == .partition else {
+                    rowCount += 1
+                    continue
+                }
+                let key: [UInt8] = [UInt8](cursor.key)
+                commands.append(
+                    ReadCommand(partitions: .one(token: Token(ofKey: key.span.bytes), key: key), slices: scan.slices))
+            }
+            if max(rowCount, commands.count) > TransactionRun.partitionLimit { return nil }
+        }
+        return commands
+    }
+
     /// Reads the start of each partition in one read-only transaction. Returns nil if they must be read separately.
     func snapshot(of parts: [PlacedRead], rowLimit: Int) async throws -> [MergedPage]? {
         let budget: TransactionBudget = TransactionBudget(proxy.host.time, permit: context.permit)
@@ -75,6 +104,9 @@ struct SerialRead: Sendable {
         } catch CoordinationFailure.contended(_, let received, let required, _), CoordinationFailure.writeTimedOut(
             _, _, let received, let required)
         {
+            if partitions.count > TransactionRun.partitionLimit || !read.run.plan.restrictions.namesPartitions {
+                return nil
+            }
             throw CQLError.readTimeout(
                 context.consistency, received: received, required: required, isDataPresent: false)
         } catch CoordinationFailure.writeFailed, CQLError.invalid, ReplicaError.unknownTable {

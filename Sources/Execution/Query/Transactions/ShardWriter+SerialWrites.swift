@@ -15,7 +15,9 @@ extension ShardWriter {
         -> QueryResult
     {
         var options: PaxosOptions = try paxosOptions(context)
-        if coordination.view.messages.formats >= .wholeTransactions { options.driverTimestamp = context.timestamp }
+        if coordination.view.messages.formats >= .wholeTransactions {
+            options.requestDigest = context.timestamp.map { ShardWriter.digest(of: workItems, sentAt: $0) }
+        }
         if workItems.contains(where: { $0.steps.contains { $0.plan.timestamp != nil } }) {
             for work in workItems { try work.table.checkAcceptsTimestamps() }
         }
@@ -75,8 +77,10 @@ extension ShardWriter {
                 let (work, pages): (PartitionWork, [MergedPage]) = (workItems[index], attempt.snapshots[index].pages[0])
                 let fresh: Int64 = max(commitTime.timestamp, try deleted[index].time(after: pages, of: work))
                 let time: Int64 = partitions[index].repeatable?.timestamp(unlessRepeated: fresh) ?? fresh
-                return try commitTime.applied(to: work).written(at: time, tie: host.entropy.next(), host.entropy)
-                    .encoded(after: try StoredPartition(pages))
+                return try commitTime.applied(to: work).written(
+                    at: time, tie: work.listTie(of: partitions[index].repeatable) ?? host.entropy.next(), host.entropy
+                )
+                .encoded(after: try StoredPartition(pages))
             }
             try TransactionRun.check(writtenByteCount: mutations.reduce(0) { $0 + $1.count })
             return (try identified(mutations, as: commitTime.id).map { PartitionEffect(mutation: $0) }, mutations)
@@ -84,28 +88,28 @@ extension ShardWriter {
         for mutation in mutations where !mutation.isEmpty { try await confirmSchema(of: mutation, options) }
     }
 
-    /// Identifies a write by the mutation that it would be at its driver's timestamp, which is the same on every coordinator.
+    /// Identifies a request on every coordinator, by its driver's timestamp, its statements and their values.
+    private static func digest(of workItems: [PartitionWork], sentAt timestamp: Int64) -> [UInt8] {
+        var request: ByteWriter = ByteWriter()
+        request.write(timestamp)
+        var last: ModificationExecution?
+        for work in workItems {
+            for step in work.steps {
+                request.write(step.plan.digest)
+                // The steps of an IN, or of a batch in one text, share their values.
+                if step.bindings.values != last?.bindings.values { request.write(values: step.bindings.values) }
+                last = step
+            }
+        }
+        return MD5.digest(request.array())
+    }
+
     func repeatable(_ work: PartitionWork, _ options: PaxosOptions) -> RepeatableWrite? {
         #if PLANTS
         if InjectedBug.isEnabled(.copyIsNewWrite) { return nil }
         #endif
-        guard let timestamp = options.driverTimestamp else { return nil }
-        // The timestamp may be any number, so it is hashed and not used as a time.
-        let (start, entropy): (Int64, any Entropy) = (1_000_000, host.entropy)
-        var fixed: PartitionWork = work
-        let mutation: [UInt8]? = try? {
-            fixed.steps = try work.steps.map { (step: ModificationExecution) in
-                var bindings: Bindings = step.bindings
-                (bindings.nowMicroseconds, bindings.timeUUIDs) = (
-                    start, TimeUUIDSource(from: start, tie: 0, entropy: entropy)
-                )
-                return try step.rebound(to: bindings, renewsRows: false)
-            }
-            return try fixed.written(at: start, tie: 0, entropy).evaluated(after: StoredPartition())
-        }()
-        // A write that depends on the stored rows is not idempotent on a plain table either.
-        guard let mutation, !mutation.isEmpty else { return nil }
-        let digest: [UInt8] = MD5.digest(mutation + withUnsafeBytes(of: timestamp.bigEndian) { [UInt8]($0) })
+        guard let request = options.requestDigest else { return nil }
+        let digest: [UInt8] = MD5.digest(request + work.table.definition.id.bytes)
         return UUID(digest.span.bytes).map(RepeatableWrite.init)
     }
 
@@ -147,5 +151,22 @@ extension CompiledTable {
         throw .invalid(
             message: "USING TIMESTAMP is not allowed in a statement or batch that writes to \(keyspace).\(name), whose "
                 + "transactional_mode is '\(transactionalMode.rawValue)'")
+    }
+}
+
+extension PartitionWork {
+    /// Gives the elements of an assigned list the same paths in every copy. Nil if elements are appended: two clients may
+    /// append the same value with the same timestamp.
+    func listTie(of write: RepeatableWrite?) -> UInt64? {
+        guard let write else { return nil }
+        for step in steps {
+            for change in step.plan.staticChanges + step.plan.regularChanges {
+                switch change.action {
+                case .append, .prepend: return nil
+                default: continue
+                }
+            }
+        }
+        return write.id.low
     }
 }

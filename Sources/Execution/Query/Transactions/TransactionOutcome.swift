@@ -7,13 +7,11 @@ import Primitives
 
 /// The stored result of a transaction with an ID, which a retry returns instead of running again.
 ///
-/// It is the Paxos decision of a partition without rows, which takes part in the transaction like any other. The
-/// partition belongs to the written table whose name sorts first. Before format 15 it belonged to the first table written, and its
-/// key had the role. That place is still read.
+/// It is the Paxos decision of a partition without rows in each written table, which takes part in the transaction like any
+/// other. Before format 15 it was only in the first, and its key had the role. That place is still read.
 ///
 ///     outcome := digest of the request (16) · row count u32 · rows as in the native protocol
 struct TransactionOutcome {
-    /// The outcome is written to the first.
     private(set) var partitions: [TransactionRequest.Partition] = []
     let work: PartitionWork
     /// The digest that a retry has in each of the partitions.
@@ -33,18 +31,17 @@ struct TransactionOutcome {
         }
         var request: ByteWriter = ByteWriter()
         request.write(plan.metadata.id)
-        for value in [TermValue.bytes([UInt8](text.utf8))] + values {
-            request.write(Int32(truncatingIfNeeded: value.bytes?.count ?? (value.isNull ? -1 : -2)))
-            request.write(value.bytes ?? [])
-        }
+        request.write(values: [TermValue.bytes([UInt8](text.utf8))] + values)
         let digest: [UInt8] = MD5.digest(request.array())
-        let table: CompiledTable =
-            plan.writes.map(\.plan.table).min { ($0.keyspace, $0.name) < ($1.keyspace, $1.name) } ?? firstTable
-        (self.plan, work) = (plan, PartitionWork(table: table, key: OutcomeKey.make(id: id, role: ""), steps: []))
+        (self.plan, work) = (plan, PartitionWork(table: firstTable, key: OutcomeKey.make(id: id, role: ""), steps: []))
         if formats >= .wholeTransactions {
             // Another role must not get the result, which may have masked values.
-            add(table, work.key, digest: role.isEmpty ? digest : MD5.digest(digest + role.utf8), bindings)
-            if role.isEmpty, table === firstTable { return }
+            let own: [UInt8] = role.isEmpty ? digest : MD5.digest(digest + role.utf8)
+            for table in plan.writes.map(\.plan.table)
+            where !partitions.contains(where: { $0.table == table.definition.id }) {
+                add(table, work.key, digest: own, bindings)
+            }
+            if role.isEmpty { return }
         }
         add(firstTable, OutcomeKey.make(id: id, role: role), digest: digest, bindings)
     }
@@ -55,7 +52,7 @@ struct TransactionOutcome {
         partitions.append(
             TransactionRequest.Partition(
                 table: table.definition.id, key: key, reads: [PartitionRead(emptyRead) { _ in true }],
-                isReadOnly: !partitions.isEmpty))
+                isReadOnly: key != partitions.first?.key ?? key))
         digests.append(digest)
     }
 
@@ -69,7 +66,8 @@ struct TransactionOutcome {
                 message: "The result of a transaction with USING ID can have at most "
                     + "\(TransactionOutcome.byteLimit) bytes")
         }
-        return [PartitionEffect(outcome: writer.array())] + partitions.dropFirst().map { _ in PartitionEffect() }
+        let outcome: [UInt8] = writer.array()
+        return partitions.map { PartitionEffect(outcome: $0.isReadOnly ? nil : outcome) }
     }
 
     /// Returns the result of an earlier execution, if there was one.
@@ -98,5 +96,15 @@ struct TransactionOutcome {
         var rows: ByteWriter = ByteWriter()
         rows.write(reader.rest)
         return QueryRows(metadata: plan.metadata, rowCount: rowCount, taking: &rows)
+    }
+}
+
+extension ByteWriter {
+    /// Writes values for a digest.
+    mutating func write(values: [TermValue]) {
+        for value in values {
+            write(Int32(truncatingIfNeeded: value.bytes?.count ?? (value.isNull ? -1 : -2)))
+            write(value.bytes ?? [])
+        }
     }
 }

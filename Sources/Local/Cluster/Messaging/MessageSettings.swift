@@ -86,7 +86,8 @@ extension Verb {
             .backupProgress, .viewStatus, .changeStatus, .memberClaim:
             .control
         case .mutation, .readRow, .readRepair, .counterMutation, .forwardedMutation, .truncate, .paxosPrepare,
-            .paxosPropose, .paxosCommit, .paxosPrepareWrite, .paxosRecordGroup, .intentFence, .batchStore, .batchRemove,
+            .paxosPropose, .paxosCommit, .paxosPrepareWrite, .paxosRecordGroup, .intentFence, .paxosHoldingRead,
+            .batchStore, .batchRemove,
             .checkedMutation, .checkedForwardedMutation,
             .changePublish:
             .data

@@ -44,6 +44,8 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     case paxosRecordGroup = 52
     /// Excludes transactions from tables that are about to be truncated or dropped.
     case intentFence = 53
+    /// `paxosPrepare` without a ballot, for a reader that younger requests must wait for.
+    case paxosHoldingRead = 54
 
     // Hints and the batchlog.
     case hint = 64

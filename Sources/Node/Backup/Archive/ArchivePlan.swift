@@ -30,6 +30,8 @@ struct ArchivePlan: Sendable {
     let times: Range<Int64>
     let sources: [Source]
     let tables: [Table]
+    /// Some of the archived tables outside the scope.
+    let omitted: [String]
 
     /// How long to wait for the archive to reach a very recent time.
     private static let maximumWaitSeconds: Int = 120
@@ -100,7 +102,9 @@ struct ArchivePlan: Sendable {
         _ history: ArchiveHistory, _ base: BackupManifest, _ scope: BackupScope, asOf time: Int64,
         _ repository: BackupRepository
     ) async throws {
-        let catalog: BackupCatalog = try await ArchivePlan.catalog(at: time, history, repository).limited(to: scope)
+        let whole: BackupCatalog = try await ArchivePlan.catalog(at: time, history, repository)
+        let catalog: BackupCatalog = whole.limited(to: scope)
+        self.omitted = whole.sampleOfTables(outside: scope)
         let saved: Schema = try await BackupContents(of: base, in: repository).catalog.schema
         let coverage: ArchiveCoverage = ArchiveCoverage(history.logs, base: nil)
         let times: Range<Int64> =
@@ -145,7 +149,7 @@ extension ArchivePlan: Report {
         .record([
             "base": .id(base), "catalog": .string(Base64.encode(catalog.encoded())),
             "scope": scope.json, "from": .time(times.lowerBound), "until": .time(times.upperBound),
-            "sources": .reports(sources), "tables": .reports(tables),
+            "sources": .reports(sources), "tables": .reports(tables), "omitted": .texts(omitted),
         ])
     }
 
@@ -160,6 +164,7 @@ extension ArchivePlan: Report {
         }
         base = try record.id("base")
         scope = try record.report("scope")
+        omitted = json["omitted"].elements.map(\.plainText)
         times = min(until, try record.time("from"))..<until
         sources = try record.reports("sources", of: Source.self)
         tables = try record.reports("tables", of: Table.self)

@@ -155,11 +155,11 @@ package final class Archiver: @unchecked Sendable {
 
     private func installTaps() async {
         let all: [ArchiveBuffer] = buffers + finishing.map(\.buffer)
-        for shard in context.engine.shards {
-            let tap: ArchiveTap = ArchiveTap(
-                shard: shard.index, buffers: all, truncations: context.coordination.services.truncations)
-            let replica: ReplicaShard = context.coordination.replica.shards[shard.index]
-            await shard.loop.value { (shard.observer, replica.recorders.archives) = (all.isEmpty ? nil : tap, all) }
+        for replica in context.coordination.replica.shards {
+            await replica.store.loop.value { [context] in
+                replica.recorders.archives = all
+                ArchiveTap.install(on: replica, context.coordination.services.truncations)
+            }
         }
     }
 }

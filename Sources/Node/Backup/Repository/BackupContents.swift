@@ -38,7 +38,7 @@ struct BackupContents: Sendable {
     /// Returns the tokens of a table that cannot be restored if the given objects are lost.
     func uncovered(_ table: TableDefinition, without keys: Set<String>) throws(BackupError) -> TokenRanges {
         try manifest.coverage(of: table.keyspace).uncovered(
-            by: parts.filter { keys.isDisjoint(with: $0.tail.map(\.key)) }.compactMap {
+            by: parts.compactMap {
                 $0.table(table.id)?.complete(without: keys)
             })
     }

@@ -179,18 +179,19 @@ struct NodeRestore {
         // Nodes stop recording at different times, so a later transaction may lack one that it has read.
         let end: Int64 = source.contents.manifest.capturedMicroseconds + 1
         let filter: ReplayFilter = ReplayFilter(source.catalog.tables, tokens: neededTokens, times: Int64.min..<end)
-        for object in source.contents.parts.flatMap(\.tail) where !neededTokens.isEmpty {
-            var segment: ArchiveSegment
-            do {
-                segment = try await ArchivePlan.segment(object.key, byteCount: object.byteCount, in: task.repository)
-            } catch  where BackupError(error).kind == .corrupt {
-                ledger.corrupt[object.key] = "\(error)"
-                for table in tables {
-                    try source.requireCoverage(of: table.source, in: table.tokens, corrupt: ledger.corrupt)
+        for part in source.contents.parts where !neededTokens.isEmpty {
+            for object in part.tail {
+                var segment: ArchiveSegment
+                do {
+                    segment = try await ArchivePlan.segment(
+                        object.key, byteCount: object.byteCount, in: task.repository)
+                } catch  where BackupError(error).kind == .corrupt {
+                    ledger.archiveWarnings.append(
+                        "\(BackupTail.warningPrefix), unless other replicas have recorded them. \(error)")
+                    break
                 }
-                continue
+                try await filter.replay(&segment, key: object.key, of: task.repository, write)
             }
-            try await filter.replay(&segment, key: object.key, of: task.repository, write)
         }
     }
 

@@ -129,14 +129,14 @@ struct RestoreDriver {
 
     private func publish(_ staged: RestoredSchema, _ loads: LoadResults, _ placement: RestorePlacement) async throws {
         let absent: [NodeID] = placement.unloaded(after: loads.shares)
-        var warnings: [String] = try access(in: try context.current()).warnings
+        var warnings: [String] = source.partialWarning.map { [$0] } ?? []
+        warnings += try access(in: try context.current()).warnings
         warnings += staged.viewWarnings(in: try context.current().schema)
         warnings += staged.feedWarnings(in: try context.current())
         warnings += absent.map {
             "Node \(context.name(of: $0)) was down. It fetches the restored rows from the other replicas when it returns."
         }
         warnings += source.contents.manifest.lastingWarnings + loads.warnings.sorted()
-        warnings += source.partialWarning.map { [$0] } ?? []
         let files: [BackupPart.File] = staged.sources.values.flatMap(source.replicas).flatMap(\.copy.files)
         let name: String = run.request.target.map { " as \($0.names.joined(separator: "."))" } ?? ""
         let outcome: BackupJob.Outcome = BackupJob.Outcome(

@@ -33,9 +33,7 @@ struct RestoreSource: Sendable {
 
     /// Nil unless the backup has further tables.
     var partialWarning: String? {
-        let omitted: [String] = contents.catalog.tables.filter { !scope.contains($0) }.map {
-            "\($0.keyspace).\($0.name)"
-        }
+        let omitted: [String] = archive?.omitted ?? contents.catalog.sampleOfTables(outside: scope)
         if omitted.isEmpty { return nil }
         return
             "Only some of the backup's tables were restored. Transactions and logged batches that also wrote to the others "
@@ -61,5 +59,11 @@ struct RestoreSource: Sendable {
             "Backup \(contents.manifest.id) has too few intact copies of \(table.keyspace).\(table.name) for "
                 + "\(uncovered.summary). Choose another backup with the option backup = 'ID'. "
                 + (contents.problems + corrupt.values.sorted()).prefix(10).joined(separator: " "))
+    }
+}
+
+extension BackupCatalog {
+    func sampleOfTables(outside scope: BackupScope) -> [String] {
+        tables.filter { !scope.contains($0) }.prefix(4).map { "\($0.keyspace).\($0.name)" }
     }
 }

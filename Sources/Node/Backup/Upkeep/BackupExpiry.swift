@@ -75,7 +75,7 @@ struct BackupExpiry {
 
     private func planSweep(_ layout: BackupLayout) async throws -> Sweep {
         var objects: [StoredObject] = []
-        for folder in [layout.data, layout.parts, BackupLayout.corruptMarks + layout.data] {
+        for folder in [layout.data, layout.parts].flatMap({ [$0, BackupLayout.corruptMarks + $0] }) {
             objects += try await repository.list(folder).filter { BackupLayout.isOwn($0.key, below: folder) }
         }
         let remaining: BackupListing = try await repository.listing(of: layout.cluster)

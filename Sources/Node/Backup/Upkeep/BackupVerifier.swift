@@ -25,8 +25,8 @@ struct BackupVerifier {
         let corrupt: Set<String> = Set(findings.map(\.name))
         var problems: [String] = contents.problems + findings.map(\.value.plainText)
         // Nodes of release 1.10 do not mark corrupt objects themselves.
-        let unmarked: [String] = await repository.markCorrupt(corrupt.sorted()).map { [$0] } ?? []
-        var warnings: [String] { manifest.lastingWarnings + unmarked + problems }
+        var notes: [String] = await repository.markCorrupt(corrupt.sorted()).map { [$0] } ?? []
+        var warnings: [String] { manifest.lastingWarnings + notes + problems }
         for table in contents.catalog.tables {
             let uncovered: TokenRanges = try contents.uncovered(table, without: corrupt)
             if uncovered.isEmpty { continue }
@@ -41,6 +41,9 @@ struct BackupVerifier {
         } catch let error as BackupError where error.kind == .corrupt {
             for warning in warnings { run.warn(warning) }
             throw BackupError.corrupt("Backup \(manifest.id) can be restored, but not every time after it. \(error)")
+        }
+        if contents.parts.flatMap(\.tail).contains(where: { corrupt.contains($0.key) }) {
+            notes.append("\(BackupTail.warningPrefix), unless other replicas have recorded them.")
         }
         let message: String =
             problems.isEmpty

@@ -40,7 +40,9 @@ struct BackupDriver {
         run.note("uploading")
         let earlier: [BackupManifest] = try await repository.listing(of: metadata.clusterID).backups
         let catalogs: [BackupObject] = [try await putCatalog(of: plan), try await putCatalog(of: plan)]
-        let results: [(NodeID, Result<JSONValue, BackupError>)] = try await runStages(on: live, metadata.formats) {
+        let results: [(NodeID, Result<JSONValue, BackupError>)] = try await runStages(
+            on: live + recorders(besides: live, metadata), metadata.formats
+        ) {
             plan.order(for: $0, catalog: catalogs[0], earlier: earlier).json
         }
         var parts: [BackupPart] = []
@@ -51,6 +53,10 @@ struct BackupDriver {
                 let object: BackupObject = try BackupObject(json: json)
                 parts.append(try await readBack(object))
                 entries.append(BackupManifest.Part(node: node, object: object))
+            case .failure(let failure) where !live.contains(node):
+                if context.liveness.isAlive(node) {
+                    failures.append(.unavailable("\(BackupTail.warningPrefix). \(failure)"))
+                }
             case .failure(let failure):
                 // A misconfigured node would otherwise be left out of every backup.
                 if failure.kind == .invalid { throw failure }
@@ -72,6 +78,12 @@ struct BackupDriver {
             endedMicroseconds: context.now, byteCount: parts.flatMap(\.files).reduce(0) { $0 + $1.object.byteCount },
             sentByteCount: parts.reduce(0) { $0 + $1.sentByteCount }, warnings: plan.warnings(after: failures),
             contents: plan.catalog.contents, catalogs: catalogs, coverage: plan.coverage, parts: entries)
+    }
+
+    /// The nodes that are no replicas, but may be the only ones to record a transaction or logged batch.
+    private func recorders(besides replicas: [NodeID], _ metadata: ClusterMetadata) -> [NodeID] {
+        guard metadata.formats >= .wholeTransactions, !replicas.isEmpty else { return [] }
+        return run.context.liveMembers(in: metadata).filter { !replicas.contains($0) }
     }
 
     /// Returns each node's part, or its first failure.

@@ -6,8 +6,8 @@ import Environment
 import Primitives
 import Storage
 
-/// Records the transactions, logged batches and Paxos decisions on one node while the cluster captures its tables. A restore
-/// replays them, which completes those that the SSTables have in part (docs/decisions/backup.md).
+/// Archives the writes of one node while the cluster captures its tables. A restore replays them, which completes the
+/// transactions and logged batches that the SSTables have in part (docs/decisions/backup.md).
 ///
 /// Confined to loop 0; `Sendable` is unchecked for that reason.
 final class BackupTail: @unchecked Sendable {
@@ -18,6 +18,7 @@ final class BackupTail: @unchecked Sendable {
     private var uploads: (any BackgroundWork)?
     private var failure: (any Error)?
     private var isStopped: Bool = false
+    private var hasOverflowed: Bool = false
     private(set) var segments: [BackupObject] = []
     private(set) var warnings: [String] = []
 
@@ -38,7 +39,10 @@ final class BackupTail: @unchecked Sendable {
         buffer.setTables(Set(tables.map(\.id)))
         for replica in coordination.replica.shards {
             if isStopped { throw CancellationError() }
-            await replica.store.loop.value { [buffer] in replica.recorders.tails.append(buffer) }
+            await replica.store.loop.value { [buffer] in
+                replica.recorders.tails.append(buffer)
+                ArchiveTap.install(on: replica, coordination.services.truncations)
+            }
         }
         uploads = context.host.background.run("upload a backup's tail", on: context.host.loops[0]) { [self] in
             do {
@@ -58,6 +62,8 @@ final class BackupTail: @unchecked Sendable {
         await uploads?.wait()
         if let failure { throw failure }
         try await upload(task)
+        if hasOverflowed, buffer.hasGroups { warn("writes arrived faster than the destination took them") }
+        if hasOverflowed { _ = buffer.drain(through: 0) }
         // The tail has no order with respect to a truncation.
         for (table, stamps) in zip(tables, zip(initialTruncations, truncations))
         where stamps.0 != stamps.1 && !segments.isEmpty {
@@ -76,7 +82,10 @@ final class BackupTail: @unchecked Sendable {
         if exchange(&isStopped, with: true) { return }
         buffer.due.signal()
         for replica in context.coordination.replica.shards {
-            replica.store.loop.execute { [buffer] in replica.recorders.tails.removeAll { $0 === buffer } }
+            replica.store.loop.execute { [buffer, context] in
+                replica.recorders.tails.removeAll { $0 === buffer }
+                ArchiveTap.install(on: replica, context.coordination.services.truncations)
+            }
         }
     }
 
@@ -86,8 +95,10 @@ final class BackupTail: @unchecked Sendable {
     }
 
     private func upload(_ task: NodeTask) async throws {
+        // Writes after a gap would be restored without those before them.
+        if hasOverflowed { return }
         var batch: ArchiveBuffer.Batch = buffer.drain(through: 0)
-        if batch.lostFrom != .max { warn("they arrived faster than the destination took them") }
+        hasOverflowed = batch.lostFrom != .max
         if batch.blocks.isEmpty { return }
         let byteCount: Int = batch.blocks.reduce(0) { $0 + $1.count }
         defer { buffer.release(byteCount) }

@@ -63,7 +63,9 @@ final class RecoveryCluster: @unchecked Sendable {
         trials.append(trial)
         try trial.requireSuccess(mayRefuse: mayRefuse)
         // Treat warnings as failures, because other replicas would mask an object that expiry should have kept.
-        if trial.hasSucceeded, let message = trial.job?.message, !message.hasSuffix(" as \(name).") {
+        if trial.hasSucceeded, let message = trial.job?.message,
+            ![" as \(name).", "are restored in part."].contains(where: message.hasSuffix), !trial.mayBeTorn
+        {
             throw session.failure(.listedBackupIsIntact, name, "the restore has warnings: \(message)")
         }
         try await session.console.waitForStableRing()

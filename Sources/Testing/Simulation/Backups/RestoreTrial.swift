@@ -36,6 +36,9 @@ struct RestoreTrial: Sendable {
 
     var hasSucceeded: Bool { job?.hasSucceeded ?? false }
 
+    /// Whether the backup has warned of a transaction that it could not resolve.
+    var mayBeTorn: Bool { job?.message.contains("an open transaction waits for") ?? false }
+
     /// - Parameter table: restores only this table, within its keyspace.
     init(
         _ point: RestorePoint, as name: String, table: BackupWorkload.Table? = nil, replication: String? = nil,
@@ -106,6 +109,7 @@ struct RestoreTrial: Sendable {
 
     private func check(_ index: Int, _ location: String, read: (String) async throws -> [Row]?) async throws {
         let (source, keyspace, name): (BackupWorkload.Table, String, String) = tables[index]
+        if source == .bank, job == nil || mayBeTorn { return }
         let started: Int64 = session.clock.wallMicroseconds
         guard let rows = try await read("SELECT \(source.columns) FROM \(keyspace).\(name)") else { return }
         let violation: Violation? = try workload.violation(

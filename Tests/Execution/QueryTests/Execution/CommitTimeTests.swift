@@ -41,6 +41,9 @@ import Testing
         #expect(try cluster.rows(text(["b", "a"]), on: 1) == id)
         #expect(cluster.refusal(text(["a", "b"]))?.message.contains("has committed") == true)
         #expect(try cluster.rows("SELECT writetime(v) / 1000 - toUnixTimestamp((timeuuid) \(id[0])) FROM a") == ["0"])
+        try cluster.change("DROP TABLE a")
+        try cluster.change("CREATE TABLE a (k int PRIMARY KEY, v int)")
+        #expect(try cluster.rows(text(["b", "a"])) == id)
     }
 
     @Test(arguments: [

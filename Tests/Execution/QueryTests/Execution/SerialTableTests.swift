@@ -56,6 +56,32 @@ import Testing
         }
     }
 
+    @Test(arguments: ["l = [1, 2]", "u = uuid()", "l[0] = 1"], ["k = 1", "k IN (1, 2)"])
+    func aCopyChangesNeitherALaterWriteNorAList(change: String, keys: String) throws {
+        let cluster = try ClusterUnderTest(
+            formats: .newest,
+            "CREATE TABLE t (k int PRIMARY KEY, v int, u uuid, l list<int>) WITH transactional_mode = 'full'")
+        let changes = ["l = [1, 2]", "v = 1, \(change)", "v = 2"]
+        for (node, index) in [0, 1, 2, 1].enumerated() {
+            let context = RequestContext(consistency: .quorum, timestamp: Int64(index), keyspace: "ks")
+            _ = try Self.run("UPDATE t SET \(changes[index]) WHERE \(keys)", context, on: node % 3, of: cluster)
+        }
+        #expect(
+            try cluster.rows("SELECT v FROM t WHERE k = 1") + cluster.rows("SELECT l FROM t WHERE k = 1") == [
+                "2", "[1, 2]",
+            ])
+    }
+
+    @Test(arguments: ["", "IF NOT EXISTS"]) func aKeyAndAValueHaveTheSameCurrentTime(condition: String) throws {
+        let cluster = try ClusterUnderTest(
+            formats: .newest,
+            "CREATE TABLE t (k int, c timestamp, v timestamp, PRIMARY KEY (k, c)) WITH transactional_mode = 'full'")
+        cluster.world.network.defaultLink.latency = SimulatedLatency(
+            minimum: .milliseconds(5), maximum: .milliseconds(5))
+        try cluster.run("INSERT INTO t (k, c, v) VALUES (1, currentTimestamp(), currentTimestamp()) \(condition)")
+        #expect(try cluster.rows("SELECT toUnixTimestamp(v) - toUnixTimestamp(c) FROM t") == ["0"])
+    }
+
     @Test(arguments: ["k = 1", "k IN (1, 2)"]) func aReadAlsoMeetsItsOwnLevel(keys: String) throws {
         let cluster = try ClusterUnderTest(
             datacenters: ["dc1", "dc1", "dc2"],
@@ -83,5 +109,7 @@ import Testing
         #expect(try cluster.pages(listed, .serial, size: 4) == [["1", "2", "3", "1"], ["2", "3"]])
         #expect(try cluster.run("SELECT c FROM t", .serial).warnings.first?.contains("is a scan") == true)
         #expect(try cluster.run("SELECT c FROM t").warnings == [])
+        #expect(
+            try cluster.pages("SELECT k, c FROM t", .serial, size: 4) == cluster.pages("SELECT k, c FROM t", size: 4))
     }
 }

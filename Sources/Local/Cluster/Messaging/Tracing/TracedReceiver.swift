@@ -53,7 +53,7 @@ extension Verb {
         case .readRepair: "READ_REPAIR"
         case .counterMutation: "COUNTER_MUTATION"
         case .truncate: "TRUNCATE"
-        case .paxosPrepare, .paxosPrepareWrite: "PAXOS2_PREPARE"
+        case .paxosPrepare, .paxosPrepareWrite, .paxosHoldingRead: "PAXOS2_PREPARE"
         case .paxosPropose: "PAXOS2_PROPOSE"
         case .paxosCommit: "PAXOS_COMMIT"
         case .hint: "HINT"
