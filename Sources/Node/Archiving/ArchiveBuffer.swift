@@ -21,6 +21,8 @@ package final class ArchiveBuffer: WriteGroupRecorder {
 
     private struct State: ~Copyable {
         var tables: Set<UUID> = []
+        /// The tables that groups have written.
+        var grouped: Set<UUID> = []
         /// Caches the last lookup in `tables`, which saves hashing an ID for each write.
         var lastTable: UUID?
         var isLastTableArchived: Bool = false
@@ -87,6 +89,10 @@ package final class ArchiveBuffer: WriteGroupRecorder {
     /// Whether it has been given a transaction or logged batch. Those are buffered twice, so the limit then doubles.
     package var hasGroups: Bool { groupFlag.load(ordering: .relaxed) }
 
+    package func hasGroups(of table: UUID) -> Bool {
+        lanes.contains { $0.state.withLock { $0.grouped.contains(table) } }
+    }
+
     package func isRecording(_ table: UUID, on shard: Int) -> Bool {
         lanes[shard].state.withLock { $0.tables.contains(table) }
     }
@@ -99,6 +105,7 @@ package final class ArchiveBuffer: WriteGroupRecorder {
         lanes[shard].state.withLock { state in
             guard records.contains(where: { state.tables.contains($0.table) }) else { return }
             groupFlag.store(true, ordering: .relaxed)
+            for record in records { state.grouped.insert(record.table) }
             guard state.batch.lostFrom == .max else { return }
             let now: Int64 = max(state.batch.latest, clock.current)
             state.batch.latest = now

@@ -42,12 +42,25 @@ package final class BatchCoordinator: @unchecked Sendable {
         try checkAvailability(batch, level)
         let (id, endpoints): (UUID, [NodeID]) = try await writeToBatchlog(
             batch, level, ticket, timeoutMilliseconds, trace)
-        // With one endpoint, the loss of its backup or archive would lose the record.
-        if endpoints.count == 1, endpoints != [view.local] { log.currentShard?.recordGroup(batch.map(\.mutation)) }
+        if endpoints.count == 1 { await recordAgain(batch, level, besides: endpoints[0], timeoutMilliseconds) }
         let failures: [CoordinationFailure?] = await writes.write(
             batch, level, .batch, ticket: ticket, timeoutMilliseconds: timeoutMilliseconds, trace: trace)
         for case let failure? in failures { throw BatchCoordinator.failureAfterStoring(failure) }
         removeFromBatchlog(id, endpoints, trace)
+    }
+
+    /// Records a batch for backups on further nodes, because the loss of its only endpoint would lose the record.
+    private func recordAgain(
+        _ batch: [PartitionWrite], _ level: Consistency, besides endpoint: NodeID, _ milliseconds: UInt32
+    ) async {
+        guard let shard = log.currentShard, !shard.recorders.all.isEmpty,
+            let write = batch.first(where: { UUID($0.mutation.span.bytes).map(shard.recordsGroups) ?? false })
+        else { return }
+        if endpoint != view.local { return shard.recordGroup(batch.map(\.mutation)) }
+        guard let plan = try? view.plan(for: write.replication, write.token), !plan.isLocalOnly else { return }
+        // The batch is stored, so it is applied in any case. Its writes report the replicas that have failed.
+        _ = await shard.recordGroup(
+            batch.map(\.mutation), on: plan, plan.writeRule(level), within: .milliseconds(milliseconds))
     }
 
     /// Writes the batch to the batchlog. Retries if an endpoint reports a newer truncation: the client is still

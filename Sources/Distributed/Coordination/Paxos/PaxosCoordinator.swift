@@ -27,8 +27,8 @@ package final class PaxosCoordinator: @unchecked Sendable {
     let host: Host
     let loop: any Loop
     let locks = PartitionLocks()
-    /// The shared partitions in which a reader is taking a ballot.
-    var quieting: Set<Token> = []
+    /// For each shared partition in which readers are taking a ballot, the start of the oldest.
+    var quieting: [Token: Int64] = [:]
     private var seniority: RetrySeniority = RetrySeniority()
     /// Bound by the resolver, which owns the coordinators of all shards. Returns nil once that has been released.
     var resolver: LateBinding<() -> TransactionResolver?> = LateBinding()

@@ -52,8 +52,7 @@ extension PaxosReplica {
 
     /// Whether a proposal is an intent for a table that a backup is recording here.
     func isBackedUp(_ request: PaxosPropose) -> Bool {
-        request.proposal.transaction != nil && shard.admission.view.messages.formats >= .wholeTransactions
-            && shard.recorders.all.contains { $0.isRecording(request.table, on: shard.store.loop.index) }
+        request.proposal.transaction != nil && shard.recordsGroups(of: request.table)
     }
 
     /// How long a partition's state is kept, unless that is below the minimum.

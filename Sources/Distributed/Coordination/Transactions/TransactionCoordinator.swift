@@ -36,6 +36,7 @@ package final class TransactionCoordinator: Sendable {
     package func run<Value>(
         _ request: TransactionRequest, _ body: (TransactionAttempt) async throws -> (effects: [PartitionEffect], Value)
     ) async throws -> Value {
+        try await reserveMemory(for: request)
         do {
             return try await queueAndExecute(request, body)
         } catch is TransactionMemory.Shortage {
@@ -43,6 +44,24 @@ package final class TransactionCoordinator: Sendable {
             guard await request.permit?.waitForMemory(until: request.timeouts.contentionDeadline(host.time)) == true
             else { throw CoordinationFailure.noReadMemory }
             return try await queueAndExecute(request, body)
+        }
+    }
+
+    /// All partitions start at once, each with its tasks and messages, and with at least one row.
+    private func reserveMemory(for request: TransactionRequest) async throws(CoordinationFailure) {
+        guard let permit = request.permit else { return }
+        let store: ShardStore? = resolver.shards.first(where: \.loop.isCurrent)?.replica.shard.store
+        let fitsInSlot: Bool = request.partitions.count <= 8
+        let byteCount: Int = request.partitions.reduce(0) { (sum: Int, partition: TransactionRequest.Partition) in
+            let table: TableStore? = store?.table(partition.table)
+            return sum
+                + (fitsInSlot ? table?.readReservation ?? 0 : (20 << 10) + 4 * (table?.expectedRowByteCount ?? 0))
+        }
+        if byteCount == 0 { return }
+        let deadline: UInt64 = request.timeouts.contentionDeadline(host.time)
+        // Several transactions may have been promoted before any of them has counted its need.
+        guard await permit.expect(byteCount, until: deadline), await permit.waitForMemory(until: deadline) else {
+            throw .noReadMemory
         }
     }
 
@@ -62,11 +81,13 @@ package final class TransactionCoordinator: Sendable {
             for part in parts { resolver.shard(of: part.token).loop.execute { part.end() } }
         }
         let exclusive: [TransactionPart] = parts.filter { !$0.isShared }
-        let queued: [Token] = exclusive.count == parts.count ? tokens : Set(exclusive.map(\.token)).sorted()
+        let shared: Set<Token> = exclusive.count == parts.count ? [] : Set(tokens).subtracting(exclusive.map(\.token))
         do {
-            guard await queue.enter(queued, since: since, within: request.timeouts.contention, on: resolver.currentLoop)
+            guard
+                await queue.enter(
+                    tokens, shared: shared, since: since, within: request.timeouts.contention, on: resolver.currentLoop)
             else { throw try await each([parts[0]], waits: false) { $0.lockTimedOut() }[0] }
-            defer { queue.leave(queued) }
+            defer { queue.leave(tokens) }
             try await lock(exclusive)
             return try await execute(parts, request, since: since, body)
         } catch let failure as CoordinationFailure {

@@ -42,7 +42,7 @@ final class TransactionPart: @unchecked Sendable {
     /// Half the time for which a replica gives a promised ballot priority.
     private static let renewalInterval: Duration = .milliseconds(100)
     /// After so many reads have met the same ballot, its proposer is taken to be gone or waiting.
-    private static let stallLimit: Int = 3
+    private static let stallLimit: Int = 2
 
     /// What the Paxos state adds to a proposal in the commit log, besides its key.
     private static let overheadByteCount: Int = 1_024
@@ -153,10 +153,11 @@ final class TransactionPart: @unchecked Sendable {
         }
     }
 
-    /// Reads with a ballot and an empty value, after which the partition is quiet. One reader of each node tries at a time.
+    /// Reads with a ballot and an empty value, after which the partition is quiet. Younger readers leave that to an older one.
     private func endStalledBallot() async throws -> PrepareRound? {
-        guard paxos.quieting.insert(token).inserted else { return nil }
-        defer { paxos.quieting.remove(token) }
+        guard run.since < paxos.quieting[token] ?? .max else { return nil }
+        paxos.quieting[token] = run.since
+        defer { if paxos.quieting[token] == run.since { paxos.quieting[token] = nil } }
         guard let promised = try await paxos.prepareOnce(run) else { return nil }
         defer { paxos.release(promised.ballot, run) }
         if promised.unfinished != nil, try await !isClear(promised) { return nil }

@@ -7,18 +7,23 @@ import Synchronization
 /// A transaction that took its locks one by one would queue again for each, even behind younger ones. Instead, a waiter
 /// that is the oldest in all of its partitions reserves them, and waits only for running transactions. Other waiters
 /// reserve nothing, so waiting for one partition does not block their other partitions.
+/// Transactions that only read a partition hold it together.
 final class TransactionQueue: Sendable {
     /// `Sendable` is unchecked because it changes under the queue's mutex only.
     private final class Waiter: @unchecked Sendable {
         let tokens: [Token]
+        let shared: Set<Token>
         let since: Int64
         var continuation: UnsafeContinuation<Bool, Never>?
 
-        init(_ tokens: [Token], since: Int64) { (self.tokens, self.since) = (tokens, since) }
+        init(_ tokens: [Token], shared: Set<Token>, since: Int64) {
+            (self.tokens, self.shared, self.since) = (tokens, shared, since)
+        }
     }
 
     private struct State {
-        var held: Set<Token> = []
+        /// The number of readers of each partition in use; zero for a writer.
+        var held: [Token: Int] = [:]
         /// The oldest first; never empty.
         var waiting: [Token: [Waiter]] = [:]
 
@@ -40,22 +45,35 @@ final class TransactionQueue: Sendable {
             return continuation
         }
 
-        /// For each of `tokens`, admits the oldest waiter that can run.
+        /// For each of `tokens`, admits the oldest waiters that can run.
         mutating func admit(at tokens: [Token]) -> [UnsafeContinuation<Bool, Never>] {
-            tokens.compactMap { (token: Token) in
-                guard let first = waiting[token]?.first, isOpen(token, to: first),
-                    let next = isOldest(first) ? first : waiting[token]?.first(where: mayRun), mayRun(next)
-                else { return nil }
-                held.formUnion(next.tokens)
-                return remove(next)
+            var admitted: [UnsafeContinuation<Bool, Never>] = []
+            for token in tokens {
+                while let first = waiting[token]?.first, isOpen(token, to: first),
+                    let next = isOldest(first) && !first.shared.contains(token)
+                        ? first : waiting[token]?.first(where: mayRun), mayRun(next),
+                    let continuation = remove(next)
+                {
+                    take(next.tokens, shared: next.shared)
+                    admitted.append(continuation)
+                }
             }
+            return admitted
+        }
+
+        mutating func take(_ tokens: [Token], shared: Set<Token>) {
+            for token in tokens { held[token, default: 0] += shared.contains(token) ? 1 : 0 }
+        }
+
+        func isAvailable(_ token: Token, shared: Set<Token>) -> Bool {
+            held[token].map { $0 > 0 && shared.contains(token) } ?? true
         }
 
         private func mayRun(_ waiter: Waiter) -> Bool { waiter.tokens.allSatisfy { isOpen($0, to: waiter) } }
 
         private func isOpen(_ token: Token, to waiter: Waiter) -> Bool {
-            guard !held.contains(token), let first = waiting[token]?.first else { return false }
-            return first === waiter || !isOldest(first)
+            guard isAvailable(token, shared: waiter.shared), let first = waiting[token]?.first else { return false }
+            return first === waiter || first.shared.contains(token) && waiter.shared.contains(token) || !isOldest(first)
         }
 
         private func isOldest(_ waiter: Waiter) -> Bool { waiter.tokens.allSatisfy { waiting[$0]?.first === waiter } }
@@ -65,10 +83,14 @@ final class TransactionQueue: Sendable {
 
     /// Acquires the partitions, waiting at most `limit`. Returns false on timeout; otherwise the caller must `leave`.
     ///
-    /// - Parameter tokens: must not contain duplicates.
-    func enter(_ tokens: [Token], since: Int64, within limit: Duration, on loop: any Loop) async -> Bool {
-        if enterIfFree(tokens) { return true }
-        let waiter: Waiter = Waiter(tokens, since: since)
+    /// - Parameters:
+    ///   - tokens: must not contain duplicates.
+    ///   - shared: those that are only read.
+    func enter(_ tokens: [Token], shared: Set<Token> = [], since: Int64, within limit: Duration, on loop: any Loop)
+        async -> Bool
+    {
+        if enterIfFree(tokens, shared: shared) { return true }
+        let waiter: Waiter = Waiter(tokens, shared: shared, since: since)
         var timer: (any LoopTimer)?
         defer { timer?.cancel() }
         return await withUnsafeContinuation { continuation in
@@ -83,13 +105,17 @@ final class TransactionQueue: Sendable {
     }
 
     func leave(_ tokens: [Token]) {
-        change(at: tokens) { $0.held.subtract(tokens) }
+        change(at: tokens) { state in
+            for token in tokens { state.held[token] = state.held[token].flatMap { $0 > 1 ? $0 - 1 : nil } }
+        }
     }
 
-    private func enterIfFree(_ tokens: [Token]) -> Bool {
+    private func enterIfFree(_ tokens: [Token], shared: Set<Token>) -> Bool {
         state.withLock { state in
-            guard tokens.allSatisfy({ !state.held.contains($0) && state.waiting[$0] == nil }) else { return false }
-            state.held.formUnion(tokens)
+            guard tokens.allSatisfy({ state.isAvailable($0, shared: shared) && state.waiting[$0] == nil }) else {
+                return false
+            }
+            state.take(tokens, shared: shared)
             return true
         }
     }

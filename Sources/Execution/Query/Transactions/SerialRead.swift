@@ -26,6 +26,11 @@ struct SerialRead: Sendable {
 
     func page(_ request: PageRequest, _ plan: ReplicaPlan) async throws -> MergedPage {
         read.isOneTransaction = false
+        if read.commands.count > 1, read.deadline.hasPassed(proxy.host.time) {
+            throw CQLError.readTimeout(
+                context.consistency, received: 0, required: plan.readRule(context.consistency).needed,
+                isDataPresent: false)
+        }
         let plain: MergedPage? = try await plainPage(request, plan)
         let page: MergedPage = try await proxy.page(
             request, plan, context.consistency, table, read.deadline, context.trace)
@@ -66,6 +71,7 @@ struct SerialRead: Sendable {
     func snapshot(of parts: [PlacedRead], rowLimit: Int) async throws -> [MergedPage]? {
         let budget: TransactionBudget = TransactionBudget(proxy.host.time, permit: context.permit)
         let (share, readsAllRows): (Int, Bool) = (SerialRead.byteLimit / parts.count, read.run.plan.isAggregate)
+        if proxy.coordination.replica.store.table(table.definition.id)?.expectedRowByteCount ?? 0 > share { return nil }
         var (partitions, requests): ([TransactionRequest.Partition], [PageRequest]) = ([], [])
         for part in parts {
             guard case .one(_, let key) = part.command.partitions else { return nil }

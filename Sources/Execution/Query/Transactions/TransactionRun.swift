@@ -176,11 +176,6 @@ final class TransactionRun: @unchecked Sendable {
         let workItems: [PartitionWork] = partitions.map { $0.work(of: $0.steps) }.filter {
             !$0.steps.isEmpty
         }
-        let byteCount: Int = partitions.reduce(0) {
-            $0 + (executor.writer.store.table($1.table.definition.id)?.readReservation ?? 0)
-        }
-        let deadline: Deadline = Deadline(context.timeout ?? executor.configuration.timeouts.write, executor.time)
-        if await context.permit?.expect(byteCount, until: deadline.nanoseconds) == false { throw CQLError.noReadMemory }
         if executor.hasGuardrails { try executor.chargeWrites(workItems, context) }
         guard executor.writer.writesToFeed(workItems) else { return try await commit() }
         return try await executor.writer.betweenTruncations(of: workItems, context) { try await commit() }

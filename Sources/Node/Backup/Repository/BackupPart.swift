@@ -48,6 +48,7 @@ struct BackupPart {
     let tables: [Table]
     /// The segments of the `BackupTail`.
     var tail: [BackupObject] = []
+    var truncatedTables: [UUID] = []
 
     var objects: [BackupObject] { files.map(\.object) + tail }
 
@@ -110,6 +111,7 @@ extension BackupPart: Report {
             "node": .id(node.uuid), "began_microseconds": .time(startedMicroseconds),
             "captured_microseconds": .time(capturedMicroseconds), "sent_byte_count": .integer(sentByteCount),
             "warnings": .texts(warnings), "tables": .reports(tables), "tail": tail.isEmpty ? .null : .reports(tail),
+            "truncated_tables": .texts(truncatedTables.map(\.description)),
         ])
     }
 
@@ -121,6 +123,7 @@ extension BackupPart: Report {
         sentByteCount = try record.integer("sent_byte_count")
         warnings = try record.texts("warnings")
         tables = try record.reports("tables", of: Table.self)
+        truncatedTables = json["truncated_tables"].elements.compactMap { UUID(text: $0.plainText) }
         if record["tail"] != nil { tail = try record.reports("tail", of: BackupObject.self) }
     }
 }

@@ -165,7 +165,9 @@ struct NodeRestore {
             ledger.downloadedByteCount &+= byteCount
             try await context.staging.whileStaged(task.job.id) { try await apply(batch, to: targets) }
         }
-        try await replayTails(neededTokens.filter { source.archive?.usesBase($0.key) ?? true }, write)
+        let truncated: Set<UUID> = Set(source.contents.parts.flatMap(\.truncatedTables))
+        try await replayTails(
+            neededTokens.filter { !truncated.contains($0.key) && source.archive?.usesBase($0.key) ?? true }, write)
         let warnings: [String] = try await source.archive?.replay(task.repository, tables: neededTokens, write) ?? []
         ledger.archiveWarnings += warnings
         // Staging tables bypass the commit log.

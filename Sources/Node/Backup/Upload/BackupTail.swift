@@ -20,6 +20,8 @@ final class BackupTail: @unchecked Sendable {
     private var isStopped: Bool = false
     private var hasOverflowed: Bool = false
     private(set) var segments: [BackupObject] = []
+    /// A restore ignores all tails for these tables.
+    private(set) var truncatedTables: [UUID] = []
     private(set) var warnings: [String] = []
 
     /// Begins each warning that a restore repeats.
@@ -66,8 +68,11 @@ final class BackupTail: @unchecked Sendable {
         if hasOverflowed { _ = buffer.drain(through: 0) }
         // The tail has no order with respect to a truncation.
         for (table, stamps) in zip(tables, zip(initialTruncations, truncations))
-        where stamps.0 != stamps.1 && !segments.isEmpty {
-            throw BackupError.unavailable("The table \(table.keyspace).\(table.name) is being truncated.")
+        where stamps.0 != stamps.1 {
+            truncatedTables.append(table.id)
+            if buffer.hasGroups(of: table.id) {
+                warn("the table \(table.keyspace).\(table.name) was truncated during the capture")
+            }
         }
     }
 

@@ -105,7 +105,7 @@ struct NodeBackup {
             node: context.local, startedMicroseconds: state.microseconds.started,
             capturedMicroseconds: state.microseconds.captured,
             sentByteCount: sentByteCount,
-            warnings: warnings, tables: tables, tail: state.tail.segments)
+            warnings: warnings, tables: tables, tail: state.tail.segments, truncatedTables: state.tail.truncatedTables)
         let key: String = uploader.layout.part(of: task.job.id, unique: context.newID())
         return try await task.repository.put(key, document: part).json
     }

@@ -61,7 +61,7 @@ final class SerialTimeWorkload: Workload, @unchecked Sendable {
             reportedViolations.append(
                 Violation(
                     .transactionsApplyOnce, subject: "\(table) \(key)", reason: "a copy has undone a later write",
-                    history: []))
+                    history: [0, 1, 0].map { changes[$0].text }))
         }
     }
 

@@ -12,7 +12,9 @@ import Testing
     }
 
     /// Each transaction arrives 1 ms after the one before it, and runs for 100 ms. Returns when each was admitted or gave up.
-    private func admissions(_ transactions: [(tokens: [Int64], since: Int64, limit: Int)]) throws -> [String] {
+    private func admissions(_ transactions: [(tokens: [Int64], since: Int64, limit: Int)], readers: Set<Int> = [])
+        throws -> [String]
+    {
         let world = SimulatedWorld(seed: 1)
         let host = world.makeHost(name: "a").host
         let (queue, journal, loop) = (TransactionQueue(), Journal(), host.loops[0])
@@ -24,7 +26,8 @@ import Testing
                 tasks.append(
                     LoopWork("transaction", on: loop, of: host) {
                         let hasEntered = await queue.enter(
-                            tokens, since: transaction.since, within: .milliseconds(transaction.limit), on: loop)
+                            tokens, shared: readers.contains(index) ? [tokens[0]] : [], since: transaction.since,
+                            within: .milliseconds(transaction.limit), on: loop)
                         let tenths = (host.time.monotonicNanoseconds - start) / 10_000_000 * 10
                         journal.lines.append("\(index) \(hasEntered ? "runs" : "gives up") at \(tenths)")
                         guard hasEntered else { return }
@@ -56,6 +59,12 @@ import Testing
     @Test func theWaitersForAHotPartitionLeaveTheirOtherPartitionsFree() throws {
         let lines = try admissions([([1], 1, 900), ([1, 2], 2, 900), ([1, 3], 3, 900), ([3], 4, 900)])
         #expect(lines == ["0 runs at 0", "1 runs at 100", "2 runs at 200", "3 runs at 0"])
+    }
+
+    @Test func readersRunTogetherAndDoNotPassAWriter() throws {
+        let lines = try admissions(
+            [([1, 2], 1, 900), ([1, 3], 2, 900), ([1], 3, 900), ([1], 4, 900), ([1], 5, 900)], readers: [0, 1, 3, 4])
+        #expect(lines == ["0 runs at 0", "1 runs at 0", "2 runs at 100", "3 runs at 200", "4 runs at 200"])
     }
 
     @Test func eachAgeIsInheritedOnceAndNotForEver() {
