@@ -21,8 +21,6 @@ package final class ArchiveBuffer: WriteGroupRecorder {
 
     private struct State: ~Copyable {
         var tables: Set<UUID> = []
-        /// The tables that groups have written.
-        var grouped: Set<UUID> = []
         /// Caches the last lookup in `tables`, which saves hashing an ID for each write.
         var lastTable: UUID?
         var isLastTableArchived: Bool = false
@@ -42,7 +40,8 @@ package final class ArchiveBuffer: WriteGroupRecorder {
     /// Compressed bytes, including those that are being uploaded.
     private let usedByteCount: Atomic<Int> = Atomic(0)
     private let waitingByteCount: Atomic<Int> = Atomic(0)
-    private let groupFlag: Atomic<Bool> = Atomic(false)
+    /// Transactions and logged batches are buffered twice, so the first of them doubles the limit.
+    private let hasGroups: Atomic<Bool> = Atomic(false)
     /// Tests lower it.
     let byteLimit: Atomic<Int> = Atomic(32 << 20)
 
@@ -86,13 +85,6 @@ package final class ArchiveBuffer: WriteGroupRecorder {
         }
     }
 
-    /// Whether it has been given a transaction or logged batch. Those are buffered twice, so the limit then doubles.
-    package var hasGroups: Bool { groupFlag.load(ordering: .relaxed) }
-
-    package func hasGroups(of table: UUID) -> Bool {
-        lanes.contains { $0.state.withLock { $0.grouped.contains(table) } }
-    }
-
     package func isRecording(_ table: UUID, on shard: Int) -> Bool {
         lanes[shard].state.withLock { $0.tables.contains(table) }
     }
@@ -104,8 +96,7 @@ package final class ArchiveBuffer: WriteGroupRecorder {
         }
         lanes[shard].state.withLock { state in
             guard records.contains(where: { state.tables.contains($0.table) }) else { return }
-            groupFlag.store(true, ordering: .relaxed)
-            for record in records { state.grouped.insert(record.table) }
+            hasGroups.store(true, ordering: .relaxed)
             guard state.batch.lostFrom == .max else { return }
             let now: Int64 = max(state.batch.latest, clock.current)
             state.batch.latest = now
@@ -169,7 +160,9 @@ package final class ArchiveBuffer: WriteGroupRecorder {
         let block: [UInt8] = ArchiveSegment.block(of: state.records)
         state.records.removeAll(keepingAtMost: 4 * ArchiveBuffer.blockByteCount)
         let totalByteCount: Int = usedByteCount.add(block.count, ordering: .relaxed).newValue
-        guard isReadable, totalByteCount / (hasGroups ? 2 : 1) <= byteLimit.load(ordering: .relaxed) else {
+        guard isReadable,
+            totalByteCount / (hasGroups.load(ordering: .relaxed) ? 2 : 1) <= byteLimit.load(ordering: .relaxed)
+        else {
             release(block.count)
             state.batch.lostFrom = min(state.batch.lostFrom, state.recordsFrom)
             return true

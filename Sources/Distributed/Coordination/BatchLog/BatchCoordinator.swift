@@ -42,7 +42,7 @@ package final class BatchCoordinator: @unchecked Sendable {
         try checkAvailability(batch, level)
         let (id, endpoints): (UUID, [NodeID]) = try await writeToBatchlog(
             batch, level, ticket, timeoutMilliseconds, trace)
-        if endpoints.count == 1 { await recordAgain(batch, level, besides: endpoints[0], timeoutMilliseconds) }
+        if endpoints.count == 1 { await recordAgain(batch, besides: endpoints[0], timeoutMilliseconds) }
         let failures: [CoordinationFailure?] = await writes.write(
             batch, level, .batch, ticket: ticket, timeoutMilliseconds: timeoutMilliseconds, trace: trace)
         for case let failure? in failures { throw BatchCoordinator.failureAfterStoring(failure) }
@@ -51,16 +51,19 @@ package final class BatchCoordinator: @unchecked Sendable {
 
     /// Records a batch for backups on further nodes, because the loss of its only endpoint would lose the record.
     private func recordAgain(
-        _ batch: [PartitionWrite], _ level: Consistency, besides endpoint: NodeID, _ milliseconds: UInt32
+        _ batch: [PartitionWrite], besides endpoint: NodeID, _ milliseconds: UInt32
     ) async {
         guard let shard = log.currentShard, !shard.recorders.all.isEmpty,
             let write = batch.first(where: { UUID($0.mutation.span.bytes).map(shard.recordsGroups) ?? false })
         else { return }
         if endpoint != view.local { return shard.recordGroup(batch.map(\.mutation)) }
         guard let plan = try? view.plan(for: write.replication, write.token), !plan.isLocalOnly else { return }
+        let others: UInt64 = plan.allPositions & ~(plan.localPosition < 0 ? 0 : 1 << UInt64(plan.localPosition))
+        let rule: ConsistencyRequirement = ConsistencyRequirement(
+            [ConsistencyRequirement.Group(members: others, needed: 1)], needed: 1)
         // The batch is stored, so it is applied in any case. Its writes report the replicas that have failed.
         _ = await shard.recordGroup(
-            batch.map(\.mutation), on: plan, plan.writeRule(level), within: .milliseconds(milliseconds))
+            batch.map(\.mutation), on: plan, rule, within: .milliseconds(milliseconds / 2))
     }
 
     /// Writes the batch to the batchlog. Retries if an endpoint reports a newer truncation: the client is still

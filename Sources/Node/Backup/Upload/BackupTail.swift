@@ -64,15 +64,15 @@ final class BackupTail: @unchecked Sendable {
         await uploads?.wait()
         if let failure { throw failure }
         try await upload(task)
-        if hasOverflowed, buffer.hasGroups { warn("writes arrived faster than the destination took them") }
-        if hasOverflowed { _ = buffer.drain(through: 0) }
+        if hasOverflowed {
+            warn("writes arrived faster than the destination took them")
+            _ = buffer.drain(through: 0)
+        }
         // The tail has no order with respect to a truncation.
         for (table, stamps) in zip(tables, zip(initialTruncations, truncations))
         where stamps.0 != stamps.1 {
             truncatedTables.append(table.id)
-            if buffer.hasGroups(of: table.id) {
-                warn("the table \(table.keyspace).\(table.name) was truncated during the capture")
-            }
+            warn("the table \(table.keyspace).\(table.name) was truncated during the capture")
         }
     }
 
