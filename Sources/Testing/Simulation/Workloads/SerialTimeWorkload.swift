@@ -17,7 +17,7 @@ final class SerialTimeWorkload: Workload, @unchecked Sendable {
     init(_ clock: HistoryClock) { self.clock = clock }
 
     var schema: [String] {
-        ["CREATE TABLE ledger (k int, at timeuuid, n int, hold int static, seen int, PRIMARY KEY (k, at))"]
+        ["CREATE TABLE postings (k int, at timeuuid, n int, hold int static, seen int, PRIMARY KEY (k, at))"]
             + Self.modes.map {
                 "CREATE TABLE copies_\($0) (k int PRIMARY KEY, v int) WITH transactional_mode = '\($0)'"
             }
@@ -27,10 +27,10 @@ final class SerialTimeWorkload: Workload, @unchecked Sendable {
         let number: Int32 = Int32(clock.nextOperation())
         if client.generator.oneIn(4) { return await repeatWrite(key: 2 * number, client) }
         let text: String = """
-            BEGIN TRANSACTION LET last = (SELECT n, hold FROM sim.ledger WHERE k = 0 ORDER BY at DESC LIMIT 1);
-            IF last IS NULL THEN INSERT INTO sim.ledger (k, at, n) VALUES (0, now(), 1);
-            ELSE INSERT INTO sim.ledger (k, at, n, seen) VALUES (0, now(), last.n + 1, last.hold);
-            UPDATE sim.ledger USING TTL 1 SET hold = 1 WHERE k = 0; END IF COMMIT TRANSACTION
+            BEGIN TRANSACTION LET last = (SELECT n, hold FROM sim.postings WHERE k = 0 ORDER BY at DESC LIMIT 1);
+            IF last IS NULL THEN INSERT INTO sim.postings (k, at, n) VALUES (0, now(), 1);
+            ELSE INSERT INTO sim.postings (k, at, n, seen) VALUES (0, now(), last.n + 1, last.hold);
+            UPDATE sim.postings USING TTL 1 SET hold = 1 WHERE k = 0; END IF COMMIT TRANSACTION
             """
         _ = await client.send(text, [], Self.quorum, to: client.nextNode())
     }
@@ -66,7 +66,7 @@ final class SerialTimeWorkload: Workload, @unchecked Sendable {
     }
 
     func finalRead(_ client: WorkloadClient) async -> Bool {
-        let text: String = "SELECT n, toUnixTimestamp(at), seen FROM sim.ledger WHERE k = 0"
+        let text: String = "SELECT n, toUnixTimestamp(at), seen FROM sim.postings WHERE k = 0"
         guard
             case .done(let result) = await client.send(
                 text, [], QueryOptions(consistency: .serial), to: client.nextNode())
