@@ -13,6 +13,6 @@ enum MemoryChecker {
         guard !(0...allowed).contains(sample.byteCount) else { return nil }
         return Violation(
             .memoryIsBounded, subject: subject,
-            reason: "reads hold \(sample.byteCount) bytes, and at most \(allowed) are allowed", history: [])
+            reason: "reads hold \(sample.byteCount) bytes, and at most \(allowed) are allowed", history: ["\(sample)"])
     }
 }

@@ -130,7 +130,7 @@ extension RunTests {
         Planted(
             plant: .readWithoutIntent, work: [.transactions],
             faults: [(0, 1), (2, 3)].map { event(0, 6_000, .slowLink($0, $1, milliseconds: 20)) },
-            rules: [.transactionsAreSerializable],
+            rules: [.transactionsAreSerializable, .transactionsAreAtomic],
             nodeCount: 4, layout: .single),
         Planted(
             plant: .forgetOutcomeEarly, work: [.transactions], faults: TransactionRunTests.lostMessages,
