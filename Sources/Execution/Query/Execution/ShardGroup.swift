@@ -14,6 +14,7 @@ public final class ShardGroup: @unchecked Sendable {
     public private(set) var executors: [ShardExecutor] = []
     package let slices: ShardSlices
     package let coordination: NodeCoordination
+    let writeMemory: WriteMemory = WriteMemory()
     private let storedTraceProbability = Mutex(0.0)
 
     package init(

@@ -33,10 +33,17 @@ extension ShardWriter {
         throw CQLError.noReadMemory
     }
 
+    /// A sixteenth of the memory budget.
+    var writeMemoryLimit: Int { store.reads.replicas.limit }
+
     func waitForWindow(_ byteCount: Int, _ deadline: Deadline) async throws(CQLError) {
         if await coordination.writes.waitForWindow(byteCount: byteCount, until: deadline.nanoseconds) { return }
         throw coordination.view.cqlError(.overloaded)
     }
+}
+
+extension ShardExecutor {
+    package var hasWriteMemory: Bool { group.writeMemory.isBelow(writer.writeMemoryLimit) }
 }
 
 extension CQLError {

@@ -156,6 +156,8 @@ final class ShardWriter: @unchecked Sendable {
                 try await dispatch(workItems, kind, isConditional: isConditional, context, isBetweenTruncations: true)
             }
         }
+        let heldByteCount: Int = try group.writeMemory.take(for: workItems, limit: writeMemoryLimit)
+        defer { group.writeMemory.release(heldByteCount) }
         let permit: ReadPermit? = try await reserveMemory(for: workItems, kind, isConditional: isConditional, context)
         defer { permit?.release() }
         if isConditional { return try await modifyConditionally(workItems, isBatch: kind != nil, context) }

@@ -14,6 +14,8 @@ final class RequestDispatcher: @unchecked Sendable {
     private var isPolling: Bool = false
     private var forecasts: [UInt64: ReadForecast] = [:]
     var runningTaskCount: Int = 0
+    /// The tasks that have not begun to run, and so have not counted their memory.
+    var unstartedTaskCount: Int = 0
     /// Includes permits that have been released.
     var lowPriorityReads: [ReadPermit] = []
     /// The reads that have had no time slice yet, so that their cost is unknown.

@@ -150,7 +150,9 @@ extension Session {
             dispatcher.unstartedReads.small < Session.runningLimits.unstarted.small && reads.coordinators.hasSmallSlot()
         case .largeRead:
             dispatcher.unstartedReads.large < Session.runningLimits.unstarted.large && reads.coordinators.hasCapacity
-        case .task: dispatcher.runningTaskCount < Session.runningLimits.tasks
+        case .task:
+            dispatcher.runningTaskCount < Session.runningLimits.tasks
+                && dispatcher.unstartedTaskCount < Session.runningLimits.unstarted.small && executor.hasWriteMemory
         case .largeInput: largeInput.hasInputCapacity
         }
     }
@@ -254,14 +256,17 @@ extension Session {
         } else {
             queues.runningTaskCount += 1
             dispatcher.runningTaskCount += 1
+            dispatcher.unstartedTaskCount += 1
         }
         inFlight.taskQueued()
         executor.host.background.run("request", on: executor.loop) { [self] in
             inFlight.taskStarted()
-            if lane != .task {
-                if lane == .read { dispatcher.unstartedReads.small -= 1 } else { dispatcher.unstartedReads.large -= 1 }
-                dispatcher.wake()
+            switch lane {
+            case .read: dispatcher.unstartedReads.small -= 1
+            case .largeRead: dispatcher.unstartedReads.large -= 1
+            default: dispatcher.unstartedTaskCount -= 1
             }
+            dispatcher.wake()
             let answer: Answer = await RequestRun(self, header, queued.body, isSampled: queued.isSampled).answer(
                 request, beginningBy: deadline)
             end(queued)

@@ -148,6 +148,21 @@ import Testing
         }
     }
 
+    @Test func aBurstOfWideCounterUpdatesIsRefusedInPartAndCountedExactly() throws {
+        try Self.withTable { _, wire in
+            _ = try await wire.query("CREATE TABLE k.n (k int PRIMARY KEY, n counter)")
+            let text = "UPDATE k.n SET n = n + 1 WHERE k IN (\((0..<500).map(String.init).joined(separator: ",")))"
+            let statement = try await wire.prepare(text)
+            wire.send(wire.executions(statement, Array(repeating: [], count: 20), options: QueryOptions()))
+            let errors = try await wire.next(20).compactMap(\.error)
+            #expect(!errors.isEmpty && errors.allSatisfy { $0.message.contains("not executed") })
+            #expect(try await wire.query(text).error == nil)
+            #expect(
+                try await wire.query("SELECT k FROM k.n WHERE n = \(21 - errors.count) ALLOW FILTERING").rows().count
+                    == 500)
+        }
+    }
+
     @Test func theRequestsOfAStalledClientDoNotKeepOthersPaused() throws {
         try Self.withTable { nodes, wire in
             let padding = " /* \(String(repeating: "x", count: 100_000)) */"
