@@ -50,20 +50,12 @@ package final class BatchCoordinator: @unchecked Sendable {
     }
 
     /// Records a batch for backups on further nodes, because the loss of its only endpoint would lose the record.
-    private func recordAgain(
-        _ batch: [PartitionWrite], besides endpoint: NodeID, _ milliseconds: UInt32
-    ) async {
-        guard let shard = log.currentShard, !shard.recorders.all.isEmpty,
-            let write = batch.first(where: { UUID($0.mutation.span.bytes).map(shard.recordsGroups) ?? false })
-        else { return }
+    private func recordAgain(_ batch: [PartitionWrite], besides endpoint: NodeID, _ milliseconds: UInt32) async {
+        guard let shard = log.currentShard, !shard.recorders.all.isEmpty else { return }
         if endpoint != view.local { return shard.recordGroup(batch.map(\.mutation)) }
-        guard let plan = try? view.plan(for: write.replication, write.token), !plan.isLocalOnly else { return }
-        let others: UInt64 = plan.allPositions & ~(plan.localPosition < 0 ? 0 : 1 << UInt64(plan.localPosition))
-        let rule: ConsistencyRequirement = ConsistencyRequirement(
-            [ConsistencyRequirement.Group(members: others, needed: 1)], needed: 1)
-        // The batch is stored, so it is applied in any case. Its writes report the replicas that have failed.
-        _ = await shard.recordGroup(
-            batch.map(\.mutation), on: plan, rule, within: .milliseconds(milliseconds / 2))
+        await shard.recordGroup(batch.map(\.mutation), besides: endpoint, within: .milliseconds(milliseconds)) {
+            try? view.plan(for: batch[$0].replication, batch[$0].token)
+        }
     }
 
     /// Writes the batch to the batchlog. Retries if an endpoint reports a newer truncation: the client is still

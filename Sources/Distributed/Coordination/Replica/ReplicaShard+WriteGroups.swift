@@ -38,6 +38,26 @@ extension ReplicaShard {
         return rule.isMet(by: await collector.wait(atMost: limit).confirmed)
     }
 
+    /// Has a further replica record a group that only one node has recorded, because that node's crash would lose the record.
+    ///
+    /// A failure is ignored: the group is applied in any case, and its writes report the replicas that have failed.
+    func recordGroup(
+        _ mutations: [[UInt8]], besides holder: NodeID, within limit: Duration, plan: (Int) -> ReplicaPlan?
+    ) async {
+        for (index, mutation) in mutations.enumerated() {
+            guard let table = UUID(mutation.span.bytes), recordsGroups(of: table), let replicas = plan(index) else {
+                continue
+            }
+            let own: UInt64 = replicas.set.position(of: holder).map { 1 << UInt64($0) } ?? 0
+            let others: ConsistencyRequirement.Group = ConsistencyRequirement.Group(
+                members: replicas.writable(admission.view.liveness) & ~own, needed: 1)
+            if others.members == 0 { continue }
+            _ = await recordGroup(
+                mutations, on: replicas, ConsistencyRequirement([others], needed: 1), within: limit / 2)
+            return
+        }
+    }
+
     /// Whether a backup needs the groups that write to a table.
     func recordsGroups(of table: UUID) -> Bool {
         admission.view.messages.formats >= .wholeTransactions

@@ -1,5 +1,6 @@
 import Cluster
 import DataModel
+import Primitives
 
 extension TransactionResolver {
     /// Has a quorum record a committed transaction as a whole, if a backup needs that. No part may be applied before.
@@ -12,12 +13,20 @@ extension TransactionResolver {
         else { return }
         _ = try await map([run], by: \.request.token) { run, paxos in
             run.trace?.add("Recording the transaction for a backup")
-            if await paxos.replica.shard.recordGroup(
-                mutations, on: run.plan, run.rule, within: run.request.timeouts.write)
-            {
-                return
+            let (shard, limit): (ReplicaShard, Duration) = (paxos.replica.shard, run.request.timeouts.write)
+            guard await shard.recordGroup(mutations, on: run.plan, run.rule, within: limit) else {
+                throw CoordinationFailure.writeTimedOut(
+                    .simple, run.request.serial, received: 0, required: run.rule.needed)
             }
-            throw CoordinationFailure.writeTimedOut(.simple, run.request.serial, received: 0, required: run.rule.needed)
+            guard run.rule.members.nonzeroBitCount == 1 else { return }
+            let holder: NodeID = run.plan.set.node(at: run.rule.members.trailingZeroBitCount)
+            await shard.recordGroup(mutations, besides: holder, within: limit) { (index: Int) in
+                let mutation: [UInt8] = mutations[index]
+                guard let table = UUID(mutation.span.bytes), let token = Token(ofMutation: mutation.span.bytes) else {
+                    return nil
+                }
+                return paxos.replica.placement?.plan(of: table, token)
+            }
         }
     }
 }
