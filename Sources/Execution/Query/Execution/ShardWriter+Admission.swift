@@ -44,6 +44,13 @@ extension ShardWriter {
 
 extension ShardExecutor {
     package var hasWriteMemory: Bool { group.writeMemory.isBelow(writer.writeMemoryLimit) }
+
+    /// Counts the statements of a BATCH message before they are parsed. The caller passes the result to `releaseWriteMemory`.
+    package func takeWriteMemory(statementCount: Int) throws(CQLError) -> Int {
+        try group.writeMemory.take(statementCount * (2 << 10), limit: writer.writeMemoryLimit)
+    }
+
+    package func releaseWriteMemory(_ byteCount: Int) { group.writeMemory.release(byteCount) }
 }
 
 extension CQLError {

@@ -14,6 +14,10 @@ final class WriteMemory: Sendable {
         let byteCount: Int = workItems.reduce(0) {
             $0 + $1.steps.count << 10 + ($1.table.isCounter ? 8 << 10 : 1 << 10)
         }
+        return try take(byteCount, limit: limit)
+    }
+
+    func take(_ byteCount: Int, limit: Int) throws(CQLError) -> Int {
         // The limit on tasks bounds the small ones.
         guard byteCount > 10 << 10 else { return 0 }
         if used.add(byteCount, ordering: .relaxed).oldValue < 2 * limit { return byteCount }

@@ -136,6 +136,8 @@ struct RequestRun {
             case .unlogged: .unlogged
             case .counter: .counter
             }
+        var heldByteCount: Int = try executor.takeWriteMemory(statementCount: request.statementCount)
+        defer { executor.releaseWriteMemory(heldByteCount) }
         if let simpleBatch = body.withUnsafeBytes({ executor.simpleBatch(request, $0, version, batch.context) }) {
             return reply(try await run.execute(batch, kind, encoded: simpleBatch), isSkipped: false, isChanged: false)
         }
@@ -157,6 +159,8 @@ struct RequestRun {
             parsedByteCount = 0
             await Task.yield()
         }
+        // The writer counts the planned statements itself.
+        executor.releaseWriteMemory(exchange(&heldByteCount, with: 0))
         return reply(try await run.execute(batch, kind), isSkipped: false, isChanged: false)
     }
 
