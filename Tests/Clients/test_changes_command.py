@@ -253,3 +253,24 @@ def test_kafka_gets_every_acknowledged_change_while_nodes_and_the_exporter_fail(
     exported = {key["k"] for _, key, _ in kafka.messages()}
     assert written
     assert set(written) - exported == set()
+
+
+def test_an_export_at_local_quorum_needs_one_datacenter_and_can_move(tmp_path, request):
+    cluster = MartletCluster(tmp_path / "cluster")
+    request.addfinalizer(cluster.destroy)
+    cluster.up("--dc", "east:1,west:1")
+
+    def run(number, key):
+        with cluster.session(number) as session:
+            session.execute(f"INSERT INTO tests.t (k) VALUES ({key})")
+        arguments = ("--consumer", "c", "--consistency", "LOCAL_QUORUM", "--host", f"127.0.0.{number}:{cluster.port}")
+        return [change["key"]["k"] for change in changes(cluster, "t", *arguments)]
+
+    replication = "{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}"
+    cluster.cql(1, f"CREATE KEYSPACE tests WITH replication = {replication}")
+    cluster.cql(1, "CREATE TABLE tests.t (k int PRIMARY KEY) WITH cdc = true")
+    assert run(1, 1) == [1]
+    assert run(2, 2) == [2]
+    cluster.run("stop", 1)
+    assert run(2, 3) == [3]
+    assert run(2, 4) == [4]

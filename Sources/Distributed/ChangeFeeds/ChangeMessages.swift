@@ -1,6 +1,8 @@
 import Coordination
 import DataModel
+import Environment
 import Primitives
+import Storage
 
 /// Requests a node's feed status, and advances its clock to `time`. See docs/formats/changes.md.
 struct StatusRequest: Sendable {
@@ -36,18 +38,21 @@ struct FeedStatus: Sendable {
     var horizon: Int64
     var truncation: Int64
     var isTruncating: Bool
+    var gaps: [ChangeGap] = []
 
     func merged(with other: FeedStatus) -> FeedStatus {
         FeedStatus(
             now: max(now, other.now), settled: min(settled, other.settled), closed: max(closed, other.closed),
             newest: max(newest, other.newest), horizon: max(horizon, other.horizon),
-            truncation: max(truncation, other.truncation), isTruncating: isTruncating || other.isTruncating)
+            truncation: max(truncation, other.truncation), isTruncating: isTruncating || other.isTruncating,
+            gaps: gaps + other.gaps)
     }
 
     var bytes: [UInt8] {
         var writer: ByteWriter = ByteWriter(capacity: 49)
         for time in [now, settled, closed, newest, horizon, truncation] { writer.write(time) }
         writer.writeFlag(isTruncating)
+        if !gaps.isEmpty { ChangeGap.write(gaps, to: &writer) }
         return writer.array()
     }
 }
@@ -56,10 +61,13 @@ struct FeedStatus: Sendable {
 struct ReadRequest: Sendable {
     let log: UUID
     let placementEpoch: UInt64
-    let start: Int64
-    let through: Int64
-    let limit: Int
+    var start: Int64
+    var through: Int64
+    var limit: Int
     let tokens: TokenRanges
+    var byteLimit: Int = ReadRequest.maximumByteLimit
+
+    static var maximumByteLimit: Int { internalLimit(2 << 20, small: 4 << 10) }
 
     var bytes: [UInt8] {
         var writer: ByteWriter = ByteWriter()
@@ -69,6 +77,7 @@ struct ReadRequest: Sendable {
         writer.write(through)
         writer.write(UInt32(clamping: limit))
         writer.write(tokens: tokens)
+        writer.write(UInt32(clamping: byteLimit))
         return writer.array()
     }
 }
@@ -112,6 +121,34 @@ struct PublishRequest: Sendable {
     }
 }
 
+/// Asks which rows of a change log a replica has. The response has the byte 1 or 0 for each.
+struct LookupRequest: Sendable {
+    let log: UUID
+    var rows: [IndexedRowKey] = []
+
+    var bytes: [UInt8] {
+        var writer: ByteWriter = ByteWriter()
+        writer.writeIdentifier(log)
+        for row in rows {
+            writer.writeSized(row.key)
+            writer.writeSized(row.clustering)
+        }
+        return writer.array()
+    }
+}
+
+extension LookupRequest {
+    init(_ bytes: [UInt8]) throws(DecodingError) {
+        var reader: ByteReader = ByteReader(bytes.span.bytes)
+        log = try reader.readIdentifier()
+        while !reader.isAtEnd {
+            let key: [UInt8] = try reader.readSized()
+            rows.append(
+                IndexedRowKey(token: Token(ofKey: key.span.bytes), key: key, clustering: try reader.readSized()))
+        }
+    }
+}
+
 extension StatusRequest {
     init(_ bytes: [UInt8]) throws(DecodingError) {
         var reader: ByteReader = ByteReader(bytes.span.bytes)
@@ -127,6 +164,7 @@ extension FeedStatus {
             now: try reader.readTime(), settled: try reader.readTime(), closed: try reader.readTime(),
             newest: try reader.readTime(), horizon: try reader.readTime(), truncation: try reader.readTime(),
             isTruncating: try reader.readFlag())
+        if !reader.isAtEnd { gaps = try ChangeGap.read(from: &reader) }
     }
 }
 
@@ -136,6 +174,7 @@ extension ReadRequest {
         self.init(
             log: try reader.readIdentifier(), placementEpoch: try reader.readUInt64(), start: try reader.readTime(),
             through: try reader.readTime(), limit: Int(try reader.readUInt32()), tokens: try reader.readTokens())
+        if !reader.isAtEnd { byteLimit = max(1, min(byteLimit, Int(try reader.readUInt32()))) }
     }
 }
 
@@ -157,18 +196,6 @@ extension PublishRequest {
     }
 }
 
-extension ByteWriter {
-    fileprivate mutating func write(tokens: TokenRanges) {
-        writeLength(tokens.runs.count)
-        for run in tokens.runs { write(run: run) }
-    }
-
-    mutating func write(run: ClosedRange<Token>) {
-        write(run.lowerBound.value)
-        write(run.upperBound.value)
-    }
-}
-
 extension ByteReader {
     /// Reads microseconds since 1970, within bounds that keep arithmetic on them from overflowing.
     mutating func readTime() throws(DecodingError) -> Int64 {
@@ -177,15 +204,4 @@ extension ByteReader {
         return time
     }
 
-    mutating func readRun() throws(DecodingError) -> ClosedRange<Token> {
-        let (first, last): (Token, Token) = (Token(try readInt64()), Token(try readInt64()))
-        guard first <= last else { throw .invalid(offset: offset, what: "an empty token range") }
-        return first...last
-    }
-
-    fileprivate mutating func readTokens() throws(DecodingError) -> TokenRanges {
-        var runs: [ClosedRange<Token>] = []
-        for _ in 0..<(try readLength()) { runs.append(try readRun()) }
-        return TokenRanges(runs)
-    }
 }

@@ -20,6 +20,8 @@ package final class NodeChanges: Sendable {
 
     private let node: NodeCoordination
     private let ledger: ChangeLedger
+    private let gaps: GapKeeper
+    private let polls: FeedPolls = FeedPolls()
     private let log: Logger
     private let state: Mutex<State> = Mutex(State())
 
@@ -30,16 +32,23 @@ package final class NodeChanges: Sendable {
     package init(_ node: NodeCoordination, directory: String, log: Logger) {
         (self.node, self.log) = (node, log)
         ledger = ChangeLedger(node, directory: directory)
+        gaps = GapKeeper(node, ledger.clock.gaps, directory: directory)
     }
 
     /// Called before the node accepts writes.
     package func start(_ schema: Schema) async throws {
         try await ledger.load(logs: Set(schema.changeFeeds.map(\.log.id)))
+        try await gaps.load(bases: Set(schema.changeFeeds.map(\.base.id)))
         let tables: TableLookup = { [tables = node.tables] in tables.find($0) }
         let report: ChangeCapture.StaleImageReporter = { [weak self] in self?.warnOfStaleImage(in: $0, $1) }
         for (index, shard) in node.shards.enumerated() {
             try await node.replica.run(on: index) { [self] replica in
-                let changes = ChangeCapture(shard, clock: ledger.clock, tables: tables, reportStaleImage: report) {
+                let changes = ChangeCapture(
+                    shard, clock: ledger.clock, polls: polls, tables: tables, reportStaleImage: report
+                ) { [weak self] mutations, log in
+                    guard let self else { throw StorageError.closed }
+                    try await ChangeRecovery(node: node, shard: node.shards[index], log: log).recover(mutations)
+                } publish: {
                     [weak self] record, log in
                     guard let self else { return nil }
                     return await ChangePublisher(node: node, shard: node.shards[index], clock: ledger.clock)
@@ -51,6 +60,7 @@ package final class NodeChanges: Sendable {
         handle(.changeStatus) { await $0.status(try StatusRequest($1)).bytes }
         handle(.changeRead) { try await $0.read(ReadRequest($1)).bytes }
         handle(.changePublish) { try await $0.store(PublishRequest($1)) }
+        handle(.changeLookup) { try await $0.lookUp(LookupRequest($1)) }
         node.truncation.beforeEmptying { [weak self] in await self?.truncations.orderTruncation(of: $0) }
         node.truncation.pauseWrites { [weak self] base, deadline in
             guard let self, state.withLock({ $0.feeds.contains { $0.base.id == base } }) else { return nil }
@@ -65,6 +75,7 @@ package final class NodeChanges: Sendable {
         let host: Host = node.services.host
         state.withLock { state in
             state.feeds = schema.changeFeeds
+            polls.keep(only: Set(state.feeds.map(\.log.id)))
             if state.feeds.isEmpty { state.expiry.take()?.cancel() }
             guard state.expiry == nil, !state.feeds.isEmpty, !state.isStopped else { return }
             state.expiry = host.background.run("expire changes", on: host.loops[0]) { [self] in await runExpiryLoop() }
@@ -134,7 +145,7 @@ package final class NodeChanges: Sendable {
     }
 
     private func runExpiryLoop() async {
-        var failing: Set<UUID> = []
+        var (failing, losing): (Set<UUID>, Set<UUID>) = ([], [])
         var timers: [UUID: RetentionTimer] = [:]
         while true {
             do { try await node.services.host.time.sleep(for: NodeChanges.expiryPeriod) } catch { return }
@@ -144,7 +155,15 @@ package final class NodeChanges: Sendable {
             for (base, table) in feeds {
                 do {
                     let time: Int64 = try await cutoff(after: base.options.changes.retentionSeconds, &timers[table.id])
+                    if await !gaps.review(base.id, log: table.id, cutoff: time) {
+                        losing.remove(table.id)
+                    } else if losing.insert(table.id).inserted {
+                        log.warning(
+                            "Changes whose hints were lost have expired before a repair; their readers must start from 'snapshot'",
+                            metadata: ["table.name": "\(base.keyspace).\(base.name)"])
+                    }
                     try await expire(table.id, through: time)
+                    try await gaps.save()
                     failing.remove(table.id)
                 } catch {
                     guard !Task.isCancelled, failing.insert(table.id).inserted else { continue }

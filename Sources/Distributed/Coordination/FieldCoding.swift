@@ -1,3 +1,4 @@
+package import DataModel
 package import Primitives
 
 /// Field encodings shared by internode messages and stored records.
@@ -26,5 +27,31 @@ extension ByteReader {
 
     package mutating func readSizedText() throws(DecodingError) -> String {
         String(decoding: try readSized(), as: UTF8.self)
+    }
+}
+
+extension ByteWriter {
+    package mutating func write(tokens: TokenRanges) {
+        writeLength(tokens.runs.count)
+        for run in tokens.runs { write(run: run) }
+    }
+
+    package mutating func write(run: ClosedRange<Token>) {
+        write(run.lowerBound.value)
+        write(run.upperBound.value)
+    }
+}
+
+extension ByteReader {
+    package mutating func readRun() throws(DecodingError) -> ClosedRange<Token> {
+        let (first, last): (Token, Token) = (Token(try readInt64()), Token(try readInt64()))
+        guard first <= last else { throw .invalid(offset: offset, what: "an empty token range") }
+        return first...last
+    }
+
+    package mutating func readTokens() throws(DecodingError) -> TokenRanges {
+        var runs: [ClosedRange<Token>] = []
+        for _ in 0..<(try readLength()) { runs.append(try readRun()) }
+        return TokenRanges(runs)
     }
 }

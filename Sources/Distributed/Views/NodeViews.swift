@@ -25,7 +25,8 @@ package final class NodeViews: @unchecked Sendable {
     private let builder: ViewBuilder
     private let watcher: BuildWatcher
     private let checker: ViewChecker
-    private var hasStarted: Bool = false
+    private let checkRecords: CheckRecords
+    private let suspectChecker: SuspectChecker
     private var replaying: [any BackgroundWork] = []
     /// Runs only while there are views.
     private var ticker: (any BackgroundWork)?
@@ -33,17 +34,22 @@ package final class NodeViews: @unchecked Sendable {
     private static let tick: Duration = .seconds(2)
 
     /// - Parameter directory: where the progress of builds is stored.
-    package init(_ node: NodeCoordination, outbox: TableDefinition, directory: String, log: Logger) {
+    package init(
+        _ node: NodeCoordination, outbox: TableDefinition, suspects table: TableDefinition, directory: String,
+        log: Logger
+    ) {
         let requests: CheckRequests = CheckRequests()
         (self.node, self.requests) = (node, requests)
-        writers = node.shards.indices.map { index in
-            ViewWriter(node: node, shard: index, outbox: outbox) { requests.add($0, $1) }
-        }
-        registry = ViewRegistry(node, writers: writers, log: log)
+        let suspects: SuspectLogs = SuspectLogs(table, node.replica)
+        writers = node.shards.indices.map { ViewWriter(node: node, shard: $0, outbox: outbox, suspects, requests) }
+        registry = ViewRegistry(node, writers: writers, suspects: suspects, log: log)
         records = BuildRecords(registry, directory: directory)
         builder = ViewBuilder(registry, records)
         watcher = BuildWatcher(registry)
-        checker = ViewChecker(registry, requests)
+        checker = ViewChecker(
+            CheckTriggers(registry: registry, requests: requests, stateTables: [outbox.id, table.id]))
+        checkRecords = CheckRecords(registry, directory: directory)
+        suspectChecker = SuspectChecker(registry, checkRecords)
     }
 
     private var loop: any Loop { node.services.host.loops[0] }
@@ -52,15 +58,21 @@ package final class NodeViews: @unchecked Sendable {
     package func start(_ schema: Schema) async throws {
         checker.register()
         for (index, writer) in writers.enumerated() {
-            try await node.replica.run(on: index) { _ in writer.start(schema) }
+            try await node.replica.run(on: index) { [self] _ in
+                do { try await registry.suspects.shards[index].load() } catch {
+                    requests.add(.loss, in: registry.suspects.shards[index].definition.id)
+                }
+                writer.start(schema)
+            }
         }
     }
 
     package func configure(_ options: ViewOptions) async {
         await loop.value { [self] in
             builder.throttle.restart(bytesPerSecond: options.buildBytesPerSecond)
-            checker.throttle.restart(bytesPerSecond: options.checkBytesPerSecond)
-            checker.period = options.checkPeriod
+            registry.checkThrottle.restart(bytesPerSecond: options.checkBytesPerSecond)
+            checker.triggers.period = options.checkPeriod
+            checkRecords.syncsEveryWrite = options.syncsEveryWrite
         }
     }
 
@@ -72,7 +84,7 @@ package final class NodeViews: @unchecked Sendable {
                 watcher.cancel(entry)
                 records.drop(entry.build)
             }
-            checker.collectRequests()
+            checker.triggers.collect()
             resume()
         }
     }
@@ -83,10 +95,11 @@ package final class NodeViews: @unchecked Sendable {
             await records.load()
             await watcher.load()
             records.writeStatus = writeStatus
-            // Requests are not durable, and a crash can lose writes on one side only.
-            for entry in registry.entries { entry.checks.request("the node has started", at: registry.now) }
+            await checkRecords.load()
             if !registry.entries.isEmpty || !records.isEmpty { replay() }
-            hasStarted = true
+            registry.hasStarted = true
+            checker.triggers.collect()
+            await checkRecords.save()
             resume()
         }
     }
@@ -94,30 +107,37 @@ package final class NodeViews: @unchecked Sendable {
     /// Records which tables currently have corrupt or missing SSTables.
     package func noteCorrupt(tables: [UUID]) { requests.noteCorrupt(tables) }
 
-    /// Requests a check of a table's views, which may keep tombstones for imported rows that the table has purged.
-    package func noteImport(into table: UUID) { requests.add(table, "rows were imported") }
+    /// Requests a check of a table's views.
+    package func noteImport(into table: UUID) { requests.add(.import, in: table) }
 
     /// Ordered by keyspace and name.
     package func statuses() async -> [ViewStatus] {
-        var statuses: [ViewStatus] = await loop.value { [self] in
-            checker.collectRequests()
-            return registry.entries.map { ViewStatus($0, isPublished: records.isPublished($0.build), at: registry.now) }
-        }
-        if statuses.isEmpty { return [] }
-        let bases: [UUID?] = statuses.map { $0.view.view?.baseID }
+        if await loop.value({ [registry] in registry.entries.isEmpty }) { return [] }
+        // In this order, because an update becomes a suspect, and a suspect a range in doubt.
+        var (backlog, suspected): ([UUID?: [ViewBacklog.Entry]], [UUID: Duration]) = ([:], [:])
         for (shard, writer) in zip(node.replica.shards, writers) {
-            let (backlog, now): ([ViewBacklog.Entry], UInt64) = await shard.store.loop.value {
-                (Array(writer.delivery.backlog.entries.values), shard.host.time.monotonicNanoseconds)
-            }
-            let byBase: [UUID?: [ViewBacklog.Entry]] = Dictionary(grouping: backlog) { $0.base }
-            for (index, base) in bases.enumerated() {
-                for entry in byBase[base] ?? [] {
-                    statuses[index].backlogByteCount += entry.byteCount
-                    statuses[index].lagNanoseconds = max(statuses[index].lagNanoseconds, now - entry.startNanoseconds)
-                }
+            for entry in await shard.store.loop.value({ Array(writer.delivery.backlog.entries.values) }) {
+                backlog[entry.base, default: []].append(entry)
             }
         }
-        return statuses
+        for log in registry.suspects.shards {
+            suspected.merge(await log.loop.value { log.tables.mapValues(\.since) }, uniquingKeysWith: min)
+        }
+        return await loop.value { [self, backlog, suspected] in
+            checker.triggers.collect()
+            return registry.entries.map { entry in
+                let since: Duration? = [entry.id, entry.projection.base.id].compactMap { suspected[$0] }.min()
+                var status: ViewStatus = ViewStatus(
+                    entry, isPublished: records.isPublished(entry.build), suspectedSince: since, at: registry.now)
+                for update in backlog[entry.projection.base.id] ?? [] {
+                    status.backlogByteCount += update.byteCount
+                    let now: UInt64 = registry.host.time.monotonicNanoseconds
+                    status.lagNanoseconds = max(
+                        status.lagNanoseconds, now - min(now, update.startNanoseconds), 1_000_000)
+                }
+                return status
+            }
+        }
     }
 
     /// Requests the build progress of a view from all members.
@@ -130,14 +150,22 @@ package final class NodeViews: @unchecked Sendable {
 
     /// Checks a view in the whole cluster now. Returns how many rows were fixed; throws unless the check was complete.
     package func check(_ view: UUID, progress: @escaping CheckProgress = { _ in true }) async throws -> Int {
-        try await node.replica.run(on: 0) { [registry] _ in try await CheckRun(view, registry, progress: progress).run()
+        try await node.replica.run(on: 0) { [self] _ in
+            let nodes: [NodeID] = try registry.scope(of: view, without: registry.lostNodes).participants()
+            for (node, build) in zip(nodes, await watcher.builds(of: view, on: nodes))
+            where try build.get().position != nil {
+                throw ViewFailure("\(registry.name(of: node)): the view is still being built")
+            }
+            return try await checker.checkAll(of: registry.entry(view), progress: progress)
         }
     }
 
     /// Stops builds and checks, without waiting for other nodes.
     package func stopBackgroundWork() async {
         await node.services.host.background.run("stop view maintenance", on: loop) { [self] in
+            checker.triggers.collect()
             registry.isStopped = true
+            suspectChecker.cancel()
             ticker?.cancel()
             for work in replaying { work.cancel() }
             for entry in registry.entries {
@@ -145,7 +173,7 @@ package final class NodeViews: @unchecked Sendable {
                 watcher.cancel(entry)
             }
             records.writeStatus = nil
-            if hasStarted { await records.save(isFinal: true) }
+            if registry.hasStarted, await checkRecords.save(isFinal: true) { await records.save(isFinal: true) }
         }.wait()
     }
 
@@ -158,18 +186,20 @@ package final class NodeViews: @unchecked Sendable {
     private func replay() {
         replaying = zip(node.replica.shards, writers).map { shard, writer in
             shard.host.background.run("replay view updates", on: shard.store.loop) { [self] in
-                do { try await writer.delivery.replay() } catch {
+                do { try await writer.delivery.replay { writer.noteMissed($0.span.bytes) } } catch {
                     if Task.isCancelled { return }
                     registry.log.warning(
                         "Cannot replay undelivered view updates; the view check will restore them",
                         metadata: ["reason": "\(error)"])
+                    for base in writer.projections.keys { requests.add(.loss, in: base) }
                 }
-                for base in writer.projections.keys { requests.add(base, "the node has started") }
             }
         }
     }
 
-    private var hasWork: Bool { hasStarted && !registry.isStopped && !(registry.entries.isEmpty && records.isEmpty) }
+    private var hasWork: Bool {
+        registry.hasStarted && !registry.isStopped && !(registry.entries.isEmpty && records.isEmpty)
+    }
 
     private func resume() {
         guard hasWork else { return }
@@ -181,10 +211,12 @@ package final class NodeViews: @unchecked Sendable {
             defer { ticker = nil }
             while hasWork {
                 do { try await registry.host.time.sleep(for: NodeViews.tick) } catch { return }
-                checker.collectRequests()
-                checker.sendCheckRequests()
+                checker.triggers.collect()
+                checker.start()
+                suspectChecker.start()
                 records.publish()
-                await records.save()
+                // A finished build must not be stored without the check that follows it.
+                if await checkRecords.save() { await records.save() }
             }
         }
     }

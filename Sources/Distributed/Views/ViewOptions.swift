@@ -5,6 +5,8 @@ package struct ViewOptions: Sendable {
     package var checkBytesPerSecond: Int = 0
     /// The time between periodic checks; nil for none.
     package var checkPeriod: Duration?
+    /// Whether the commit log is synced before a write is acknowledged.
+    package var syncsEveryWrite: Bool = true
 
     package init() {}
 }

@@ -16,8 +16,14 @@ final class ViewRegistry: @unchecked Sendable {
         let knownSince: Duration
         /// Whether all nodes are known to have built the view.
         var isComplete: Bool = false
-        /// The truncation stamps of the base table and the view, as last seen.
-        var truncations: [Int64]?
+        /// Whether the nodes that are up have sent all their base rows.
+        var isScanned: Bool = false
+        /// Nil until the node has started.
+        var basis: CheckBasis?
+        var overrides: OverriddenRows = OverriddenRows()
+        /// Why the last scan of the suspects left some.
+        var suspectFailure: String?
+        let ranges: RangeChecker = RangeChecker()
         let oversizedKeys: OversizedKeyWarning
 
         init(_ projection: ViewProjection, checks: CheckSchedule, at now: Duration, log: Logger) {
@@ -42,14 +48,21 @@ final class ViewRegistry: @unchecked Sendable {
     /// Ordered by keyspace and name.
     private(set) var entries: [Entry] = []
     private(set) var metadata: ClusterMetadata?
+    let suspects: SuspectLogs
+    let checkThrottle: ByteThrottle
+    var hasStarted: Bool = false
     var isStopped: Bool = false
+    private var lastInstant: Int64 = 0
 
-    init(_ node: NodeCoordination, writers: [ViewWriter], log: Logger) {
+    init(_ node: NodeCoordination, writers: [ViewWriter], suspects: SuspectLogs, log: Logger) {
+        self.suspects = suspects
+        checkThrottle = ByteThrottle(bytesPerSecond: 0, pacing: .bursty, time: node.services.host.time)
         (self.node, self.writers, self.log) = (node, writers, log)
     }
 
     var host: Host { node.services.host }
     var topology: Topology { node.shards[0].view.topology }
+    var formats: FormatVersion { node.shards[0].view.messages.formats }
     /// The current monotonic time.
     var now: Duration { .nanoseconds(host.time.monotonicNanoseconds) }
     var members: [NodeID] { topology.members.filter { $0.state != .left }.map(\.id) }
@@ -64,10 +77,7 @@ final class ViewRegistry: @unchecked Sendable {
         entries = ViewProjection.all(in: next.schema, messages: node.shards[0].view.messages).map { projection in
             guard let entry = before.first(where: { $0.build.belongs(to: projection.view) }) else {
                 return Entry(
-                    projection, checks: CheckSchedule(generation: node.services.generation, at: now), at: now, log: log)
-            }
-            if projection.revealsCells(hiddenIn: entry.projection) {
-                entry.checks.request("a dropped column was added again", at: now)
+                    projection, checks: CheckSchedule(nowSeconds: host.time.wallSeconds), at: now, log: log)
             }
             entry.projection = projection
             return entry
@@ -91,6 +101,53 @@ final class ViewRegistry: @unchecked Sendable {
         return ViewScope(projection: projection, placement: placement, epoch: topology.epoch, excluded: excluded)
     }
 
+    /// The monotonic time in nanoseconds, greater with each call.
+    func instant() -> Int64 {
+        lastInstant = max(lastInstant + 1, Int64(clamping: host.time.monotonicNanoseconds))
+        return lastInstant
+    }
+
+    func ownedTokens(_ entry: Entry) -> TokenRanges {
+        (try? scope(of: entry.id))?.tokens(of: node.services.local) ?? .all
+    }
+
+    func doubt(_ entry: Entry, _ passes: [CheckPass], _ tokens: TokenRanges, _ reason: String) {
+        entry.checks.request(passes, tokens, reason, at: instant())
+    }
+
+    func requireRing(_ epoch: UInt64) throws(ViewFailure) {
+        if isStopped { throw .stopping }
+        guard topology.epoch == epoch else { throw .ringChange }
+    }
+
+    /// Why the rows of a token cannot be checked now.
+    func obstacle(at token: Token, _ scope: ViewScope) -> ViewFailure? {
+        let set: ReplicaSet = scope.placement.replicas(of: token)
+        // A pending replica updates views with writes that no natural replica may have yet.
+        guard set.isSettled else { return .ringChange }
+        if !set.natural.isEmpty, set.natural.allSatisfy(scope.excluded.contains) { return .lostRange }
+        return set.natural.first { !node.services.liveness.isAlive($0) && !scope.excluded.contains($0) }.map {
+            ViewFailure("\(name(of: $0)) is down")
+        }
+    }
+
+    /// Logs what a check has fixed, and tells the members that are up.
+    func report(_ findings: CheckFindings, of entry: Entry, isComplete: Bool = false) async {
+        let count: Int = findings.fixedRowCount
+        guard count > 0 || isComplete else { return }
+        if count > 0 {
+            log.notice(
+                "Fixed rows of a view that differed from its base table",
+                metadata: entry.logMetadata(["rows": "\(count)"]))
+        }
+        let request: [UInt8] = StatusRequest(
+            view: entry.id, kind: .report(fixedRowCount: count, isComplete: isComplete)
+        ).bytes
+        _ = await concurrently(members) { [self] in
+            try await sendRequest($0, .viewStatus, request, timeout: StatusRequest.timeout)
+        }
+    }
+
     func name(of node: NodeID) -> String { topology.member(node)?.internode.description ?? node.description }
 
     /// Sends a request, and names the node in its errors.
@@ -100,7 +157,11 @@ final class ViewRegistry: @unchecked Sendable {
         do throws(MessageFailure) {
             return try await node.services.messages.request(verb, body, to: target, timeout: timeout)
         } catch {
-            if case .refused(_, _, let reason) = error { throw ViewFailure("\(name(of: target)): \(reason)") }
+            if case .refused(_, _, let reason) = error {
+                let advice: String =
+                    verb == .viewCheck && formats < .rangeStates ? "; \(ViewFailure.mixedReleases)" : ""
+                throw ViewFailure("\(name(of: target)): \(reason)\(advice)")
+            }
             throw ViewFailure("\(name(of: target)): \(error)")
         }
     }

@@ -22,16 +22,22 @@ package struct ViewStatus: Sendable {
     /// The age of the oldest of them, or of the need for a build or check.
     package var lagNanoseconds: UInt64 = 0
 
-    init(_ entry: ViewRegistry.Entry, isPublished: Bool, at now: Duration) {
+    init(_ entry: ViewRegistry.Entry, isPublished: Bool, suspectedSince: Duration?, at now: Duration) {
         let checks: CheckSchedule = entry.checks
         (view, baseName, build) = (entry.projection.view, entry.projection.base.name, entry.build)
         self.isPublished = isPublished
-        isChecking = checks.isRunning(at: now)
-        checkReason = checks.pending?.reason
-        checkPendingSeconds = checks.pending.map { Int((now - $0.since).components.seconds) } ?? 0
+        isChecking = checks.runCount > 0
+        checkReason =
+            checks.doubt?.reason ?? suspectedSince.map { _ in "replicas have missed writes" }
+            ?? (checks.isEmpty ? nil : "the periodic check is due")
+        let doubtedSince: Duration? = [checks.doubt?.since, suspectedSince].compactMap(\.self).min()
+        // A periodic check may take most of its period.
+        checkPendingSeconds = doubtedSince.map { Int((now - $0).components.seconds) } ?? 0
         (checkedAtMicroseconds, fixedRowCount) = (checks.checkedAtMicroseconds, checks.fixedRowCount)
-        failure = entry.buildFailure ?? checks.failure
-        if let since = entry.isComplete ? checks.doubtedSince : entry.knownSince {
+        failure =
+            entry.buildFailure ?? (checks.isEmpty ? nil : checks.failure)
+            ?? suspectedSince.flatMap { _ in entry.suspectFailure }
+        if let since = entry.isComplete ? doubtedSince : entry.knownSince {
             lagNanoseconds = UInt64(max(now - since, .milliseconds(1)) / .nanoseconds(1))
         }
     }

@@ -28,12 +28,15 @@ package final class LiveImportTarget: ImportTarget {
     private let activeImports: Mutex<[ActiveImport]> = Mutex([])
     private let services: any ImportServices
     private let writes: PartitionWrites
+    private let needsQuorum: Bool
     private static let timeoutMilliseconds: UInt32 = 10_000
     /// Writes are retried with exponential backoff while replicas are overloaded or briefly down.
     private static let attemptCount = 6
     private static let initialBackoff: Duration = .milliseconds(250)
 
-    package init(_ services: any ImportServices) {
+    /// - Parameter needsQuorum: false if one replica is enough while no quorum is up, as for SSTables that are linked.
+    package init(_ services: any ImportServices, needsQuorum: Bool = true) {
+        self.needsQuorum = needsQuorum
         self.services = services
         self.writes = PartitionWrites(
             node: services.coordination.replica, writers: services.coordination.shards.map(\.writes))
@@ -142,7 +145,7 @@ package final class LiveImportTarget: ImportTarget {
 
     private func send(_ all: [PartitionWrite], to table: UUID, _ images: ImportImages?) async throws {
         let timeout: UInt32 = LiveImportTarget.timeoutMilliseconds
-        var waiting: [PartitionWrite] = all
+        var (waiting, level): ([PartitionWrite], Consistency) = (all, .quorum)
         var backoff: Duration = LiveImportTarget.initialBackoff
         for attempt in 1...LiveImportTarget.attemptCount {
             let ticket: WriteTicket = try await ticket(for: table)
@@ -150,16 +153,20 @@ package final class LiveImportTarget: ImportTarget {
             do {
                 let changes: [PartitionWrite] =
                     try await images?.attached(to: waiting, timeoutMilliseconds: timeout) ?? waiting
-                failures = await writes.write(changes, .quorum, .simple, ticket: ticket, timeoutMilliseconds: timeout)
+                failures = await writes.write(changes, level, .simple, ticket: ticket, timeoutMilliseconds: timeout)
             } catch let failure as CoordinationFailure {
                 failures = [CoordinationFailure?](repeating: failure, count: waiting.count)
             }
             guard let failure = failures.compactMap({ $0 }).first else { return }
+            waiting = zip(waiting, failures).compactMap { $1 == nil ? nil : $0 }
+            if case .unavailable = failure, !needsQuorum, level == .quorum, attempt < LiveImportTarget.attemptCount {
+                level = .one
+                continue
+            }
             try requireReachableQuorum(after: failure, isLastAttempt: attempt == LiveImportTarget.attemptCount)
             guard attempt < LiveImportTarget.attemptCount else {
                 throw AdminFailure.unavailable(try await services.group.run(on: 0) { $0.clientError(failure).message })
             }
-            waiting = zip(waiting, failures).compactMap { $1 == nil ? nil : $0 }
             try await services.host.time.sleep(for: backoff)
             backoff = backoff * 2
         }

@@ -27,14 +27,14 @@ package final class ChangeExporter: Sendable {
     }
 
     /// - Parameter start: applies only if the consumer has no position, or if `resets`.
-    package func run(from start: ChangePosition, resets: Bool = false) async throws {
-        var stored: FeedSource.StoredPosition?
-        if let consumer { stored = try await source.position(of: consumer) }
-        var cursor: FeedCursor = FeedCursor(source, from: resets ? start : stored?.position ?? start)
+    package func run(from start: ChangePosition, resets: Bool = false, warn: (String) -> Void = { _ in }) async throws {
+        var named: ConsumerPosition?
+        if let consumer { named = try await ConsumerPosition(of: consumer, source, warn: warn) }
+        var cursor: FeedCursor = FeedCursor(source, from: resets ? start : named?.stored?.position ?? start)
         while let page = try await cursor.next(), shouldContinue(delivering: true) {
             if !page.changes.isEmpty { try await sink.deliver(page.changes) }
             // Empty pages count too, or an idle consumer would seem to lag.
-            if let consumer { stored = try await source.store(page.progress.position, of: consumer, replacing: stored) }
+            try await named?.store(page.progress.position)
             guard shouldContinue(delivering: false) else { return }
         }
     }

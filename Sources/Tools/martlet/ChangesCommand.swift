@@ -174,7 +174,7 @@ struct ChangesCommand: AsyncParsableCommand {
         }
         let exporter: ChangeExporter = ChangeExporter(source, to: sink, consumer: consumer)
         onFirstSignal { if !exporter.stop() { ProcessResources.exit(0) } }
-        try await exporter.run(from: from.map(ChangePosition.init) ?? .oldest, resets: reset)
+        try await exporter.run(from: from.map(ChangePosition.init) ?? .oldest, resets: reset) { Self.report($0) }
     }
 
     private func exportRows(

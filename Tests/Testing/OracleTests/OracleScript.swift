@@ -117,7 +117,10 @@ struct OracleScript: Sendable {
         func answer() -> [String] {
             let start: Int = index
             while index < lines.count, OracleScript.isAnswer(lines[index]) { index += 1 }
-            return lines[start..<index].map { String($0) }
+            // Martlet's views are not experimental.
+            return lines[start..<index].filter { !$0.hasPrefix("warning Materialized views are experimental") }.map {
+                String($0)
+            }
         }
 
         while index < lines.count {

@@ -307,6 +307,7 @@ package final class RepairReplica: Sendable {
         for (index, mutations) in byShard.enumerated() where !mutations.isEmpty {
             try await node.run(on: index) { [self] shard in
                 let table: TableStore = try RepairReplica.table(table, shard)
+                if table.definition.isChangeLog { try await shard.changes?.recover(mutations, table.id) }
                 var last: LogPosition = .start
                 let madeAt: Int64? = shard.hintTimeForStoredRows(in: table.id)
                 for mutation in mutations {

@@ -330,13 +330,6 @@ extension ByteReader {
         return hashes
     }
 
-    mutating func readRun() throws(DecodingError) -> ClosedRange<Token> {
-        let first: Int64 = try readInt64()
-        let last: Int64 = try readInt64()
-        guard first <= last else { throw .invalid(offset: offset, what: "tokens in the wrong order") }
-        return Token(first)...Token(last)
-    }
-
     mutating func readRanges() throws(DecodingError) -> TokenRanges {
         let count = Int(try readUInt32())
         guard count <= StreamMessages.rangeCountLimit else { throw .invalid(offset: offset, what: "too many ranges") }

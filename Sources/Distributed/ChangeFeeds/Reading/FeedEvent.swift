@@ -8,7 +8,8 @@ package enum FeedFailure: Error, Equatable, Sendable {
     case expired
     /// The position belongs to another table, or to an earlier feed of this one.
     case otherFeed
-    case otherDatacenter(String)
+    /// Changes have expired before they reached the reader's replicas.
+    case gap
     /// The request has tokens that the position does not cover.
     case widerRange
     case future

@@ -31,6 +31,8 @@ package struct FeedPosition: Hashable, Sendable {
     /// Set once a read has used only one datacenter's replicas. Other datacenters may have changes before this position
     /// that the reader has not seen.
     package internal(set) var datacenter: String?
+    /// No change up to this time can still reach the reader's replicas late, from a `ChangeGap`. Nil before formats 15.
+    package internal(set) var verified: Int64?
     /// Set until the table's rows have been read.
     package internal(set) var snapshot: Snapshot?
     /// Whether the rest of the snapshot includes tombstones.
@@ -39,12 +41,27 @@ package struct FeedPosition: Hashable, Sendable {
     private static let version: UInt8 = 1
     /// Earlier releases reject this version. They would otherwise continue without the tombstones.
     private static let tombstoneVersion: UInt8 = 2
+    /// Added to the version.
+    private static let verifiedFlag: UInt8 = 4
     private static let allTokens: ClosedRange<Token> = Token.minimum...Token.maximum
 
     /// The earliest time that may have unread changes.
     var nextTime: Int64 { event == nil ? time + 1 : time }
     /// Every change up to this time has been read.
     package var completeTime: Int64 { nextTime - 1 }
+
+    /// Whether changes that the reader still needed have expired before they reached its replicas.
+    package func hasLostChanges(in gaps: [ChangeGap]) -> Bool { lostTime(in: gaps) > max(0, verified ?? completeTime) }
+
+    /// Raises `verified` to a time, unless a gap is pending before it. Earlier losses no longer count.
+    mutating func verify(through time: Int64, _ gaps: [ChangeGap]) {
+        let pending: Int64? = gaps.filter { $0.datacenter == datacenter ?? "" }.compactMap(\.pending?.lowerBound).min()
+        verified = max(verified ?? 0, lostTime(in: gaps), min(time, (pending ?? .max) - 1))
+    }
+
+    private func lostTime(in gaps: [ChangeGap]) -> Int64 {
+        gaps.filter { $0.datacenter == datacenter ?? "" }.map(\.lostThrough).max() ?? 0
+    }
 
     /// Returns the index of a change's first unread event, or nil if this position has passed the change.
     func firstUnreadIndex(of stamp: ChangeStamp) -> Int? {
@@ -55,7 +72,9 @@ package struct FeedPosition: Hashable, Sendable {
 
     package var bytes: [UInt8] {
         var writer: ByteWriter = ByteWriter(capacity: 96)
-        writer.write(hasTombstones ? FeedPosition.tombstoneVersion : FeedPosition.version)
+        writer.write(
+            (hasTombstones ? FeedPosition.tombstoneVersion : FeedPosition.version)
+                | (verified == nil ? 0 : FeedPosition.verifiedFlag))
         writer.writeIdentifier(log)
         writer.write(time)
         writer.write(history.truncation)
@@ -78,6 +97,7 @@ package struct FeedPosition: Hashable, Sendable {
             mark.write(to: &writer)
             if hasTombstones { writer.writeSized(rangeEnd) }
         }
+        if let verified { writer.write(verified) }
         let checksum: UInt32 = FeedPosition.checksum(writer.span)
         writer.write(checksum)
         return writer.array()
@@ -89,7 +109,8 @@ package struct FeedPosition: Hashable, Sendable {
 extension FeedPosition {
     package init(_ bytes: [UInt8]) throws(DecodingError) {
         var reader: ByteReader = ByteReader(bytes.span.bytes)
-        let version: UInt8 = try reader.readUInt8()
+        let first: UInt8 = try reader.readUInt8()
+        let version: UInt8 = first & ~FeedPosition.verifiedFlag
         let hasTombstones: Bool = version == FeedPosition.tombstoneVersion
         guard hasTombstones || version == FeedPosition.version else {
             throw .invalid(offset: 0, what: "an unknown version")
@@ -110,6 +131,7 @@ extension FeedPosition {
             }
             snapshot = .after(try ReadMark(from: &reader), stage, rangeEnd: hasTombstones ? try reader.readSized() : [])
         }
+        verified = first == version ? nil : try reader.readTime()
         let expected: UInt32 = FeedPosition.checksum(bytes.span.bytes.extracting(0..<reader.offset))
         guard try reader.readUInt32() == expected, reader.isAtEnd else {
             throw .invalid(offset: reader.offset, what: "a wrong checksum")

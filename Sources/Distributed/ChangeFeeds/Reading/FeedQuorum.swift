@@ -24,8 +24,6 @@ struct FeedQuorum {
     let timeout: Duration
 
     private static let attemptLimit: Int = 6
-    /// A replica returns at least this many changes, in case the others have few.
-    private static let minimumChangeCount: Int = 256
 
     /// Splits `tokens` into ring ranges with their replica plans, in ascending order.
     func parts(of tokens: ClosedRange<Token>) throws -> [Part] {
@@ -75,27 +73,33 @@ struct FeedQuorum {
         -> Outcome
     {
         let parts: [Part] = try parts(of: position.tokens)
-        let requests: [(node: NodeID, body: [UInt8])] = try targets(parts, silent).map { target, tokens in
-            let share: Int = Int(Double(limit) * min(1, tokens.share(of: position.tokens)))
-            let request: ReadRequest = ReadRequest(
-                log: position.log, placementEpoch: shard.view.placementEpoch, start: position.nextTime,
-                through: through,
-                limit: min(limit, max(FeedQuorum.minimumChangeCount, share)), tokens: tokens)
-            return (target, request.bytes)
-        }
-        let results: [NodeID: Result<[UInt8], MessageFailure>] = await FeedResponseCollector.send(
-            .changeRead, requests, timeout: timeout, node, on: shard.replica.store.loop)
+        let targets: [(node: NodeID, tokens: TokenRanges)] = try targets(parts, silent)
+        var page: SharedRead = SharedRead(
+            targets.map { _, tokens in
+                let request: ReadRequest = ReadRequest(
+                    log: position.log, placementEpoch: shard.view.placementEpoch, start: position.nextTime,
+                    through: through, limit: limit, tokens: tokens)
+                return (request, min(1, tokens.share(of: position.tokens)))
+            })
         var responses: [NodeID: ChangeReadResponse] = [:]
         var failures: [NodeID: ReplicaFailure] = [:]
-        for (target, result) in results {
-            switch result {
-            case .success(let bytes): responses[target] = try ChangeReadResponse(bytes)
-            case .failure(.refused(_, let code, _)): failures[target] = ReplicaFailure(refusal: code)
-            case .failure: break
+        var asked: [Int] = Array(targets.indices)
+        while !asked.isEmpty {
+            let results: [NodeID: Result<[UInt8], MessageFailure>] = await FeedResponseCollector.send(
+                .changeRead, asked.map { (targets[$0].node, page.requests[$0].bytes) }, timeout: timeout, node,
+                on: shard.replica.store.loop)
+            for source in asked {
+                let target: NodeID = targets[source].node
+                if case .failure(.refused(_, let code, _))? = results[target] {
+                    failures[target] = ReplicaFailure(refusal: code)
+                }
+                page.add(try (try? results[target]?.get()).map { try ChangeReadResponse($0) }, from: source)
+                responses[target] = page.responses[source]
             }
+            asked = page.nextRound()
         }
         for part in parts { try check(part, responses, failures, from: position.nextTime) }
-        var outcome: Outcome = Outcome(through: responses.values.reduce(through) { min($0, $1.through) })
+        var outcome: Outcome = Outcome(through: min(through, page.through))
         for (target, response) in responses.sorted(by: { $0.key < $1.key }) {
             outcome.nodes.insert(target)
             outcome.schemaEpoch = max(outcome.schemaEpoch, response.schemaEpoch)

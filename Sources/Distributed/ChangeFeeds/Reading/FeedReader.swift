@@ -38,6 +38,10 @@ package struct FeedReader {
     private let checkCancellation: () throws -> Void
     /// The members that did not respond to the last status request.
     private(set) var silent: Set<NodeID> = []
+    /// When the last status was requested, on the monotonic clock.
+    private var polledAt: Duration = .zero
+    /// The last status that all members have answered.
+    private var fullStatus: FeedStatus?
     private var latestTime: Int64 = 0
     private var latestTruncation: Int64 = 0
     /// False if a node has joined without learning of the last truncation, so that its changes seem to precede it.
@@ -89,11 +93,28 @@ package struct FeedReader {
                 if !page.events.isEmpty || !page.isCaughtUp || now >= deadline { return page }
             }
             willWait()
-            try await time.sleep(for: max(.zero, min(pollInterval, deadline - now)))
-            pollInterval = min(pollInterval * 2, FeedReader.maximumPollInterval)
-            eventCount = try feed().eventCount
-            status = try await fetchStatus()
+            var polled: FeedStatus?
+            while polled == nil {
+                try await time.sleep(for: max(.zero, min(pollInterval, deadline - now)))
+                let hasEvent: Bool = exchange(&eventCount, with: try feed().eventCount) != eventCount
+                polled =
+                    hasEvent || now >= deadline || stopsWaiting()
+                    ? try await fetchStatus() : try await poll(interval: pollInterval)
+                pollInterval = min(pollInterval * 2, FeedReader.maximumPollInterval)
+            }
+            status = polled ?? status
         }
+    }
+
+    /// Returns a newer status, if possible one that another reader has fetched; nil if that reader has yet to get it.
+    private mutating func poll(interval: Duration) async throws -> FeedStatus? {
+        try checkCancellation()
+        guard let polls = quorum.shard.replica.changes?.polls else { throw FeedFailure.otherFeed }
+        if polls.claim(log, at: now, interval: interval) { return try await fetchStatus() }
+        guard let shared = polls.latest(of: log), shared.start > polledAt else { return nil }
+        let known: Int64 = latestTruncation
+        let status: FeedStatus = try merge(shared)
+        return status.truncation <= known ? status : try await fetchStatus()
     }
 
     private mutating func fill(
@@ -116,10 +137,17 @@ package struct FeedReader {
 
     /// Returns whether the page now has all changes up to `through`.
     private func add(to page: inout FeedPage, through: Int64) async throws -> Bool {
+        try verify(&page.position)
         let outcome: FeedQuorum.Outcome = try await quorum.read(
             after: page.position, through: through, limit: max(1, request.limit - page.events.count), silent: silent)
         try await waitForSchema(outcome.schemaEpoch)
         return try page.add(records(of: outcome), through: outcome.through, of: feed()) && outcome.through == through
+    }
+
+    private func verify(_ position: inout FeedPosition) throws(FeedFailure) {
+        guard let status = fullStatus, quorum.shard.view.messages.formats >= .changeGaps else { return }
+        if position.hasLostChanges(in: status.gaps) { throw .gap }
+        position.verify(through: status.settled, status.gaps)
     }
 
     /// A node that took over ranges without their data can store changes before it has learned of earlier truncations.
@@ -201,12 +229,21 @@ package struct FeedReader {
     private mutating func queryMembers() async throws -> FeedStatus {
         try checkCancellation()
         let view: ClusterView = quorum.shard.view
-        let members: [NodeID] = view.topology.members.filter { $0.state != .left }.map(\.id)
+        let start: Duration = now
         let body: [UInt8] = StatusRequest(log: log, base: base.id, time: max(latestTime, view.clock.data.agreed)).bytes
         let responses: [NodeID: [UInt8]] = await FeedResponseCollector.send(
             .changeStatus, members.filter(view.isResponsive).map { ($0, body) },
             timeout: min(FeedReader.statusTimeout, request.timeout), quorum.node, on: quorum.shard.replica.store.loop
         ).compactMapValues { try? $0.get() }
+        quorum.shard.replica.changes?.polls.share((start, responses), of: log)
+        return try merge((start, responses))
+    }
+
+    private var members: [NodeID] { quorum.shard.view.topology.members.filter { $0.state != .left }.map(\.id) }
+
+    private mutating func merge(_ poll: FeedPolls.Poll) throws -> FeedStatus {
+        let responses: [NodeID: [UInt8]] = poll.responses
+        polledAt = poll.start
         silent = Set(members).subtracting(responses.keys)
         // The newest change is known for certain only if a quorum of each range has responded.
         if !silent.isEmpty { try quorum.requireQuorums(of: request.tokens ?? startTokens, without: silent) }
@@ -214,7 +251,8 @@ package struct FeedReader {
         guard let first = statuses.first else {
             throw CoordinationFailure.unavailable(request.level, required: 1, alive: 0)
         }
-        let status: FeedStatus = statuses.reduce(first) { $0.merged(with: $1) }
+        let status: FeedStatus = statuses.dropFirst().reduce(first) { $0.merged(with: $1) }
+        if silent.isEmpty { fullStatus = status }
         latestTime = max(latestTime, status.now)
         latestTruncation = max(latestTruncation, status.truncation)
         isTruncationKnownToAll = status.isTruncating || statuses.allSatisfy { $0.truncation == status.truncation }
@@ -261,12 +299,7 @@ package struct FeedReader {
         if case .snapshot(let hasTombstones) = request.start {
             (position.snapshot, position.hasTombstones) = (.from(position.tokens.lowerBound), hasTombstones)
         }
-        let datacenter: String? = try quorum.soleDatacenter(of: position.tokens)
-        if let bound = position.datacenter, bound != datacenter, try !quorum.hasAllReplicas(in: bound, position.tokens)
-        {
-            throw FeedFailure.otherDatacenter(bound)
-        }
-        position.datacenter = datacenter
+        try await bind(&position, status)
         switch request.start {
         case .after, .snapshot: break
         case .oldest, .time: position.history.truncation = try await lastTruncation(before: position, status)
@@ -275,6 +308,28 @@ package struct FeedReader {
             _ = try await quorum.read(after: position, through: position.time, limit: 1, silent: silent)
         }
         return position
+    }
+
+    /// Ties a position to the replicas of this read. Another datacenter's replicas may have changes that the reader has passed without
+    /// seeing them, and will never see if its former datacenter is gone. It then goes back to its verified time.
+    private mutating func bind(_ position: inout FeedPosition, _ status: FeedStatus) async throws {
+        let datacenter: String? = try quorum.soleDatacenter(of: position.tokens)
+        guard case .after = request.start else {
+            position.datacenter = datacenter
+            if quorum.shard.view.messages.formats >= .changeGaps {
+                position.verify(through: position.time, status.gaps)
+            }
+            return
+        }
+        if position.hasLostChanges(in: status.gaps) { throw FeedFailure.gap }
+        guard let former = exchange(&position.datacenter, with: datacenter), former != datacenter,
+            try !quorum.hasAllReplicas(in: former, position.tokens),
+            case let time = max(position.verified ?? 0, status.horizon), time < position.completeTime
+        else { return }
+        let truncation: Int64 = try await lastTruncation(
+            before: self.position(at: time, in: feed(), status, position.tokens), status)
+        (position.time, position.event) = (time, nil)
+        position.history.truncation = min(position.history.truncation, truncation)
     }
 
     /// Returns the last truncation before a position. Truncation stamps use a different clock and only suggest the
@@ -288,11 +343,13 @@ package struct FeedReader {
         return try FeedPage.merged(records(of: outcome)).reduce(assumed) { min($0, $1.history.truncation) }
     }
 
-    private func position(at time: Int64, in feed: ChangeFeed, _ status: FeedStatus) -> FeedPosition {
+    private func position(
+        at time: Int64, in feed: ChangeFeed, _ status: FeedStatus, _ tokens: ClosedRange<Token> = .minimum ... .maximum
+    ) -> FeedPosition {
         let eventCount: UInt32 = feed.expiredEventCount + UInt32(feed.events.prefix { $0.time <= time }.count)
         // Truncations use a different clock, so a future one can have a stamp before these times.
         let history: ChangeRecord.History = ChangeRecord.History(
             truncation: min(status.truncation, max(time, feed.createdAt)), eventCount: eventCount)
-        return FeedPosition(log: log, time: time, history: history, tokens: Token.minimum...Token.maximum)
+        return FeedPosition(log: log, time: time, history: history, tokens: tokens)
     }
 }

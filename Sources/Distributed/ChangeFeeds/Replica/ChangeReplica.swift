@@ -9,9 +9,6 @@ struct ChangeReplica: Sendable {
     let node: NodeCoordination
     let ledger: ChangeLedger
 
-    private static var byteLimit: Int { internalLimit(2 << 20, small: 4 << 10) }
-    /// The shards together read at least this many changes, in case some have few.
-    private static let minimumChangeCount: Int = 128
     private static let rowsPerYield: Int = 128
     private static let drainNanoseconds: UInt64 = 1_000_000_000
 
@@ -30,7 +27,8 @@ struct ChangeReplica: Sendable {
         return FeedStatus(
             now: now, settled: isDrained ? settled : 0, closed: clock.closed, newest: newest,
             horizon: clock.horizons[request.log] ?? 0,
-            truncation: truncation, isTruncating: node.truncation.isTruncating(request.base))
+            truncation: truncation, isTruncating: node.truncation.isTruncating(request.base),
+            gaps: clock.gaps.all[request.base] ?? [])
     }
 
     /// Returns false if writes that had passed a closed gate have yet to reach all their replicas.
@@ -77,39 +75,60 @@ struct ChangeReplica: Sendable {
         }
     }
 
+    func lookUp(_ request: LookupRequest) async throws -> [UInt8] {
+        var answer: [UInt8] = request.rows.map { _ in 0 }
+        let byShard: [Int: [Int]] = Dictionary(grouping: answer.indices) {
+            node.replica.slices.shard(of: request.rows[$0].token)
+        }
+        for (shard, indexes) in byShard.sorted(by: { $0.key < $1.key }) {
+            let stored: [Int] = try await node.replica.run(on: shard) { replica in
+                guard let log = replica.store.table(request.log) else { throw ReplicaError.unknownTable(request.log) }
+                var scratch: ByteWriter = ByteWriter()
+                var found: [Int] = []
+                for (step, index) in indexes.enumerated() {
+                    if try await ChangeReplica.record(at: request.rows[index], in: log, &scratch) != nil {
+                        found.append(index)
+                    }
+                    if (step + 1) % ChangeReplica.rowsPerYield == 0 { await Task.yield() }
+                }
+                return found
+            }
+            for index in stored { answer[index] = 1 }
+        }
+        return answer
+    }
+
     func read(_ request: ReadRequest) async throws -> ChangeReadResponse {
         try await ledger.close(request.through)
 
         let shards: [Int] = node.shards.indices.filter { node.replica.shards[$0].store.hasTokens(in: request.tokens) }
-        let limit: Int = min(
-            request.limit, max(16, max(ChangeReplica.minimumChangeCount, request.limit) / max(1, shards.count)))
-        let tasks: [LoopWork<ChangeReadResponse, any Error>] = shards.map { index in
-            let shard: ShardCoordination = node.shards[index]
-            return LoopWork("read changes", on: shard.replica.store.loop, of: node.services.host) {
-                try await ChangeReplica.read(request, limit: limit, on: shard)
+        var page: SharedRead = SharedRead(shards.map { _ in (request, 1 / Double(shards.count)) })
+        var asked: [Int] = Array(shards.indices)
+        while !asked.isEmpty {
+            let tasks: [LoopWork<ChangeReadResponse, any Error>] = asked.map { source in
+                let (shard, part): (ShardCoordination, ReadRequest) = (
+                    node.shards[shards[source]], page.requests[source]
+                )
+                return LoopWork("read changes", on: shard.replica.store.loop, of: node.services.host) {
+                    try await ChangeReplica.read(part, on: shard)
+                }
             }
+            for (source, work) in zip(asked, tasks) { page.add(try await work.value(), from: source) }
+            asked = page.nextRound()
         }
-        var response: ChangeReadResponse = ChangeReadResponse(through: request.through)
-        for work in tasks {
-            let part: ChangeReadResponse = try await work.value()
-            response.through = min(response.through, part.through)
+        var response: ChangeReadResponse = ChangeReadResponse(through: min(request.through, page.through))
+        for case let part? in page.responses {
             response.schemaEpoch = max(response.schemaEpoch, part.schemaEpoch)
             response.incomplete = response.incomplete.union(part.incomplete)
-            response.records += part.records
+            response.records += part.records.filter { [through = response.through] in $0.time <= through }
         }
         response.records.sort { $0.time < $1.time }
-        var byteCount: Int = 0
-        for record in response.records where byteCount < ChangeReplica.byteLimit {
-            byteCount += record.bytes.count
-            if byteCount >= ChangeReplica.byteLimit { response.through = min(response.through, record.time) }
-        }
-        response.records.removeAll { [through = response.through] in $0.time > through }
         // Last, because changes can expire during the read.
         response.horizon = ledger.clock.horizons[request.log] ?? 0
         return response
     }
 
-    private static func read(_ request: ReadRequest, limit: Int, on shard: ShardCoordination) async throws
+    private static func read(_ request: ReadRequest, on shard: ShardCoordination) async throws
         -> ChangeReadResponse
     {
         let store: ShardStore = shard.replica.store
@@ -122,7 +141,8 @@ struct ChangeReplica: Sendable {
         guard request.start <= request.through else { return response }
         let tokens: TokenRanges = TokenRanges(request.tokens.runs.flatMap { response.incomplete.missing(in: $0) })
         if tokens.isEmpty { return response }
-        let page: TimelinePage = try await log.timeline(request.start...request.through, in: tokens, limit: limit)
+        let page: TimelinePage = try await log.timeline(
+            request.start...request.through, in: tokens, limit: request.limit)
         let position: LogPosition = store.log.lastPosition
         response.through = page.through
         var scratch: ByteWriter = ByteWriter()
@@ -131,7 +151,7 @@ struct ChangeReplica: Sendable {
             guard let bytes = try await record(at: entry.rowKey, in: log, &scratch) else { continue }
             response.records.append((entry.time, bytes))
             byteCount += bytes.count
-            if byteCount >= byteLimit / max(1, store.slices.count / 2) { response.through = entry.time }
+            if byteCount >= request.byteLimit { response.through = entry.time }
             if (index + 1) % rowsPerYield == 0 { await Task.yield() }
         }
         if !response.records.isEmpty { try await shard.replica.waitUntilDurable(position) }

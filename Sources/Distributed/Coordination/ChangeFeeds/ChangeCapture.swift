@@ -2,7 +2,7 @@ import Cluster
 package import DataModel
 import Environment
 package import Primitives
-import Storage
+package import Storage
 
 /// Adds one shard's writes to the change logs of their tables, in the same commit log record.
 ///
@@ -18,6 +18,9 @@ package final class ChangeCapture: @unchecked Sendable {
     /// Called when the image of a late change cannot be renewed.
     package typealias StaleImageReporter = @Sendable (TableDefinition, _ reason: String) -> Void
 
+    /// Called before a repair applies mutations to a change log.
+    package typealias Recovery = @Sendable (_ mutations: [[UInt8]], _ log: UUID) async throws -> Void
+
     private struct Feed {
         let log: UUID
         let eventCount: UInt32
@@ -25,6 +28,8 @@ package final class ChangeCapture: @unchecked Sendable {
 
     package let stamper: ChangeStamper
     package let gate: FeedWriteGate
+    package let polls: FeedPolls
+    package let recover: Recovery
     let replays: ChangeReplays
     private unowned let replica: ReplicaShard
     private let publish: Publisher
@@ -41,9 +46,10 @@ package final class ChangeCapture: @unchecked Sendable {
     private static let attemptLimit: Int = 8
 
     package init(
-        _ shard: ShardCoordination, clock: ChangeClock, tables: @escaping TableLookup,
-        reportStaleImage: @escaping StaleImageReporter, publish: @escaping Publisher
+        _ shard: ShardCoordination, clock: ChangeClock, polls: FeedPolls, tables: @escaping TableLookup,
+        reportStaleImage: @escaping StaleImageReporter, recover: @escaping Recovery, publish: @escaping Publisher
     ) {
+        (self.polls, self.recover) = (polls, recover)
         (self.replica, self.publish) = (shard.replica, publish)
         stamper = ChangeStamper(
             clock: clock, wall: shard.view.clock.data, entropy: shard.replica.host.entropy,
@@ -74,6 +80,8 @@ package final class ChangeCapture: @unchecked Sendable {
 
     /// Returns the latest time up to which this node may have deleted changes.
     package func horizon(of log: UUID) -> Int64 { stamper.clock.horizons[log] ?? 0 }
+
+    package func gaps(of base: UUID) -> [ChangeGap] { stamper.clock.gaps.all[base] ?? [] }
 
     /// Applies an admitted mutation together with its change log row.
     ///
@@ -135,8 +143,8 @@ package final class ChangeCapture: @unchecked Sendable {
         throw .storage(.overloaded)
     }
 
-    /// Adds only the change log row, for a hint or a replayed batch whose values are applied separately.
-    func record(_ change: [UInt8], of table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError) {
+    /// Adds only the change log row, for a hint, a replayed batch or a repair whose values are applied separately.
+    package func record(_ change: [UInt8], of table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError) {
         guard let feed = feeds[table.id],
             let record = try? ChangeRecord(change, history: { history(of: table.id, at: $0) })
         else { return }
@@ -175,7 +183,7 @@ package final class ChangeCapture: @unchecked Sendable {
         let pending: PendingChange = try stamper.restamp(change)
         defer { pending.end() }
         let prepared: [UInt8] =
-            ticket.origin == .hint
+            ticket.origin == .hint || ticket.origin == .repair
             ? try await replays.prepare(pending.bytes, of: table)
             : try await replays.renewingImage(of: pending.bytes, table.definition)
         if let resumed = stamper.resume(prepared) { return resumed }
@@ -212,6 +220,7 @@ package final class ChangeCapture: @unchecked Sendable {
     private func suffices(_ level: Consistency?, for ticket: WriteTicket) -> Bool {
         // A hint never counts toward a quorum, and rejecting it would delay the hints of other tables.
         if level == .quorum || ticket.origin == .hint { return true }
+        if ticket.origin == .repair { return level != nil }
         // An abandoned decision would block its partition at LOCAL_SERIAL for as long as another datacenter is down.
         guard level == .localQuorum, ticket.origin == .paxos, let madeAt = ticket.madeAt else { return false }
         return madeAt < stamper.wall.agreed - PaxosCoordinator.commitMicroseconds

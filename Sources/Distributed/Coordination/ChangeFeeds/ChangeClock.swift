@@ -15,6 +15,9 @@ package final class ChangeClock: Sendable {
 
     private let state: Mutex<State> = Mutex(State())
 
+    /// A change enters them before its hold ends.
+    package let gaps: ChangeGaps = ChangeGaps()
+
     package init() {}
 
     /// Returns a time later than any issued or observed so far.

@@ -1,6 +1,6 @@
 package import DataModel
-import Primitives
-import Storage
+package import Primitives
+package import Storage
 
 /// Reads the current rows of a mutation at QUORUM, for the images of a change that may be older than those rows. Used
 /// on the shard's loop.
@@ -55,7 +55,7 @@ package struct ImageReader {
 
 extension TableDefinition {
     /// Returns a command that reads the rows that a mutation writes or deletes individually.
-    func imageCommand(for mutation: [UInt8]) throws(DecodingError) -> ReadCommand {
+    package func imageCommand(for mutation: [UInt8]) throws(DecodingError) -> ReadCommand {
         let key: [UInt8] = [UInt8](mutation[try ChangeLayout(mutation.span.bytes).key])
         // Without clustering columns, a partition deletion deletes a single row.
         var rows: [[UInt8]] = [[]]

@@ -1,5 +1,6 @@
 import Cluster
 import DataModel
+import Primitives
 
 /// A change on its way to its replicas. It holds its time on the `ChangeClock` until `end`.
 ///
@@ -19,6 +20,16 @@ package final class PendingChange {
 
     /// Releases the hold, so that readers can pass the change. Further calls have no effect.
     package func end() { clock.take()?.release(stamp.time) }
+
+    /// Ends a change that was sent to its replicas.
+    func end(_ plan: ReplicaPlan, _ quorum: WriteQuorum) {
+        if quorum.confirmed != plan.allPositions, quorum.rule.isMet(by: quorum.confirmed), case let bytes = bytes,
+            let table = UUID(bytes.span.bytes)
+        {
+            clock?.gaps.note(stamp.time, of: table, plan, confirmed: quorum.confirmed)
+        }
+        end()
+    }
 
     /// Returns the change as a hint. It is marked as published if neither readers at QUORUM nor those in the replica's
     /// datacenter depend on the hint.

@@ -5,8 +5,8 @@ extension WriteCoordinator {
     @inline(never)
     func endChange(of operation: WriteOperation) {
         guard let change = operation.change.take() else { return }
-        change.end()
-        guard let plan = operation.plan else { return }
+        guard let plan = operation.plan else { return change.end() }
+        change.end(plan, operation.quorum)
         for node in change.missingReplicas {
             operation.mutation.removeAll()
             operation.mutation.write(change.hint(for: node, plan, confirmed: operation.quorum.confirmed))

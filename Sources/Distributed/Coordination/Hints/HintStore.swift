@@ -38,6 +38,8 @@ package final class HintStore: @unchecked Sendable {
         package let hintCount: Int?
         package let oldestMicroseconds: Int64?
         package let newestMicroseconds: Int64?
+        /// The part of `byteCount` that is delivered but still stored.
+        package var deliveredByteCount: Int = 0
     }
 
     let options: HintOptions

@@ -86,6 +86,14 @@ package final class MissedWrites: Sendable {
         return found
     }
 
+    /// Gives a change log the marks of its table, and returns whether it may have missed writes.
+    package func copy(from table: UUID, to log: UUID) -> Bool {
+        for run in marks[table]?.seconds(in: .minimum ... .maximum) ?? [] {
+            marks.change(log) { if $0.smallest(in: run.tokens) < run.seconds { $0.raise(run.tokens, to: run.seconds) } }
+        }
+        return marks[log] != nil || unknownLossAtSeconds.withLock { $0 > TokenTimeMap.never }
+    }
+
     /// Whether any part of a range is marked.
     package func contains(_ table: UUID, _ tokens: ClosedRange<Token>) -> Bool {
         marks[table].map { $0.largest(in: tokens) > TokenTimeMap.never } ?? false

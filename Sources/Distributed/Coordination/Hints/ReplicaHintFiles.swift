@@ -265,7 +265,8 @@ final class ReplicaHintFiles: @unchecked Sendable {
         return HintStore.Backlog(
             target: target.id, fileCount: files.count + unopenedCount, byteCount: byteCount, hintCount: hintCount,
             oldestMicroseconds: files.map(\.head.createdMicroseconds).min(),
-            newestMicroseconds: files.map(\.newestMicroseconds).max())
+            newestMicroseconds: files.map(\.newestMicroseconds).max(),
+            deliveredByteCount: files.reduce(0) { $0 + $1.deliveredOffset })
     }
 }
 

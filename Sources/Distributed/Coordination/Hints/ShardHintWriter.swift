@@ -23,6 +23,7 @@ final class ShardHintWriter: HintSink {
     }
 
     func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64, graceSeconds: UInt32) {
+        replica.views?.noteMissed(mutation)
         let grace: UInt32 = grace(of: mutation, atMost: graceSeconds)
         do throws(HintRejection) {
             try store.append(for: node, created: madeAt, grace: grace, mutation: mutation, on: replica.store.loop.index)
@@ -51,6 +52,7 @@ final class ShardHintWriter: HintSink {
     func keepDurably(
         _ mutation: RawSpan, for node: NodeID, madeAt: Int64, _ stored: @escaping @Sendable () -> Void
     ) {
+        replica.views?.noteMissed(mutation)
         let bytes = [UInt8](copying: mutation)
         let grace: UInt32 = grace(of: mutation)
         let store: HintStore = self.store
@@ -68,7 +70,10 @@ final class ShardHintWriter: HintSink {
         }
     }
 
-    func missedHere(_ mutation: RawSpan) { missed?.note(mutation) }
+    func missedHere(_ mutation: RawSpan) {
+        replica.views?.noteMissed(mutation)
+        missed?.note(mutation)
+    }
 
     private func grace(of mutation: RawSpan, atMost seconds: UInt32) -> UInt32 {
         seconds == Hint.repairedRows ? seconds : min(seconds, grace(of: mutation))

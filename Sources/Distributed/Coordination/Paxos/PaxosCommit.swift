@@ -166,7 +166,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         timer?.cancel()
         timer = nil
         guard let change = change.take() else { return }
-        change.end()
+        change.end(plan, quorum)
         if needsRetry { return }
         for node in change.missingReplicas { hint(node, change.hint(for: node, plan, confirmed: quorum.confirmed)) }
     }

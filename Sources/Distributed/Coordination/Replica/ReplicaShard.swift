@@ -72,7 +72,7 @@ public final class ReplicaShard: @unchecked Sendable {
     package private(set) var changes: ChangeCapture?
     package var recorders: WriteGroupRecorders = WriteGroupRecorders()
     /// Performs the views stage; nil for a replica without it, and once view maintenance has stopped.
-    private var views: (any ViewMaintenance)?
+    private(set) var views: (any ViewMaintenance)?
     /// The tables that have each stage in the current schema.
     private var stagedTables: (feed: [UUID], views: [UUID]) = ([], [])
     /// Wakes the writes that wait for a schema.
@@ -254,19 +254,14 @@ public final class ReplicaShard: @unchecked Sendable {
             if table.writeStages.contains(.feed), rest != mutation {
                 try await changes?.record(mutation, of: table, ticket)
             }
-            guard let rest else { return noteApplied(ticket, to: id) }
+            guard let rest else { return }
             mutation = rest
         }
         let position: LogPosition = try await applyWhenAdmitted(mutation, to: table, ticket)
-        noteApplied(ticket, to: id)
         trace?.addWrite(to: table)
         do throws(StorageError) {
             try await waitUntilDurable(position)
         } catch { throw .storage(error) }
-    }
-
-    private func noteApplied(_ ticket: WriteTicket, to table: UUID) {
-        if ticket.origin == .hint { views?.noteAppliedHint(to: table) }
     }
 
     /// Returns the part of a hint or replayed batch that must be stored, or nil if there is none.
@@ -292,6 +287,8 @@ public final class ReplicaShard: @unchecked Sendable {
     package func applyWhenAdmitted(
         _ mutation: [UInt8], to table: TableStore, _ ticket: WriteTicket
     ) async throws(ReplicaError) -> LogPosition {
+        let isCopy: Bool = ticket.origin == .hint || ticket.origin == .repair || ticket.origin == .readRepair
+        defer { if isCopy { views?.noteCopied(mutation.span.bytes, to: table.id) } }
         var wait: AdmissionWait = AdmissionWait(byteCount: mutation.count, on: self)
         while true {
             do throws(ReplicaError) {

@@ -8,8 +8,11 @@ package protocol ViewMaintenance: AnyObject, Sendable {
     /// Switches to a schema, and returns the IDs of the tables whose writes need this stage.
     func configure(_ schema: Schema) -> [UUID]
 
-    /// Called once a hint has been applied to a table or found to be shadowed.
-    func noteAppliedHint(to table: UUID)
+    /// Called with each mutation, of any table, that this shard could not deliver to a replica.
+    func noteMissed(_ mutation: RawSpan)
+
+    /// Called with each mutation, of any table, that arrives by a hint or a repair.
+    func noteCopied(_ mutation: RawSpan, to table: UUID)
 
     /// As `ReplicaShard.applyWhenAdmitted`.
     func apply(_ mutation: [UInt8], to table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError)

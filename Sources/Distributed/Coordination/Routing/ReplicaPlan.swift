@@ -182,6 +182,16 @@ public final class ReplicaPlan {
 
 /// Hot: once per request. These spare the caller from retaining `liveness`, whose reference count all shards share.
 extension ClusterView {
+    /// A plan for which ALL means the given nodes.
+    package func plan(forAll nodes: [NodeID], strategy: ReplicationStrategy) -> ReplicaPlan {
+        let set: ReplicaSet = ReplicaSet(
+            natural: nodes, pending: [], datacenters: nodes.map { topology.member($0)?.datacenter ?? "" },
+            localDatacenter: topology.localDatacenter, strategy: strategy)
+        let counts: ReplicaCounts = ReplicaCounts(
+            .simple(factor: nodes.count), localDatacenter: topology.localDatacenter)
+        return ReplicaPlan(set, counts, local: local, placement: placementEpoch)
+    }
+
     @inline(never)
     package func alive(of plan: ReplicaPlan) -> UInt64 { plan.alive(liveness) }
 

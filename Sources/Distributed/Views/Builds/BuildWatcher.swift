@@ -37,7 +37,7 @@ final class BuildWatcher: @unchecked Sendable {
         let request: [UInt8] = StatusRequest(view: view, kind: .buildStatus).bytes
         return await registry.concurrently(nodes) { [registry] node in
             let response: [UInt8] = try await registry.sendRequest(
-                node, .viewStatus, request, timeout: CheckRun.statusTimeout)
+                node, .viewStatus, request, timeout: StatusRequest.timeout)
             var reader: ByteReader = ByteReader(response.span.bytes)
             return try BuildProgress(from: &reader)
         }
@@ -55,13 +55,20 @@ final class BuildWatcher: @unchecked Sendable {
 
     private func isBuiltEverywhere(_ entry: ViewRegistry.Entry) async -> Bool {
         let epoch: UInt64 = registry.topology.epoch
-        let nodes: [NodeID] = (try? registry.scope(of: entry.id).participants()) ?? registry.members
+        var nodes: [NodeID] =
+            (try? registry.scope(of: entry.id, without: registry.lostNodes).participants()) ?? registry.members
+        let count: Int = nodes.count
+        // While this node is building, it only needs to know whether the view was complete before it joined.
+        if entry.build.position != nil {
+            nodes = Array(nodes.filter(registry.node.services.liveness.isAlive).prefix(3))
+        }
         let builds: [BuildProgress] = await builds(of: entry.id, on: nodes).compactMap { try? $0.get() }.filter {
             $0.belongs(to: entry.projection.view)
         }
+        entry.isScanned = nodes.count == count && builds.allSatisfy { $0.position == nil }
         // Builds under different placements may not cover the ring. The check after the ring change completes them.
         return builds.contains(where: \.isBuiltEverywhere)
-            || builds.count(where: { $0.isBuilt && $0.placementEpoch == epoch }) == nodes.count
+            || builds.count(where: { $0.isBuilt && $0.placementEpoch == epoch }) == count
     }
 
     private func markComplete(_ entry: ViewRegistry.Entry) async {

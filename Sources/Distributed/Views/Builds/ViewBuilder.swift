@@ -54,9 +54,7 @@ final class ViewBuilder: @unchecked Sendable {
         }
         entry.buildFailure = nil
         // Base replicas that differ have built different rows.
-        if entry.build.rowCount > 0 || entry.build.needsCheck {
-            entry.checks.request("the view is new", at: registry.now)
-        }
+        if entry.build.rowCount > 0 { registry.doubt(entry, [.base], registry.ownedTokens(entry), "the view is new") }
         registry.log.info(
             "Sent this node's base rows to a new view", metadata: entry.logMetadata(["rows": "\(entry.build.rowCount)"])
         )

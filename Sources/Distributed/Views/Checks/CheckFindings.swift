@@ -7,8 +7,6 @@ struct CheckFindings: Equatable, Sendable {
     private var keys: Set<UInt64> = []
     /// The number of fixes that did not fit in `keys`.
     private var overflowCount: Int = 0
-    /// Whether any fix had `RowCorrection.overrides` set.
-    private(set) var overrides: Bool = false
 
     private static let keyLimit: Int = 1 << 16
 
@@ -16,16 +14,14 @@ struct CheckFindings: Equatable, Sendable {
 
     var fixedRowCount: Int { keys.count + overflowCount }
 
-    mutating func noteFix(of key: RowKey, overrides: Bool) {
+    mutating func noteFix(of key: RowKey) {
         let bytes: [UInt8] = key.partition + key.clustering
         insert(Murmur3.hash(bytes.span.bytes).low)
-        if overrides { self.overrides = true }
     }
 
     mutating func add(_ other: CheckFindings) {
         for key in other.keys.sorted() { insert(key) }
         overflowCount += other.overflowCount
-        if other.overrides { overrides = true }
     }
 
     private mutating func insert(_ key: UInt64) {
@@ -33,13 +29,11 @@ struct CheckFindings: Equatable, Sendable {
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
-        overrides = try reader.readFlag()
         overflowCount = Int(try reader.readUInt32())
         for _ in 0..<(try reader.readLength()) { insert(try reader.readUInt64()) }
     }
 
     func write(to writer: inout ByteWriter) {
-        writer.writeFlag(overrides)
         writer.write(UInt32(clamping: overflowCount))
         writer.writeLength(keys.count)
         for key in keys.sorted() { writer.write(key) }

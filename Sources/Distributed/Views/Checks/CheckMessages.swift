@@ -1,153 +1,144 @@
 import Cluster
 import Coordination
+import DataModel
 import Primitives
 
 /// A request with the verb `viewStatus` (docs/formats/views.md).
 struct StatusRequest: Equatable, Sendable {
     enum Kind: Equatable, Sendable {
-        case buildStatus, wantCheck, beginCheck
-        case endCheck(CheckSchedule.End)
+        case buildStatus
+        /// The outcome of a check; `isComplete` if it has covered the whole view.
+        case report(fixedRowCount: Int, isComplete: Bool)
     }
 
     let view: UUID
     let kind: Kind
 
+    static let timeout: Duration = .seconds(5)
+
     var bytes: [UInt8] {
         var writer: ByteWriter = ByteWriter()
         writer.writeIdentifier(view)
-        switch kind {
-        case .buildStatus: writer.write(UInt8(0))
-        case .wantCheck: writer.write(UInt8(1))
-        case .beginCheck: writer.write(UInt8(2))
-        case .endCheck(let end):
-            writer.write(UInt8(3))
-            writer.write(end.request)
-            writer.write(UInt32(clamping: end.fixedRowCount))
-            writer.writeFlag(end.overrides)
-            if let failure = end.failure { writer.writeSized(failure.utf8) }
+        writer.write(UInt8(kind == .buildStatus ? 0 : 4))
+        if case .report(let count, let isComplete) = kind {
+            writer.write(UInt32(clamping: count))
+            writer.writeFlag(isComplete)
         }
         return writer.array()
     }
 }
 
 extension StatusRequest {
-    init(_ bytes: [UInt8]) throws(DecodingError) {
+    init(_ bytes: [UInt8]) throws {
         var reader: ByteReader = ByteReader(bytes.span.bytes)
         view = try reader.readIdentifier()
         switch try reader.readUInt8() {
         case 0: kind = .buildStatus
-        case 1: kind = .wantCheck
-        case 2: kind = .beginCheck
-        case 3:
-            var end: CheckSchedule.End = CheckSchedule.End(
-                request: try reader.readInt64(), fixedRowCount: Int(try reader.readUInt32()),
-                overrides: try reader.readFlag())
-            if !reader.isAtEnd { end.failure = try reader.readSizedText() }
-            kind = .endCheck(end)
-        default: throw .invalid(offset: reader.offset, what: "an unknown request about a view")
+        case 4: kind = .report(fixedRowCount: Int(try reader.readUInt32()), isComplete: try reader.readFlag())
+        default: throw ViewFailure.mixedReleases
         }
     }
 }
 
-/// A request with the verb `viewCheck`. It carries all that a replica needs, so replicas keep no sessions.
-struct ScanRequest: Equatable, Sendable {
+/// A request with the verb `viewCheck`.
+struct CheckRequest: Equatable, Sendable {
     enum Kind: Equatable, Sendable {
-        /// Continues to add up hashes.
-        case sum
-        /// Continues to compare and fix the rows of some leaves, ascending.
-        case compare(leaves: [UInt16])
-        /// Requests the hashes of individual rows.
-        case probe([RowKey])
+        /// Checks the beginning of a range. Any check that began within the last `ageNanoseconds` will do.
+        case step(CheckPass, ClosedRange<Token>, ageNanoseconds: Int64)
+        case probe(ViewSide, [RowKey])
     }
 
     let view: UUID
     let placementEpoch: UInt64
     let excluded: [NodeID]
     let nowSeconds: Int64
-    var side: ViewSide = .base
-    var position: ScanPosition?
-    var kind: Kind = .sum
+    let kind: Kind
+
+    init(_ kind: Kind, _ scope: ViewScope, nowSeconds: Int64) {
+        (view, placementEpoch, excluded) = (scope.table(.view), scope.epoch, scope.excluded)
+        (self.nowSeconds, self.kind) = (nowSeconds, kind)
+    }
+
+    init(_ bytes: [UInt8]) throws {
+        var reader: ByteReader = ByteReader(bytes.span.bytes)
+        (view, placementEpoch) = (try reader.readIdentifier(), try reader.readUInt64())
+        (excluded, nowSeconds) = (try reader.readNodes(), try reader.readInt64())
+        switch (CheckPass(rawValue: try reader.readUInt8()), try reader.readUInt8()) {
+        case (let pass?, 3): kind = .step(pass, try reader.readRun(), ageNanoseconds: max(0, try reader.readInt64()))
+        case (let pass?, 4):
+            var keys: [RowKey] = []
+            while !reader.isAtEnd { keys.append(try reader.readKey()) }
+            kind = .probe(pass.side, keys)
+        default: throw ViewFailure.mixedReleases
+        }
+    }
 
     var bytes: [UInt8] {
         var writer: ByteWriter = ByteWriter()
         writer.writeIdentifier(view)
         writer.write(placementEpoch)
-        writer.writeLength(excluded.count)
-        for node in excluded { writer.writeIdentifier(node.uuid) }
+        writer.write(nodes: excluded)
         writer.write(nowSeconds)
-        writer.writeFlag(side == .view)
-        ScanPosition.write(position, to: &writer)
         switch kind {
-        case .sum: writer.write(UInt8(0))
-        case .compare(let leaves):
-            writer.write(UInt8(1))
-            for leaf in leaves { writer.write(leaf) }
-        case .probe(let keys):
-            writer.write(UInt8(2))
-            for key in keys {
-                writer.writeSized(key.partition)
-                writer.writeSized(key.clustering)
-            }
+        case .step(let pass, let tokens, let age):
+            writer.write([pass.rawValue, 3])
+            writer.write(run: tokens)
+            writer.write(age)
+        case .probe(let side, let keys):
+            writer.write([(side == .view ? CheckPass.view : .base).rawValue, 4])
+            for key in keys { writer.write(key: key) }
         }
         return writer.array()
     }
 }
 
-extension ScanRequest {
-    init(_ bytes: [UInt8]) throws(DecodingError) {
-        var reader: ByteReader = ByteReader(bytes.span.bytes)
-        view = try reader.readIdentifier()
-        placementEpoch = try reader.readUInt64()
-        var nodes: [NodeID] = []
-        for _ in 0..<(try reader.readLength()) { nodes.append(NodeID(try reader.readIdentifier())) }
-        excluded = nodes
-        nowSeconds = try reader.readInt64()
-        side = try reader.readFlag() ? .view : .base
-        position = try ScanPosition.read(from: &reader)
-        switch try reader.readUInt8() {
-        case 0: kind = .sum
-        case 1:
-            var leaves: [UInt16] = []
-            while !reader.isAtEnd { leaves.append(try reader.readUInt16()) }
-            kind = .compare(leaves: leaves)
-        case 2:
-            var keys: [RowKey] = []
-            while !reader.isAtEnd {
-                keys.append(RowKey(partition: try reader.readSized(), clustering: try reader.readSized()))
-            }
-            kind = .probe(keys)
-        default: throw .invalid(offset: reader.offset, what: "an unknown step of a view check")
-        }
-    }
-}
-
-/// The response to a sum or compare request.
-struct ViewScanResponse: Equatable, Sendable {
-    /// Nil when the scan is complete.
-    var position: ScanPosition?
+/// The response to a step.
+struct StepOutcome: Equatable, Sendable {
+    /// The first token that is not checked yet; nil if there is none.
+    var next: Token?
     var findings: CheckFindings = CheckFindings()
-    var leaves: LeafSums = LeafSums()
+    /// Why some rows could not be checked, and became suspects.
+    var obstacle: String?
 
     var bytes: [UInt8] {
         var writer: ByteWriter = ByteWriter()
-        ScanPosition.write(position, to: &writer)
+        writer.writeFlag(next != nil)
+        if let next { writer.write(next.value) }
         findings.write(to: &writer)
-        for leaf in leaves.sums.keys.sorted() {
-            writer.write(leaf)
-            writer.write(leaves.sums[leaf, default: 0])
-        }
+        if let obstacle { writer.writeSized(obstacle.utf8) }
         return writer.array()
     }
 }
 
-extension ViewScanResponse {
+extension StepOutcome {
     init(_ bytes: [UInt8]) throws(DecodingError) {
         var reader: ByteReader = ByteReader(bytes.span.bytes)
-        position = try ScanPosition.read(from: &reader)
+        if try reader.readFlag() { next = Token(try reader.readInt64()) }
         findings = try CheckFindings(from: &reader)
-        while !reader.isAtEnd {
-            let leaf: UInt16 = try reader.readUInt16()
-            leaves.add(try reader.readUInt64(), to: leaf)
-        }
+        if !reader.isAtEnd { obstacle = try reader.readSizedText() }
+    }
+}
+
+extension ByteWriter {
+    mutating func write(key: RowKey) {
+        writeSized(key.partition)
+        writeSized(key.clustering)
+    }
+
+    mutating func write(nodes: [NodeID]) {
+        writeLength(nodes.count)
+        for node in nodes { writeIdentifier(node.uuid) }
+    }
+}
+
+extension ByteReader {
+    mutating func readKey() throws(DecodingError) -> RowKey {
+        RowKey(partition: try readSized(), clustering: try readSized())
+    }
+
+    mutating func readNodes() throws(DecodingError) -> [NodeID] {
+        var nodes: [NodeID] = []
+        for _ in 0..<(try readLength()) { nodes.append(NodeID(try readIdentifier())) }
+        return nodes
     }
 }

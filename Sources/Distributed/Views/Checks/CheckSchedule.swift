@@ -1,83 +1,66 @@
-/// Decides when one node requests a check of a view. A pure value; times are on the monotonic clock.
-///
-/// Requests are numbered. A check covers the requests made before it started.
+import Coordination
+import DataModel
+import Primitives
+
+/// The token ranges of one view that a node has yet to check, and the outcome of its checks. A pure value.
 struct CheckSchedule: Sendable {
-    struct End: Equatable, Sendable {
-        /// What `begin` returned.
-        let request: Int64
-        var fixedRowCount: Int = 0
-        var overrides: Bool = false
-        var failure: String?
+    private(set) var doubts: RangeDoubts = RangeDoubts()
+    /// What is left of the periodic check. It does not count as lag.
+    private(set) var routine: RangeDoubts = RangeDoubts()
+    /// The latest reason for `doubts`, and since when there are any; nil if there are none.
+    private(set) var doubt: (reason: String, since: Duration)?
+    /// When the last periodic check began, in seconds since 1970.
+    private(set) var routineSeconds: Int64
+    /// Whether `doubts` has received the ranges that complete this node's build.
+    var verifiesBuild: Bool = false
+    var runCount: Int = 0
+    var failure: String?
+    var fixedRowCount: Int = 0
+    var checkedAtMicroseconds: Int64?
+
+    init(nowSeconds: Int64) { routineSeconds = nowSeconds }
+
+    var isEmpty: Bool { doubts.isEmpty && routine.isEmpty }
+
+    mutating func request(_ passes: [CheckPass], _ tokens: TokenRanges, _ reason: String, at instant: Int64) {
+        doubts.add(passes, tokens, at: instant)
+        noteDoubt(reason, at: instant)
     }
 
-    /// Nil if no request is open.
-    private(set) var pending: (reason: String, since: Duration)?
-    /// Since when the view may differ from its table. Nil if the open requests are only precautions.
-    private(set) var doubtedSince: Duration?
-    private(set) var failure: String?
-    private(set) var fixedRowCount: Int = 0
-    private(set) var checkedAtMicroseconds: Int64?
-    private let firstRequest: Int64
-    private var lastRequest: Int64
-    private var endedAt: Duration
-    private var activeAt: Duration?
-    private var overriddenAt: Duration?
-    private var didLastCheckOverride: Bool = false
-
-    /// A check that has been inactive for this long has lost its coordinator, or no longer needs this node.
-    private static let inactivityTimeout: Duration = .seconds(20)
-    /// An override can shadow a write that is still in flight, such as a hint. Follow-up checks therefore run at
-    /// growing intervals, for as long as the default hint window.
-    private static let firstFollowUp: Duration = .seconds(15)
-    private static let followUpSpan: Duration = .seconds(3 * 3_600)
-
-    /// - Parameter generation: keeps a check that began before a restart from covering later requests.
-    init(generation: Int32, at now: Duration) {
-        firstRequest = Int64(generation) << 32
-        lastRequest = firstRequest
-        endedAt = now
+    private mutating func noteDoubt(_ reason: String, at instant: Int64) {
+        if !doubts.isEmpty { doubt = (reason, doubt?.since ?? .nanoseconds(instant)) }
     }
 
-    func isRunning(at now: Duration) -> Bool { activeAt.map { now - $0 < CheckSchedule.inactivityTimeout } ?? false }
-
-    mutating func request(_ reason: String, at now: Duration) {
-        doubtedSince = doubtedSince ?? now
-        schedule(reason, at: now)
+    mutating func beginRoutine(_ tokens: TokenRanges, at instant: Int64, nowSeconds: Int64) {
+        routine.add(CheckPass.both, tokens, at: instant)
+        routineSeconds = nowSeconds
     }
 
-    private mutating func schedule(_ reason: String, at now: Duration) {
-        lastRequest += 1
-        pending = (reason, pending?.since ?? now)
+    mutating func clear(_ pass: CheckPass, _ tokens: ClosedRange<Token>, through instant: Int64) {
+        doubts.clear(pass, tokens, through: instant)
+        routine.clear(pass, tokens, through: instant)
+        if doubts.isEmpty { doubt = nil }
     }
 
-    /// Requests the periodic and follow-up checks that are due.
-    mutating func advance(to now: Duration, period: Duration?) {
-        guard pending == nil, !isRunning(at: now) else { return }
-        if let period, now - endedAt >= period { return schedule("the periodic check is due", at: now) }
-        guard let overriddenAt, case let age = endedAt - overriddenAt, age < CheckSchedule.followUpSpan,
-            now - endedAt >= max(CheckSchedule.firstFollowUp, age * 3)
-        else { return }
-        schedule("an earlier check removed data that the base table lacks", at: now)
+    /// Notes that all doubts from before `start` are cleared.
+    mutating func complete(since start: Duration, wallMicroseconds: Int64) {
+        (failure, checkedAtMicroseconds) = (nil, wallMicroseconds)
+        doubt = doubt.map { ($0.reason, max($0.since, start)) }
     }
 
-    mutating func begin(at now: Duration) -> Int64 {
-        noteActivity(at: now)
-        return lastRequest
+    func write(to writer: inout ByteWriter) {
+        doubts.write(to: &writer)
+        writer.writeSized((doubt?.reason ?? "").utf8)
+        routine.write(to: &writer)
+        writer.write(routineSeconds)
     }
 
-    mutating func noteActivity(at now: Duration) { activeAt = now }
-
-    /// Returns whether the check was complete, and started after this node's last restart.
-    mutating func end(_ end: End, at now: Duration, wallMicroseconds: Int64) -> Bool {
-        (activeAt, failure) = (nil, end.failure)
-        fixedRowCount += end.fixedRowCount
-        // A row that every check overrides must not keep the intervals short.
-        if end.overrides, !didLastCheckOverride { overriddenAt = now }
-        didLastCheckOverride = end.overrides
-        guard end.failure == nil, end.request >= firstRequest else { return false }
-        (endedAt, checkedAtMicroseconds) = (now, wallMicroseconds)
-        if end.request >= lastRequest { pending = nil } else { pending?.since = now }
-        if doubtedSince != nil { doubtedSince = pending?.since }
-        return true
+    mutating func restore(from reader: inout ByteReader, at instant: Int64) throws(DecodingError) {
+        try doubts.add(from: &reader, at: instant)
+        let reason: String = try reader.readSizedText()
+        noteDoubt(doubt?.reason ?? reason, at: instant)
+        try routine.add(from: &reader, at: instant)
+        routineSeconds = try reader.readInt64()
+        verifiesBuild = !doubts.tokens(.build).isEmpty
     }
 }

@@ -9,6 +9,9 @@ import Storage
 ///
 ///     ticket ─▶ read the view row ─▶ read and repair the base row ─▶ RowCorrection ─▶ all view replicas
 struct RowFixer: Sendable {
+    /// A view row that was written, with `RowCorrection.overrides`.
+    typealias Fix = (key: RowKey, overrides: Bool)
+
     let node: NodeCoordination
     let writers: [ViewWriter]
     let scope: ViewScope
@@ -18,13 +21,13 @@ struct RowFixer: Sendable {
     private static let truncationTimeoutMicroseconds: Int64 = 60_000_000
 
     /// Also fixes the row that the base row implies, if that has another key. Called on any loop.
-    func fix(_ key: RowKey, base: RowKey?) async throws -> CheckFindings {
-        var (findings, other): (CheckFindings, RowKey?) = try await fixOne(key, base: base)
-        if let other, other != key { findings.add(try await fixOne(other, base: base).0) }
-        return findings
+    func fix(_ key: RowKey, base: RowKey?) async throws -> [Fix] {
+        var (fixes, other): ([Fix], RowKey?) = try await fixOne(key, base: base)
+        if let other, other != key { fixes += try await fixOne(other, base: base).0 }
+        return fixes
     }
 
-    private func fixOne(_ key: RowKey, base: RowKey?) async throws -> (CheckFindings, RowKey?) {
+    private func fixOne(_ key: RowKey, base: RowKey?) async throws -> ([Fix], RowKey?) {
         let index: Int = node.replica.slices.shard(of: key.token)
         do {
             return try await node.replica.run(on: index) { _ in try await correct(key, base, on: index) }
@@ -33,7 +36,7 @@ struct RowFixer: Sendable {
         }
     }
 
-    private func correct(_ key: RowKey, _ baseKey: RowKey?, on index: Int) async throws -> (CheckFindings, RowKey?) {
+    private func correct(_ key: RowKey, _ baseKey: RowKey?, on index: Int) async throws -> ([Fix], RowKey?) {
         let shard: ShardCoordination = node.shards[index]
         let ticket: WriteTicket = writers[index].ticket(for: scope.table(.base))
         let stored: [ReadPage] = try await read(key, .view, on: shard)
@@ -43,21 +46,19 @@ struct RowFixer: Sendable {
         let correction: RowCorrection = try RowCorrection(
             stored: try await row(key, in: stored), at: key, base: base, at: baseKey, content)
         let expected: VisibleContent.Digest? = try content.digest(of: correction.row, at: key, .view)
-        var findings: CheckFindings = CheckFindings()
         for page in stored {
             if try content.digest(of: try await row(key, in: [page]), at: key, .view) == expected { continue }
             try await write(ViewRow(table: scope.table(.view), key: key, row: correction.row), ticket, on: shard)
-            findings.noteFix(of: key, overrides: correction.overrides)
-            break
+            return ([(key, correction.overrides)], correction.implied?.key)
         }
-        return (findings, correction.implied?.key)
+        return ([], correction.implied?.key)
     }
 
     /// Returns one page if all replicas agree, and otherwise one for each.
     private func read(_ key: RowKey, _ side: ViewSide, on shard: ShardCoordination) async throws -> [ReadPage] {
         let (table, time): (UUID, any TimeSource) = (scope.table(side), node.services.host.time)
         let merged: MergedPage = try await shard.reads.page(
-            LocalPage.request(key.command, of: table, now: time.wallSeconds), plan(key.token, on: shard), .all,
+            LocalPage.request(key.command, of: table, now: time.wallSeconds), scope.plan(key.token, on: shard), .all,
             ReadPolicy(speculation: .never, repairs: side == .base), timeoutMilliseconds: RowFixer.timeoutMilliseconds)
         guard shard.view.placementEpoch == scope.epoch else { throw ViewFailure.ringChange }
         // The ticket admits rows from a replica that has not yet performed a truncation that has begun here.
@@ -84,7 +85,9 @@ struct RowFixer: Sendable {
                     "a value and its view key, at token \(update.key.token.value), exceed half of commitlog_segment_size; "
                         + "raise that setting or shorten the value")
             }
-            let (plan, outcome): (ReplicaPlan, WriteOutcome) = (try plan(update.key.token, on: shard), WriteOutcome())
+            let (plan, outcome): (ReplicaPlan, WriteOutcome) = (
+                try scope.plan(update.key.token, on: shard), WriteOutcome()
+            )
             shard.writes.write(
                 mutation.span.bytes, to: store.table(update.table), plan, positions: plan.allPositions, ticket: ticket,
                 timeoutMilliseconds: RowFixer.timeoutMilliseconds, observer: outcome, tag: 0)
@@ -92,17 +95,6 @@ struct RowFixer: Sendable {
         }
     }
 
-    /// A plan for which ALL means the replicas that exist and are not lost, whatever the replication factor.
-    private func plan(_ token: Token, on shard: ShardCoordination) throws(ViewFailure) -> ReplicaPlan {
-        guard shard.view.placementEpoch == scope.epoch else { throw .ringChange }
-        let (nodes, topology): ([NodeID], Topology) = (scope.replicas(of: token), shard.view.topology)
-        let set: ReplicaSet = ReplicaSet(
-            natural: nodes, pending: [], datacenters: nodes.map { topology.member($0)?.datacenter ?? "" },
-            localDatacenter: topology.localDatacenter, strategy: scope.placement.strategy)
-        let counts: ReplicaCounts = ReplicaCounts(
-            .simple(factor: nodes.count), localDatacenter: topology.localDatacenter)
-        return ReplicaPlan(set, counts, local: shard.view.local, placement: scope.epoch)
-    }
 }
 
 /// Confined to its loop; `Sendable` is unchecked for that reason.

@@ -7,8 +7,6 @@ struct VisibleContent: Sendable {
     /// A visible view row, as one side stores or implies it.
     struct Digest: Equatable, Sendable {
         let viewKey: RowKey
-        /// Depends on the key alone.
-        let leaf: UInt16
         let hash: UInt64
     }
 
@@ -53,7 +51,6 @@ struct VisibleContent: Sendable {
         var writer: ByteWriter = ByteWriter(capacity: 256)
         writer.writeSized(key.partition)
         writer.writeSized(key.clustering)
-        let leaf: UInt16 = UInt16(truncatingIfNeeded: Murmur3.hash(writer.span).low)
         writer.write(expiry(of: row.marker) ?? 0)
         for cell in row.cells where cell.isLive(at: now) && isInSchema(cell) {
             writer.write(cell.column)
@@ -61,14 +58,7 @@ struct VisibleContent: Sendable {
             writer.writeSized(cell.value)
             writer.write(cell.seconds)
         }
-        return Digest(viewKey: key, leaf: leaf, hash: Murmur3.hash(writer.span).low)
+        return Digest(viewKey: key, hash: Murmur3.hash(writer.span).low)
     }
 
-    /// The key of the base row that a view row stands for; nil if no base row can have it.
-    func baseKey(of row: DecodedRow, at key: RowKey) throws(DecodingError) -> RowKey? {
-        guard let values = try projection.viewLayout.values(of: key, row) else { return nil }
-        var baseValues: [[UInt8]] = projection.baseLayout.columns.map { _ in [] }
-        for case (let source?, let value) in zip(projection.sources, values) { baseValues[source] = value }
-        return projection.baseLayout.key(of: baseValues)
-    }
 }

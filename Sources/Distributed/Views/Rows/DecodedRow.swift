@@ -25,6 +25,8 @@ struct DecodedRow: Equatable, Sendable {
 
     var isEmpty: Bool { marker == nil && deletion.isNone && cells.isEmpty }
 
+    var hasValues: Bool { marker != nil || cells.contains { $0.kind == .value } }
+
     var maxTimestamp: Int64 {
         cells.reduce(max(marker?.timestamp ?? .min, deletion.timestamp)) { max($0, $1.timestamp) }
     }

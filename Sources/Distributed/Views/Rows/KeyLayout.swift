@@ -7,6 +7,8 @@ struct RowKey: Hashable, Sendable {
     let clustering: [UInt8]
 
     var token: Token { Token(ofKey: partition.span.bytes) }
+    /// Includes the overhead of keeping the key.
+    var byteCount: Int { partition.count + clustering.count + 64 }
 }
 
 /// Converts between a table's encoded primary keys and the values of their columns, partition key first.

@@ -54,10 +54,12 @@ final class ViewProjection: Sendable {
         }
     }
 
-    /// Whether a dropped column has returned since `former`, with cells for which the view got no updates.
-    func revealsCells(hiddenIn former: ViewProjection) -> Bool {
-        let added: Set<UInt16> = Set(base.regulars.map(\.id)).subtracting(former.base.regulars.map(\.id))
-        return readdedColumns.contains { added.contains($0.id) }
+    /// The key of the base row that a view row stands for; nil if no base row can have it.
+    func baseKey(of row: DecodedRow, at key: RowKey) throws(DecodingError) -> RowKey? {
+        guard let values = try viewLayout.values(of: key, row) else { return nil }
+        var baseValues: [[UInt8]] = baseLayout.columns.map { _ in [] }
+        for case (let source?, let value) in zip(sources, values) { baseValues[source] = value }
+        return baseLayout.key(of: baseValues)
     }
 
     /// Returns the view row that a base row implies, including tombstones and expired cells; nil if it has no view key.
@@ -85,7 +87,7 @@ final class ViewProjection: Sendable {
         }
         for cell in row.cells where isSelected(cell) { result.cells.append(cell) }
         // A row that has only tombstones may not know the scale of its key.
-        if result.marker != nil || result.cells.contains(where: { $0.kind == .value }) {
+        if result.hasValues {
             result.insert(
                 viewLayout.writtenCells(
                     of: values, exact: exactPositions, if: keepsExactKeys,

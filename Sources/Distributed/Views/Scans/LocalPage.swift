@@ -3,7 +3,7 @@ import Environment
 import Primitives
 import Storage
 
-/// Durable rows of one shard. Reading them does not count in the table's statistics.
+/// A page of the durable rows of one replica.
 struct LocalPage: Sendable {
     private(set) var rows: [RowScan.Row] = []
     /// Where the page ends; nil if it covers the whole request.
@@ -16,7 +16,7 @@ struct LocalPage: Sendable {
     private static let rowLimit: Int = 128
     private static let byteLimit: Int = 32 << 10
 
-    /// Called on the shard's loop. Fails for tokens whose data the shard has lost.
+    /// Called on the shard's loop. Fails for tokens whose data the shard has lost. Does not count in the table's statistics.
     init(_ command: ReadCommand, of id: UUID, on replica: ReplicaShard) async throws {
         guard let table = replica.store.table(id) else { throw ViewFailure.dropped }
         let writer: PageWriter = PageWriter(LocalPage.request(command, of: id, now: replica.host.time.wallSeconds))
@@ -24,9 +24,13 @@ struct LocalPage: Sendable {
         try await writer.fill(from: cursor)
         try await replica.waitUntilDurable(cursor.lastPosition)
         let page: ReadPage = writer.page()
-        covered = page.covered
+        try await self.init(page, upTo: page.covered)
+    }
+
+    init(_ page: ReadPage, upTo covered: ReadMark?) async throws {
+        self.covered = covered
         cost = page.fragments.count
-        let scan: RowScan = RowScan(MergedPage(pages: [page], covered: page.covered).cursor(isReversed: false))
+        let scan: RowScan = RowScan(MergedPage(pages: [page], covered: covered).cursor(isReversed: false))
         while let row = try await scan.next() { rows.append(row) }
         cost += rows.count * LocalPage.rowCost
     }

@@ -1,10 +1,13 @@
 import Cluster
+import Coordination
 import DataModel
 import Primitives
 
 /// One of the two tables that a check compares.
 enum ViewSide: Sendable {
     case base, view
+
+    var other: ViewSide { self == .base ? .view : .base }
 }
 
 /// A view and its replicas under one placement.
@@ -29,14 +32,25 @@ struct ViewScope: Sendable {
         return ranges.union(TokenRanges([Token.minimum...Token.minimum]))
     }
 
-    /// The nodes that a check reads from, ascending.
+    /// The nodes that a check of the whole view reads from, ascending.
     func participants() throws(ViewFailure) -> [NodeID] {
         let sets: [ReplicaSet] = placement.distinctSets
-        // A pending replica updates views with writes that no natural replica may have yet.
         guard sets.allSatisfy(\.isSettled) else { throw .ringChange }
         if sets.contains(where: { !$0.natural.isEmpty && $0.natural.allSatisfy(excluded.contains) }) {
-            throw ViewFailure("all replicas of a token range are lost")
+            throw .lostRange
         }
         return Set(sets.flatMap(\.natural)).subtracting(excluded).sorted()
+    }
+
+    /// Splits tokens into ranges that have the same replicas.
+    func parts(of tokens: TokenRanges) -> [ClosedRange<Token>] {
+        let ring: [ClosedRange<Token>] = placement.scanRanges.flatMap { TokenRanges([$0.range]).runs }
+        return (TokenRanges(ring).missing(in: .minimum ... .maximum) + ring).flatMap { tokens.clamped(to: $0).runs }
+    }
+
+    /// A plan for which ALL means the replicas that exist and are not lost, whatever the replication factor.
+    func plan(_ token: Token, on shard: ShardCoordination) throws(ViewFailure) -> ReplicaPlan {
+        guard shard.view.placementEpoch == epoch, placement.replicas(of: token).isSettled else { throw .ringChange }
+        return shard.view.plan(forAll: replicas(of: token), strategy: placement.strategy)
     }
 }

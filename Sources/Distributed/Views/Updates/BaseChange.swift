@@ -39,6 +39,10 @@ struct BaseChange: Sendable {
         }
     }
 
+    var keys: [RowKey] {
+        rows.keys.sorted { ByteOrder.precedes($0, $1) }.map { RowKey(partition: partition, clustering: $0) }
+    }
+
     /// Reads the rows that the mutation names.
     func writtenRows(in table: TableStore, _ memory: OldRowMemory) async throws -> [Transition] {
         if rows.isEmpty { return [] }

@@ -11,6 +11,8 @@ struct ViewBatch: Equatable, Sendable {
     /// Taken before the base rows were read.
     var ticket: WriteTicket
     var mutations: [[UInt8]] = []
+    /// Whether the write has further updates. It is encoded as an empty mutation.
+    var isPartial: Bool = false
 
     var byteCount: Int { mutations.reduce(64) { $0 + $1.count + 8 } }
 
@@ -22,7 +24,7 @@ struct ViewBatch: Equatable, Sendable {
         writer.write(ticket.schemaEpoch ?? 0)
         writer.write(ticket.truncation ?? 0)
         writer.write(ticket.madeAt ?? 0)
-        for mutation in mutations {
+        for mutation in isPartial ? mutations + [[]] : mutations {
             writer.writeLength(mutation.count)
             writer.write(mutation)
         }
@@ -39,5 +41,6 @@ extension ViewBatch {
             .client, schemaEpoch: try reader.readUInt64(), truncation: try reader.readInt64(),
             madeAt: try reader.readInt64())
         while !reader.isAtEnd { mutations.append(try reader.readArray(try reader.readLength())) }
+        if mutations.last == [] { (mutations, isPartial) = (mutations.dropLast(), true) }
     }
 }

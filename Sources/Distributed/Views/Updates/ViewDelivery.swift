@@ -11,16 +11,16 @@ final class ViewDelivery: @unchecked Sendable {
     let sender: ViewSender
     let outbox: ViewOutbox
     private let replica: ReplicaShard
-    private let requestCheck: ViewWriter.CheckRequest
+    private let suspects: SuspectLogs
     private(set) var backlog: ViewBacklog
     private var waiters: [ViewBacklog.Kind: [Awaited<Bool>]] = [:]
     private var trimTimer: (any LoopTimer)?
     private(set) var isStopped: Bool = false
 
     init(
-        sender: ViewSender, outbox: ViewOutbox, replica: ReplicaShard, requestCheck: @escaping ViewWriter.CheckRequest
+        sender: ViewSender, outbox: ViewOutbox, replica: ReplicaShard, suspects: SuspectLogs
     ) {
-        (self.sender, self.outbox, self.replica, self.requestCheck) = (sender, outbox, replica, requestCheck)
+        (self.sender, self.outbox, self.replica, self.suspects) = (sender, outbox, replica, suspects)
         backlog = ViewBacklog(capacity: replica.store.reads.replicas.limit / replica.store.slices.count)
     }
 
@@ -70,15 +70,14 @@ final class ViewDelivery: @unchecked Sendable {
                 kind: kind, base: batch.base, byteCount: byteCount,
                 startNanoseconds: replica.host.time.monotonicNanoseconds))
         let completion: Awaited<Bool> = Awaited()
-        let end: @Sendable (Bool) -> Void = { [self] isAcknowledged in
-            // A hint can be lost or expire.
-            if !isAcknowledged { requestCheck(batch.base, "an update was not acknowledged") }
+        // An update that is not acknowledged gets a hint, and with it a suspect.
+        let end: @Sendable () -> Void = { [self] in
             finish(sequence, kind)
             completion.finish(true)
         }
         let hasBackups: Bool = sender.hasBackups(for: batch, on: sender.node.shards[replica.store.loop.index])
         if rest == nil, !hasBackups, replica.store.isDurable(position) {
-            sender.send([batch], to: .all) { [loop = replica.store.loop] isSent in loop.execute { end(isSent) } }
+            sender.send([batch], to: .all) { [loop = replica.store.loop] _ in loop.execute { end() } }
             return completion
         }
         replica.host.background.run("deliver view updates", on: replica.store.loop) { [self, node = sender.node] in
@@ -86,21 +85,20 @@ final class ViewDelivery: @unchecked Sendable {
                 try await replica.waitUntilDurable(position)
                 let sender: ViewSender = ViewSender(node: node)
                 guard rest == nil, hasBackups else {
-                    let isSent: Bool = await sender.send([batch])
-                    return end(try await rest?() != false && isSent)
+                    _ = await sender.send([batch])
+                    if try await rest?() == false { suspects.add(Suspect(wholeOf: batch.base)) }
+                    return end()
                 }
                 // If the write waited for the backups too, one slow view replica would delay a whole quorum.
                 let backups: Awaited<Bool> = Awaited()
                 sender.send([batch], to: .backups) { [loop = replica.store.loop] isSent in
                     loop.execute { backups.finish(isSent) }
                 }
-                let isSent: Bool = await sender.send([batch], to: .partners)
+                _ = await sender.send([batch], to: .partners)
                 completion.finish(true)
-                end(await backups.wait() && isSent)
-            } catch {
-                requestCheck(batch.base, "an update failed: \(error)")
-                end(false)
-            }
+                _ = await backups.wait()
+            } catch { suspects.add(Suspect(wholeOf: batch.base)) }
+            end()
         }
         return completion
     }
@@ -127,10 +125,14 @@ final class ViewDelivery: @unchecked Sendable {
         }
     }
 
-    /// Sends the updates left undelivered before the restart. The check after startup covers any that this cannot send.
-    func replay() async throws {
+    /// Sends the updates left undelivered before the restart, and reports each as missed, since it may be obsolete or out of date.
+    func replay(noteMissed: ([UInt8]) -> Void) async throws {
         try await outbox.replay { batches in
             _ = await sender.send(batches.map(withoutObsolete))
+            for batch in batches {
+                if batch.isPartial { suspects.add(Suspect(wholeOf: batch.base)) }
+                for mutation in batch.mutations { noteMissed(mutation) }
+            }
         }
     }
 

@@ -13,24 +13,24 @@ import Storage
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 final class ViewWriter: ViewMaintenance, @unchecked Sendable {
-    /// Reports that the views of a base table may differ from it, with the reason. Called often, on any loop.
-    typealias CheckRequest = @Sendable (_ base: UUID, _ reason: String) -> Void
     private typealias Write = (mutation: [UInt8], table: TableStore)
-    /// The first page of the rows that a write changes, the scan of any others, and why some may be missing.
-    private typealias OldRows = ([BaseChange.Transition], RowScan?, String?)
+    /// The first page of the rows that a write changes, the scan of any others, and whether some could not be read.
+    private typealias OldRows = ([BaseChange.Transition], RowScan?, Bool)
 
     let delivery: ViewDelivery
     /// The projections of each base table's views, by the ID of the base table.
     private(set) var projections: [UUID: [ViewProjection]] = [:]
     /// The views whose key has a regular column, by their own ID.
     private var keyedViews: [UUID: ViewProjection] = [:]
+    private var allViews: [UUID: ViewProjection] = [:]
     /// The incarnations of the views that all nodes have built.
     private var completeViews: [UUID: UInt64] = [:]
     private var schemaEpoch: UInt64 = 0
     private let index: Int
     private let shard: ShardCoordination
     private let replica: ReplicaShard
-    private let requestCheck: CheckRequest
+    private let suspects: SuspectLogs
+    private let requests: CheckRequests
     private let locks: PartitionLocks = PartitionLocks()
     /// How many large deletions are still being applied to views, by partition.
     private var sweepCounts: [Token: Int] = [:]
@@ -38,22 +38,25 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
     /// How long an acknowledgment waits for the view replicas, so that clients read their own writes.
     private static let deliveryWait: Duration = .seconds(1)
 
-    init(node: NodeCoordination, shard index: Int, outbox: TableDefinition, requestCheck: @escaping CheckRequest) {
-        (self.index, self.requestCheck) = (index, requestCheck)
+    init(
+        node: NodeCoordination, shard index: Int, outbox: TableDefinition, _ suspects: SuspectLogs,
+        _ requests: CheckRequests
+    ) {
+        (self.index, self.suspects, self.requests) = (index, suspects, requests)
         shard = node.shards[index]
         replica = shard.replica
         let outbox: ViewOutbox = ViewOutbox(outbox, replica: replica, generation: node.services.generation) { token in
             node.replica.slices.shard(of: token) == index
         }
         delivery = ViewDelivery(
-            sender: ViewSender(node: node), outbox: outbox, replica: replica, requestCheck: requestCheck)
+            sender: ViewSender(node: node), outbox: outbox, replica: replica, suspects: suspects)
     }
 
     /// Takes over the writes that concern views. Called on the loop, before the shard accepts writes.
     func start(_ schema: Schema) {
         replica.store.onFilesAdded = { [self] table in
             let base: UUID = table.definition.view?.baseID ?? table.id
-            if projections[base] != nil { requestCheck(base, "SSTables were streamed or imported") }
+            if projections[base] != nil { requests.add(.stream, in: base) }
         }
         replica.bind(self, schema)
     }
@@ -61,14 +64,16 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
     /// Makes further writes that concern views fail. Called on the loop.
     func stop() {
         delivery.stop()
+        suspects.shards[index].isStopped = true
         replica.stopViews()
         replica.store.onFilesAdded = nil
     }
 
     func configure(_ schema: Schema) -> [UUID] {
-        (projections, keyedViews, schemaEpoch) = ([:], [:], schema.epoch)
+        (projections, keyedViews, allViews, schemaEpoch) = ([:], [:], [:], schema.epoch)
         for projection in ViewProjection.all(in: schema, messages: shard.view.messages) {
             projections[projection.base.id, default: []].append(projection)
+            allViews[projection.view.id] = projection
             if projection.definition.keyColumnID != nil { keyedViews[projection.view.id] = projection }
         }
         flagUnbuiltViews()
@@ -88,9 +93,33 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         }
     }
 
-    /// A hint can arrive after the check that followed its outage, and the update that undoes it can be lost.
-    func noteAppliedHint(to table: UUID) {
-        if !projections.isEmpty { requestCheck(table, "hints were delivered") }
+    /// A missed base write counts too: a view row can depend on two writes that only one replica has both of.
+    func noteMissed(_ mutation: RawSpan) {
+        #if PLANTS
+        if InjectedBug.isEnabled(.forgetSuspectRow) { return }
+        #endif
+        guard !projections.isEmpty, let id = UUID(mutation) else { return }
+        if let view = allViews[id] {
+            for update in ViewWriter.rows(of: mutation, id) { suspects.add(Suspect(update, view)) }
+        } else if let base = projections[id]?.first?.base, let change = try? BaseChange([UInt8](copying: mutation)) {
+            for suspect in Suspect.all(in: change, of: base) { suspects.add(suspect) }
+        }
+    }
+
+    /// The update that removes such a row may have been lost, or may go to other replicas only.
+    func noteCopied(_ mutation: RawSpan, to table: UUID) {
+        guard allViews[table] != nil else { return }
+        for update in ViewWriter.rows(of: mutation, table) where update.row.hasValues {
+            suspects.add(Suspect(table: table, update.key))
+        }
+    }
+
+    /// No replica accepts a mutation that cannot be decoded, so it has no rows.
+    private static func rows(of mutation: RawSpan, _ table: UUID) -> [ViewRow] {
+        guard let change = try? BaseChange([UInt8](copying: mutation)) else { return [] }
+        return change.keys.compactMap {
+            try? ViewRow(table: table, key: $0, row: DecodedRow(change.rows[$0.clustering] ?? []))
+        }
     }
 
     /// The ticket for updates from rows of a base table that are read after this call.
@@ -144,25 +173,29 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         delivery.reserve(byteCount: reservation)
         defer { delivery.reserve(byteCount: -reservation) }
         var batch: ViewBatch = ViewBatch(base: table.id, baseToken: change.token, ticket: self.ticket(for: table.id))
-        var (rows, rest, checkReason): OldRows = try await read(change, in: table, memory)
+        var (rows, rest, lacksRows): OldRows = try await read(change, in: table, memory)
         if rest != nil, delivery.backlog.isFull(for: .sweep) {
             // Many deletions may be waiting, so release the rows during the wait.
             (rows, rest) = ([], nil)
             memory.release()
             try await delivery.waitForCapacity(for: .sweep)
-            (rows, rest, checkReason) = try await read(change, in: table, memory)
+            (rows, rest, lacksRows) = try await read(change, in: table, memory)
         }
+        // This write may replace a row in the memtable that a deletion has yet to read.
+        if sweepCounts[change.token] != nil { lacksRows = true }
+        batch.isPartial = lacksRows || rest != nil
         // The schema and the ring can change while the write waits, so the updates are derived when it is applied.
         let position: LogPosition = try await replica.applyToStorage(mutation, to: table, ticket) {
             () throws(ReplicaError) -> [Write] in
             if self.delivery.isStopped { throw .storage(.closed) }
             return self.record(try self.updates(of: rows, in: table.id), &batch, besides: mutation.count)
         }
-        // This write may have replaced a row in the memtable that the deletion has yet to read.
-        if sweepCounts[change.token] != nil { checkReason = "a partition was written during a large deletion" }
-        if let checkReason { requestCheck(table.id, checkReason) }
+        if lacksRows { suspects.add(Suspect(wholeOf: table.id)) }
         guard let rest else {
-            return (position, batch.mutations.isEmpty ? nil : delivery.begin(batch, after: position, rest: nil))
+            return (
+                position,
+                batch.mutations.isEmpty && !batch.isPartial ? nil : delivery.begin(batch, after: position, rest: nil)
+            )
         }
         sweepCounts[change.token, default: 0] += 1
         return (
@@ -173,16 +206,16 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
     private func read(_ change: BaseChange, in table: TableStore, _ memory: OldRowMemory) async throws(ReplicaError)
         -> OldRows
     {
-        var (rows, rest, checkReason): OldRows = ([], nil, nil)
+        var (rows, rest, lacksRows): OldRows = ([], nil, false)
         do {
             rows = try await change.writtenRows(in: table, memory)
             if let scan = change.scanDeleted(in: table), try await change.readDeleted(scan, into: &rows, memory) {
                 rest = scan
             }
         } catch is OldRowMemory.Shortage { throw .storage(.overloaded) } catch {
-            checkReason = "a base row could not be read: \(error)"
+            lacksRows = true
         }
-        return (rows, rest, checkReason)
+        return (rows, rest, lacksRows)
     }
 
     private func updates(of rows: [BaseChange.Transition], in base: UUID) throws(ReplicaError) -> [ViewRow] {
@@ -193,11 +226,12 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
                 #if PLANTS
                 if InjectedBug.isEnabled(.loseViewUpdate), row.key.token.value % 3 == 0 { continue }
                 #endif
-                if projection.mayBeShadowed(from: row.old, to: row.new) {
-                    requestCheck(base, "a view key changed without a newer timestamp")
-                }
                 do {
-                    updates += try projection.updates(from: row.old, to: row.new, at: row.key, now: now)
+                    let derived: [ViewRow] = try projection.updates(from: row.old, to: row.new, at: row.key, now: now)
+                    if projection.mayBeShadowed(from: row.old, to: row.new) {
+                        for update in derived { suspects.add(Suspect(update, projection)) }
+                    }
+                    updates += derived
                     let late: ViewRow? = try projection.removal(
                         ofLate: row.written, from: row.old, to: row.new, at: row.key, now: now)
                     if let late { updates.append(late) }
@@ -226,8 +260,12 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
                 }
             }
         }
-        if !batch.mutations.isEmpty, batch.byteCount <= freeByteCount, let table = delivery.outbox.table {
-            writes.append((delivery.outbox.storing(batch, sequence: delivery.backlog.nextSequence), table))
+        var stored: ViewBatch = batch
+        if !batch.mutations.isEmpty, batch.byteCount > freeByteCount {
+            (stored.mutations, stored.isPartial) = ([], true)
+        }
+        if !stored.mutations.isEmpty || stored.isPartial, freeByteCount >= 0, let table = delivery.outbox.table {
+            writes.append((delivery.outbox.storing(stored, sequence: delivery.backlog.nextSequence), table))
         }
         return writes
     }
@@ -252,9 +290,10 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
     }
 
     /// Applies the rest of a large deletion to the views, through a cursor that was opened before the deletion.
+    /// Returns whether it got to the end.
     private func sweep(_ scan: RowScan, _ change: BaseChange, _ first: ViewBatch) async throws -> Bool {
         defer { sweepCounts[change.token] = sweepCounts[change.token].flatMap { $0 > 1 ? $0 - 1 : nil } }
-        var (hasMore, isComplete, batch): (Bool, Bool, ViewBatch) = (true, true, first)
+        var (hasMore, batch): (Bool, ViewBatch) = (true, first)
         while hasMore, !delivery.isStopped, projections[batch.base] != nil {
             var rows: [BaseChange.Transition] = []
             hasMore = try await change.readDeleted(scan, into: &rows)
@@ -265,10 +304,10 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
             batch.mutations = try updates(of: rows, in: batch.base).flatMap {
                 $0.mutations(byteLimit: replica.store.log.mutationLimit)
             }
-            isComplete = await delivery.sender.send([batch]) && isComplete
+            _ = await delivery.sender.send([batch])
             await Task.yield()
         }
-        return isComplete
+        return !hasMore
     }
 
     private func staleValues(revealedBy change: BaseChange, _ view: ViewProjection, _ table: TableStore) async
@@ -281,11 +320,11 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
             let update: ViewRow = ViewRow(table: table.id, key: key, row: try DecodedRow(body))
             guard let finding = try await stale.find(for: update) else { return [] }
             // The sender may only have missed these values.
-            requestCheck(view.base.id, "a row returned to a view key that has other values")
+            suspects.add(Suspect(update, view))
             guard case .stale(let tombstones) = finding else { return [] }
             return [(tombstones.mutation, table)]
         } catch {
-            requestCheck(view.base.id, "a view row could not be read: \(error)")
+            suspects.add(Suspect(table: table.id, key))
             return []
         }
     }

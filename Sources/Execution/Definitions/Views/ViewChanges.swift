@@ -10,8 +10,6 @@ struct ViewChanges {
 
     let applier: SchemaChangeApplier
 
-    private static let warning: String =
-        "Materialized views are experimental and are not recommended for production use."
     static let graceReason: String =
         "since this value is used to TTL undelivered updates. Setting gc_grace_seconds too low might cause "
         + "undelivered updates to expire before being replayed."
@@ -35,11 +33,7 @@ struct ViewChanges {
                 throw .invalid(
                     message: "Cannot create materialized view '\(name)' - a table with the same name already exists")
             }
-            if statement.ifNotExists {
-                var outcome: Outcome = applier.noChange(keyspaceName)
-                outcome.warnings = [ViewChanges.warning]
-                return outcome
-            }
+            if statement.ifNotExists { return applier.noChange(keyspaceName) }
             throw .alreadyExists(keyspace: keyspaceName, table: name)
         }
         if base.isCounter || base.droppedColumns.contains(where: { $0.type == .counter }) {
@@ -53,8 +47,7 @@ struct ViewChanges {
         let view: TableDefinition = try view(statement, of: base, in: keyspace)
         keyspace.tables[name] = view
         return Outcome(
-            keyspace: keyspace, event: SchemaChange(.created, keyspace: keyspaceName, target: .table(name)),
-            warnings: [ViewChanges.warning])
+            keyspace: keyspace, event: SchemaChange(.created, keyspace: keyspaceName, target: .table(name)))
     }
 
     func alterView(_ statement: AlterViewStatement) throws(CQLError) -> Outcome {

@@ -176,8 +176,9 @@ struct ChangesRun {
             case .otherFeed:
                 "The position is not from the current change feed of \(name): it belongs to another table, "
                     + "or the table was recreated or restored, or cdc was turned off. \(restart)"
-            case .otherDatacenter(let datacenter):
-                "The position was read at LOCAL_QUORUM in \(datacenter), and is only valid there at that level. \(restart)"
+            case .gap:
+                "The position has expired: changes of \(name) were deleted before a repair brought them to its replicas, "
+                    + "which had missed their hints. Repair the table. \(restart)"
             case .widerRange: "The token range must be within the one that the position was read for"
             case .future: "The position is in the future"
             }

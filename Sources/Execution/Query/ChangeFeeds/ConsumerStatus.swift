@@ -30,6 +30,7 @@ package struct ConsumerStatus: Sendable {
         let feed: ChangeFeed? = executor.catalog.schema.table(base.keyspace, base.changeLogName)?.changeFeed
         let missesEvents: Bool = position.history.eventCount < feed?.expiredEventCount ?? 0
         if missesEvents || changes.horizon(of: position.log) > position.completeTime { state = .expired }
+        if position.hasLostChanges(in: changes.gaps(of: base.id)) { state = .expired }
         // A position from before the first change has the time 0.
         let start: Int64 = feed?.createdAt ?? 0
         lagMilliseconds = Int(max(0, executor.dataClock.current - max(start, position.completeTime)) / 1_000)

@@ -85,7 +85,7 @@ enum SystemKeyspaceTables {
                 ("participants_wp", .setOf(.text)), ("ranges", .setOf(.blob)), ("cfids", .setOf(.uuid)),
             ])
         let built: [TableDefinition] = [batches, history, statements, repairs].map { $0.build() }
-        return [built[0], paxos] + built[1...] + [viewUpdates]
+        return [built[0], paxos] + built[1...] + [viewSuspects, viewUpdates]
     }()
 
     static let viewUpdates: TableDefinition = {
@@ -94,6 +94,15 @@ enum SystemKeyspaceTables {
             clustering: [("sequence", .bigint)], regular: [("batch", .blob)])
         updates.options.compaction["min_threshold"] = "2"
         return updates.build()
+    }()
+
+    static let viewSuspects: TableDefinition = {
+        var suspects: SystemTableDefinition = make(
+            "view_suspects", "rows of materialized views and their tables awaiting a check",
+            partition: [("partition_key", .blob)],
+            clustering: [("table_id", .uuid), ("extent", .tinyint), ("clustering", .blob)], regular: [])
+        suspects.options.compaction["min_threshold"] = "2"
+        return suspects.build()
     }()
 
     static let paxos: TableDefinition = {

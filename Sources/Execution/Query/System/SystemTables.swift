@@ -48,6 +48,7 @@ package enum SystemTables {
 
     /// The table of this node's undelivered materialized view updates.
     package static var viewUpdates: TableDefinition { SystemKeyspaceTables.viewUpdates }
+    package static var viewSuspects: TableDefinition { SystemKeyspaceTables.viewSuspects }
 
     /// The batch log table, in which this node stores other coordinators' batches.
     package static let batches: BatchTable = {

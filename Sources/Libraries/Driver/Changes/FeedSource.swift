@@ -17,8 +17,8 @@ package struct FeedSource: Sendable {
 
     package let keyspace: String
     package let table: String
-    let options: ChangeFeedOptions
-    private let session: CQLSession
+    package var options: ChangeFeedOptions
+    package let session: CQLSession
 
     private static let consumers: String = "system_distributed.change_consumers"
     private static let consumerKey: String = "keyspace_name = ? AND table_name = ? AND consumer = ?"
@@ -29,6 +29,12 @@ package struct FeedSource: Sendable {
             let keyspace = select.table.keyspace ?? session.keyspace
         else { throw ClientError.invalidValue("'\(name)' is not a table name of the form keyspace.table") }
         (self.keyspace, self.table, self.session, self.options) = (keyspace, select.table.name, session, options)
+    }
+
+    package var withoutRetries: FeedSource {
+        var source: FeedSource = self
+        source.options.retryTimeout = .zero
+        return source
     }
 
     private var name: String { Identifier.quoted(keyspace) + "." + Identifier.quoted(table) }
@@ -54,8 +60,7 @@ package struct FeedSource: Sendable {
                 [keyspace, table, consumer],
                 at: .quorum
             )
-            guard let row = Array(result.rows).first, let text = try row[0, as: String.self] else { return nil }
-            return (ChangePosition(rawValue: text), try row[1, as: Int64.self] ?? 0)
+            return try FeedSource.storedPosition(in: result)
         } catch CQLError.invalid(let message) {
             // The consumers table is created with the first feed. If there is no feed, a read gives a more useful
             // error.
@@ -64,11 +69,21 @@ package struct FeedSource: Sendable {
         }
     }
 
-    /// - Parameter last: the previous position, which is overwritten even if its writer's clock was ahead of this one.
+    /// Reads a result with a position and its write time.
+    package static func storedPosition(in result: QueryResult) throws -> StoredPosition? {
+        guard let row = Array(result.rows).first, let text = try row[0, as: String.self] else { return nil }
+        return (ChangePosition(rawValue: text), try row[1, as: Int64.self] ?? 0)
+    }
+
+    /// A timestamp that overwrites a position even if its writer's clock was ahead of this one.
+    package func timestamp(after last: StoredPosition?) -> Int64 {
+        max(session.host.time.wallMicroseconds, (last?.timestamp ?? 0) &+ 1)
+    }
+
     package func store(_ position: ChangePosition, of consumer: String, replacing last: StoredPosition?) async throws
         -> StoredPosition
     {
-        let timestamp: Int64 = max(session.transport.host.time.wallMicroseconds, (last?.timestamp ?? 0) &+ 1)
+        let timestamp: Int64 = timestamp(after: last)
         _ = try await send(
             "UPDATE \(Self.consumers) SET position = ? WHERE \(Self.consumerKey)",
             [position.rawValue, keyspace, table, consumer], at: .quorum, timestamp: timestamp)
@@ -134,7 +149,7 @@ package struct FeedSource: Sendable {
         }
     }
 
-    private static func isTransient(_ error: any Error) -> Bool {
+    package static func isTransient(_ error: any Error) -> Bool {
         switch error {
         case CQLError.unavailable, CQLError.overloaded, CQLError.isBootstrapping, CQLError.serverError,
             CQLError.readTimeout, CQLError.readFailure, CQLError.writeTimeout, CQLError.writeFailure,

@@ -99,6 +99,7 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     case changeStatus = 208
     case changeRead = 209
     case changePublish = 210
+    case changeLookup = 211
 }
 
 extension Verb {

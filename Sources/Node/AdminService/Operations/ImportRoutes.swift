@@ -48,8 +48,9 @@ struct ImportRoutes: Sendable {
             operation.note("\(folders.reduce(0) { $0 + $1.cassandra.count + $1.martlet.count }) SSTables")
             let stale: String? = folders.first { $0.martlet.contains { !$0.stale.isEmpty } }?.path
             // Linked files do not reach views, a change feed, or pending replicas, which may have streamed the table already.
-            if let targetTable, stale == nil, folders.allSatisfy(\.cassandra.isEmpty),
-                !services.hasFeed(targetTable.id),
+            let isLocal: Bool =
+                targetTable.map { !services.hasFeed($0.id) } == true && folders.allSatisfy(\.cassandra.isEmpty)
+            if let targetTable, isLocal, stale == nil,
                 services.metadata.current?.schema.keyspace(targetTable.keyspace)?.views(of: targetTable).isEmpty
                     == true,
                 let replicas = services.settledReplicas(of: targetTable)
@@ -78,7 +79,8 @@ struct ImportRoutes: Sendable {
             progress.count = { operation.note(done: $0, of: $1) }
             progress.isStopRequested = { operation.isStopRequested }
             let tableImport = TableImport(
-                to: LiveImportTarget(services), from: services.host.disk, nowSeconds: services.host.time.wallSeconds,
+                to: LiveImportTarget(services, needsQuorum: !isLocal || stale != nil), from: services.host.disk,
+                nowSeconds: services.host.time.wallSeconds,
                 into: targetTable, verifies: verifies, progress: progress
             )
             let report: JSONValue = try ImportRoutes.report(try await tableImport.run(folders), staleFolder: stale)

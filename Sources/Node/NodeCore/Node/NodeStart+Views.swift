@@ -8,7 +8,8 @@ package import Views
 extension NodeStart {
     func startViews(_ data: DataServices, _ schema: Schema) async throws -> NodeViews {
         let views: NodeViews = NodeViews(
-            data.coordination, outbox: SystemTables.viewUpdates, directory: configuration.dataDirectory + "/metadata",
+            data.coordination, outbox: SystemTables.viewUpdates, suspects: SystemTables.viewSuspects,
+            directory: configuration.dataDirectory + "/metadata",
             log: logs.logger("views"))
         shutdownSequence.add(.views) { await views.stop() }
         await views.configure(configuration.views)
@@ -40,6 +41,7 @@ extension NodeConfiguration {
         options.buildBytesPerSecond = self[.viewBuildThroughput]
         options.checkBytesPerSecond = self[.viewCheckThroughput]
         options.checkPeriod = self[.continuousRepair] ? self[.continuousRepairWindow] : nil
+        options.syncsEveryWrite = self[.commitlogSync] != "periodic"
         return options
     }
 }

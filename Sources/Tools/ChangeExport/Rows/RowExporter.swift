@@ -148,11 +148,10 @@ package final class RowExporter: @unchecked Sendable {
         guard session.options.feed.follows, !exchange(&isReporting, with: true) else { return }
         session.host.background.run("report positions", on: session.host.loops[0]) { [self] in
             defer { isReporting = false }
-            var options: ChangeFeedOptions = ChangeFeedOptions()
-            options.retryTimeout = .zero
+
             for range in held {
                 guard let position = range.storedPosition, position != .snapshot else { continue }
-                _ = try? await FeedSource(session.name(), session: session.session, options: options)
+                _ = try? await session.source.withoutRetries
                     .store(position, of: "\(session.options.consumer)/\(range.number)", replacing: nil)
             }
         }

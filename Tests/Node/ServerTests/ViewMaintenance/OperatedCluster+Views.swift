@@ -50,13 +50,18 @@ extension OperatedCluster {
         try await waitForViews("are idle", within: 60, sourceLocation) { $0.isIdle }
     }
 
-    /// Waits until a complete check has ended after `time`, and no other one is due.
+    /// Waits until a check of some node has ended after `time`, and no other one is due.
     func waitUntilViewsAreChecked(
         since time: Int64, within seconds: Int = 40, sourceLocation: SourceLocation = #_sourceLocation
     ) async throws {
-        try await waitForViews("are checked", within: seconds, sourceLocation) {
-            $0.isIdle && $0.checkedAtMicroseconds ?? 0 > time
+        var isChecked = false
+        try await cluster.waitUntil("a check has ended", within: seconds, sourceLocation: sourceLocation) {
+            for index in cluster.nodes.indices where self[index].isUp {
+                if try await viewStatus(at: index).checkedAtMicroseconds ?? 0 > time { isChecked = true }
+            }
+            return isChecked
         }
+        try await waitUntilViewsAreIdle(sourceLocation: sourceLocation)
     }
 
     /// Waits until every running node has views, all of which meet `condition`.

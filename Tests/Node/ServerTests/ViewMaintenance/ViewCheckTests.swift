@@ -4,6 +4,7 @@ import Environment
 import Glibc
 import NodeCore
 import Primitives
+import RingChanges
 import SimulatedHost
 import Simulation
 import Testing
@@ -26,7 +27,7 @@ import Testing
         }
     }
 
-    @Test(arguments: ["1", "2", "3", "5"]) func lostUpdatesAreFixedAndThenNoLeafDiffers(replication: String) throws {
+    @Test(arguments: ["1", "2", "3", "5"]) func lostUpdatesAreFixed(replication: String) throws {
         try run(replication: replication) { nodes in
             try await nodes.spread(offset: 500)
             try await nodes.waitUntilViewUpdatesAreDelivered()
@@ -34,9 +35,7 @@ import Testing
             try await nodes.spread(10)
             #expect(try await nodes.checkView() == 20)
             try await nodes.expectViewMatches()
-            let id = try nodes.tableID(named: "by_v")
-            // The comparison of rows is the second half, and would be stopped.
-            #expect(try await nodes[1].perform { try await $0.services.views.check(id) { $0 < 0.49 } } == 0)
+            #expect(try await nodes.checkView() == 0)
             #expect(try await nodes.cluster.execute("SELECT fixed_rows FROM system_views.materialized_views") == ["20"])
         }
     }
@@ -100,9 +99,9 @@ import Testing
         }
     }
 
-    @Test(arguments: ["restart", "join", "healing", "split", "period"])
+    @Test(arguments: ["power", "removal", "healing", "period"])
     func aCheckStartsByItself(cause: String) throws {
-        try run(settings: ["continuous_repair_window": "1m"]) { nodes in
+        try run(settings: ["continuous_repair_window": "1m", "commitlog_sync": "periodic"]) { nodes in
             try await nodes.spread(all, .all)
             try await nodes.loseRows(of: "by_v", on: [0, 1, 2])
             // No check starts without a cause.
@@ -110,16 +109,18 @@ import Testing
             #expect(try await nodes.count("k.by_v", .all) == 0)
             let start = nodes.nowMicroseconds
             switch cause {
-            case "restart": try await nodes.restart(2)
-            case "join": try await nodes[3].start()
+            case "power":
+                nodes[2].crash()
+                try await nodes.restart(2)
+            case "removal":
+                _ = try await nodes.ring(at: 2) { try await $0.end(of: try await $0.decommission(isForced: true)) }
+                await nodes[2].stop()
             case "healing": try await nodes.loseFiles(of: 1)
-            case "split":
-                nodes.cluster.world.network.split([nodes[2].machine], from: [nodes[0].machine, nodes[1].machine])
-                try await nodes.letTimePass(.seconds(30))
-                nodes.cluster.world.network.healAll()
             default:
                 let setting = [("name", "continuous_repair"), ("value", "true")]
-                try await nodes[1].command(.post, "/settings", setting, from: nodes.cluster.clients)
+                for index in 0..<3 {
+                    try await nodes[index].command(.post, "/settings", setting, from: nodes.cluster.clients)
+                }
             }
             try await nodes.waitUntilViewsAreChecked(since: start)
             try await nodes.expectViewMatches()
@@ -174,7 +175,7 @@ import Testing
                 try await nodes[0].command(.work, "/views/check", from: nodes.cluster.clients)
             }
             #expect(String(describing: failure).contains("The check of k.by_v is incomplete"))
-            #expect(try await nodes.viewStatus(at: 1).failure == "\(nodes[2].address.hostText):7000 is down")
+            #expect(String(describing: failure).contains("\(nodes[2].address.hostText):7000 is down"))
             try await nodes[0].perform { node in
                 _ = try await node.services.metadata.change(timeout: .seconds(10)) { before in
                     var after = before
@@ -232,20 +233,13 @@ import Testing
     }
     #endif
 
-    @Test func aCheckCoversOnlyRequestsFromBeforeItBeganAndFromTheSameRunOfTheNode() {
-        var schedule = CheckSchedule(generation: 1, at: .zero)
-        schedule.request("first", at: .zero)
-        let first = CheckSchedule.End(request: schedule.begin(at: .zero))
-        schedule.request("second", at: .zero)
-        _ = schedule.end(first, at: .zero, wallMicroseconds: 0)
-        #expect(schedule.pending?.reason == "second")
-        let second = CheckSchedule.End(request: schedule.begin(at: .zero))
-        _ = schedule.end(second, at: .zero, wallMicroseconds: 0)
-        #expect(schedule.pending == nil)
-        var restarted = CheckSchedule(generation: 2, at: .zero)
-        restarted.request("start", at: .zero)
-        _ = restarted.end(second, at: .zero, wallMicroseconds: 0)
-        #expect(restarted.pending != nil && restarted.checkedAtMicroseconds == nil)
+    @Test func aCheckCoversOnlyDoubtsFromBeforeItBegan() {
+        var doubts = RangeDoubts()
+        doubts.add(CheckPass.both, TokenRanges([Token(0)...Token(99)]), at: 1)
+        doubts.add([.base], TokenRanges([Token(10)...Token(19)]), at: 2)
+        doubts.clear(.base, Token(0)...Token(49), through: 1)
+        #expect(doubts.tokens(.base).runs == [Token(10)...Token(19), Token(50)...Token(99)])
+        #expect(doubts.tokens(.view).runs == [Token(0)...Token(99)])
     }
 
     @Test func aPurgedValueDoesNotStayInARowThatWasHiddenLate() throws {

@@ -1,0 +1,114 @@
+import CQL
+import DataModel
+import Driver
+import Environment
+import Glibc
+import NodeCore
+import NodeRuntime
+import Primitives
+import SimulatedHost
+import Simulation
+import Testing
+import Views
+
+/// Checks cover what is in doubt, and nothing else.
+@Suite struct ViewDoubtTests {
+    @Test(arguments: [3, 5], ["true", "false"]) func anOutageCostsOnlyTheRowsThatWereWritten(
+        nodeCount: Int, hints: String
+    ) throws {
+        try OperatedCluster.run(
+            Array(repeating: "a", count: nodeCount), replication: "3", settings: ["hinted_handoff_enabled": hints],
+            shardCount: 2
+        ) { nodes in
+            try await nodes.createView()
+            try await nodes.spread(60, offset: 500, .all)
+            try await nodes.waitUntilViewsAreIdle()
+            // Only a scan would find these rows.
+            try await nodes.setViewUpdates(false, on: Array(0..<nodeCount))
+            for id in 100..<140 { try await nodes.query("INSERT INTO k.t (id, v) VALUES (\(id), \(id))", at: 0, .all) }
+            try await nodes.setViewUpdates(true, on: Array(0..<nodeCount))
+            try await nodes.letTimePass(.seconds(5))
+            try await nodes.kill(2)
+            try await nodes.spread(30)
+            for id in 30..<40 { try await nodes.query("DELETE FROM k.t WHERE id = \(id)", at: 0, .quorum) }
+            try await nodes.letTimePass(.seconds(20))
+            #expect(try await nodes.viewStatus().failure == "\(nodes[2].address.hostText):7000 is down")
+            // The suspects survive a crash of the node that has them.
+            nodes[0].crash()
+            try await nodes.restart(0, 2)
+            try await nodes.waitUntilViewsAreIdle()
+            #expect(try await nodes.viewStatus().lagNanoseconds == 0)
+            #expect(try await nodes.checkView() == 40)
+            try await nodes.expectViewMatches(rowCount: 90)
+        }
+    }
+
+    /// Each of two writes misses another replica, so that only one replica derives the right view row.
+    private func runWithCrossedWrites(_ check: @escaping @Sendable ([String]) -> Void) throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
+            try await nodes.createView()
+            try await nodes.letTimePass(.seconds(5))
+            for down in [1, 2] {
+                if down == 1 { try await nodes.kill(1) }
+                try await nodes.query("UPDATE k.t SET v = \(down) WHERE id = 1", at: 0, .quorum)
+                if down == 1 { nodes[2].kill() }
+                try await nodes.restart(down)
+            }
+            try await nodes.waitUntilViewsAreIdle()
+            try await nodes.kill(0)
+            check(try await nodes.cluster.execute("SELECT v FROM k.by_v", at: 1, .quorum))
+        }
+    }
+
+    @Test func withoutLagAQuorumHasTheWrites() throws { try runWithCrossedWrites { #expect($0 == ["2"]) } }
+
+    #if PLANTS
+    @Test(.enabled(if: getenv("MARTLET_PLANT_TESTS") != nil)) func everyPlantedBugOfSuspectsIsFound() throws {
+        InjectedBug.active = .forgetSuspectRow
+        defer { InjectedBug.active = nil }
+        try runWithCrossedWrites { #expect($0.count == 2) }
+    }
+    #endif
+
+    @Test func aRangeWaitsOnlyForItsReplicasAndIsNotRepeatedAfterACrash() throws {
+        try OperatedCluster.run(["a", "a", "a", "a"], replication: "1") { nodes in
+            try await nodes.createView()
+            // Such a view row has the token of its base row.
+            try await nodes.spread(100, offset: 0)
+            try await nodes.letTimePass(.seconds(5))
+            try await nodes.loseRows(of: "by_v", on: [0, 1, 2, 3])
+            try await nodes.kill(3)
+            let base = try nodes.tableID(named: "t")
+            try await nodes[0].perform { $0.services.views.noteImport(into: base) }
+            try await nodes.letTimePass(.seconds(20))
+            let status = try await nodes.viewStatus()
+            #expect((50..<100).contains(status.fixedRowCount) && status.lagNanoseconds > 0)
+            try await nodes.loseRows(of: "by_v", on: [0, 1, 2])
+            nodes[0].crash()
+            try await nodes.restart(0, 3)
+            try await nodes.waitUntilViewsAreIdle()
+            #expect(try await nodes.count("k.by_v", .one) == 100 - status.fixedRowCount)
+        }
+    }
+
+    @Test(arguments: [false, true]) func aLargeDeletionReachesTheViewAfterAFailure(isMissed: Bool) throws {
+        try OperatedCluster.run(["a", "a"], replication: isMissed ? "2" : "1") { nodes in
+            try await nodes.query(
+                "CREATE TABLE k.wide (p int, id int, v int, PRIMARY KEY (p, id))",
+                "CREATE MATERIALIZED VIEW k.by_id AS SELECT * FROM k.wide WHERE p IS NOT NULL AND id IS NOT NULL PRIMARY KEY (id, p)"
+            )
+            try await nodes.query(
+                "UPDATE k.wide SET v = 1 WHERE p = 1 AND id IN (\((0..<1_500).map(String.init).joined(separator: ", ")))",
+                at: 0, .all)
+            try await nodes.letTimePass(.seconds(10))
+            if isMissed { try await nodes.kill(1) } else { nodes.cluster.delay(from: 0, to: 1, milliseconds: 400) }
+            try await nodes.query("DELETE FROM k.wide WHERE p = 1 AND id >= 10")
+            for node in nodes.cluster.nodes where node.isUp { node.crash() }
+            nodes.cluster.delay(from: 0, to: 1, milliseconds: 1)
+            try await nodes.restart(0, 1)
+            try await nodes.letTimePass(.seconds(1))
+            try await nodes.waitUntilViewsAreIdle()
+            for index in 0..<2 { #expect(try await nodes.count("k.by_id", at: index, .one) == 10) }
+        }
+    }
+}
