@@ -249,7 +249,7 @@ let layers: [Target] = [
     // bcrypt, separate because only nodes check passwords.
     layer("PasswordHost", imports: ["SystemHost", "Environment", "CCrypt"]),
     // S3 through libcurl, which is loaded at its first use.
-    layer("S3Host", imports: ["SystemHost", "Environment", "Primitives", "CCurl"]),
+    layer("S3Host", imports: ["SystemHost", "Environment", "DataModel", "Primitives", "CCurl"]),
     // Kafka through librdkafka, which is loaded at its first use.
     layer("KafkaHost", imports: ["SystemHost", "CKafka"]),
     // io_uring, separate so that the libraries do not need liburing.

@@ -708,6 +708,15 @@ backup_s3_ca_file: ''
 # The checksum with which the S3 server verifies uploads: crc32c, or md5 for older servers.
 backup_s3_checksum: crc32c
 
+# Whether a node without other S3 credentials asks the EC2 metadata service for those of its role.
+backup_s3_instance_profile: false
+
+# The storage class of backed-up SSTables, such as STANDARD_IA; empty for the server's default.
+backup_s3_storage_class: ''
+
+# The KMS key with which S3 encrypts new objects; empty for the bucket's default encryption.
+backup_s3_sse_kms_key_id: ''
+
 # The limit on hard links created per second for snapshots, 0 to 1000000; 0 for no limit.
 snapshot_links_per_second: 0
 

@@ -86,6 +86,15 @@ groups:
         annotations:
           summary: 'The schedule {{ $labels.schedule }} has had no successful backup for {{ $value | humanizeDuration }}.'
           runbook: docs/operating/monitoring.md#backups-are-failing
+      - alert: MartletCannotRestore
+        expr: >-
+          min without (instance) (martlet_backup_restorable_age_seconds) > 120 + 2 *
+          max without (instance) (martlet_backup_archive_interval_seconds or martlet_backup_schedule_period_seconds)
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The newest time that the schedule {{ $labels.schedule }} can restore is {{ $value | humanizeDuration }} ago.'
+          runbook: docs/operating/monitoring.md#backups-are-failing
       - alert: MartletArchiveLagging
         expr: martlet_backup_archive_lag_seconds > 2 * martlet_backup_archive_interval_seconds
         for: 1m

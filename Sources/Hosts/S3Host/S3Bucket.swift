@@ -10,7 +10,7 @@ struct S3Bucket: ObjectStore {
     var pageLimit: Int = 20_000
 
     func put(_ key: String, _ bytes: [UInt8]) async throws(ObjectStoreError) {
-        _ = try await client.put(key, bytes)
+        _ = try await client.put(key, bytes, headers: client.configuration.creationHeaders(isLarge: false))
     }
 
     func beginUpload(_ key: String, byteCount: Int) async throws(ObjectStoreError) -> any ObjectUpload {
@@ -22,10 +22,12 @@ struct S3Bucket: ObjectStore {
         let readByteCount: Int = max(1, min(count, Int.max - offset))
         var request: S3Request = S3Request(
             method: "GET", key: key, headers: ["range": "bytes=\(offset)-\(offset + (readByteCount - 1))"],
-            expectedErrors: ["NoSuchKey", "InvalidRange"])
+            expectedErrors: ["NoSuchKey", "InvalidObjectState", "InvalidRange"])
         request.responseByteLimit = max(request.responseByteLimit, readByteCount)
         let bytes: [UInt8]? = try await client.send(request) { (response) throws(AttemptFailure) in
-            response.errorCode == "NoSuchKey" ? nil : try response.range(readByteCount, at: offset)
+            // An object that a lifecycle rule has archived counts as missing, so that another replica's copy is used.
+            response.errorCode == "NoSuchKey" || response.errorCode == "InvalidObjectState"
+                ? nil : try response.range(readByteCount, at: offset)
         }
         guard let bytes else { throw .notFound(key: key) }
         return count > 0 ? bytes : []

@@ -48,11 +48,12 @@ struct S3Client: Sendable {
 
     /// Uploads an object or a part, with a checksum that the server verifies.
     func put(
-        _ key: String, _ bytes: [UInt8], query: [String: String] = [:]
+        _ key: String, _ bytes: [UInt8], query: [String: String] = [:], headers: [String: String] = [:]
     ) async throws(ObjectStoreError) -> (entityTag: String, checksum: String) {
         let checksum: String = await service.threads.run { configuration.checksum.value(of: bytes) }
         let request: S3Request = S3Request(
-            method: "PUT", key: key, query: query, headers: [configuration.checksum.header: checksum],
+            method: "PUT", key: key, query: query,
+            headers: headers.merging([configuration.checksum.header: checksum]) { $1 },
             body: .payload(bytes))
         return try await send(request) { (response) throws(AttemptFailure) in
             guard let tag = response.http.headers["etag"] else { throw S3Response.malformed(lacking: "ETag") }
@@ -74,8 +75,12 @@ struct S3Client: Sendable {
         _ request: S3Request, _ cancellation: HTTPTransfer.Cancellation
     ) throws(AttemptFailure) -> S3Response {
         let path: String = try endpoint.path(of: request.key)
-        let credentials: S3Credentials
-        do { credentials = try configuration.credentials() } catch { throw AttemptFailure(.credentials, "\(error)") }
+        let source: CredentialSource
+        do { source = try configuration.credentialSource(region: endpoint.region) } catch {
+            throw AttemptFailure(.credentials, "\(error)")
+        }
+        let credentials: S3Credentials = try service.credentials.credentials(
+            from: source, CredentialFetcher(library: library, time: service.time, caFile: endpoint.caFile))
         var request: S3Request = request
         // Otherwise libcurl would send the content type of a form.
         if request.body != nil { request.headers["content-type"] = "application/octet-stream" }
@@ -92,6 +97,9 @@ struct S3Client: Sendable {
         do {
             return try S3Response(response, to: request)
         } catch {
+            if error.kind == .credentials || response.status == 403 {
+                service.credentials.reject(credentials, from: source)
+            }
             throw AttemptFailure(error.kind, credentials.redacted(error.reason))
         }
     }

@@ -9,6 +9,7 @@ package struct S3Service: ObjectService {
     private static let threadLimit: Int = 64
 
     let threads: BlockingThreadPool = BlockingThreadPool(limit: S3Service.threadLimit, purpose: .transfers)
+    let credentials: CredentialCache = CredentialCache()
     let time: any TimeSource
     let entropy: any Entropy
     var loadLibrary: @Sendable () -> CurlLibrary? = { CurlLibrary.system }
@@ -30,6 +31,7 @@ package struct S3Service: ObjectService {
                         + "Ubuntu), and restart the node.")
             }
             let configuration: S3Configuration = S3Configuration(settings: settings, variables: variables)
+            try configuration.validate()
             let endpoint: S3Endpoint = try configuration.endpoint(of: bucket)
             return S3Bucket(
                 client: S3Client(service: self, library: library, configuration: configuration, endpoint: endpoint))

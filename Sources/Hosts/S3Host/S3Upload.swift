@@ -29,6 +29,7 @@ final class S3Upload: ObjectUpload, @unchecked Sendable {
         var request: S3Request = S3Request(
             method: "POST", key: key, query: ["uploads": ""], headers: [Self.markerHeader: marker], body: .document([]))
         if client.configuration.checksum == .crc32c { request.headers["x-amz-checksum-algorithm"] = "CRC32C" }
+        request.headers.merge(client.configuration.creationHeaders(isLarge: true)) { $1 }
         self.uploadID = try await client.send(request) { (response) throws(AttemptFailure) -> String in
             guard let id = try response.document("InitiateMultipartUploadResult")["UploadId"], !id.isEmpty else {
                 throw S3Response.malformed(lacking: "UploadId")
@@ -65,7 +66,11 @@ final class S3Upload: ObjectUpload, @unchecked Sendable {
         guard isOpen, remainingByteCount == 0 else {
             throw .refused("The upload of \(key) has ended, or lacks \(remainingByteCount) bytes.")
         }
-        if let uploadID { try await complete(uploadID) } else { _ = try await client.put(key, onlyPart) }
+        if let uploadID {
+            try await complete(uploadID)
+        } else {
+            _ = try await client.put(key, onlyPart, headers: client.configuration.creationHeaders(isLarge: true))
+        }
         (isOpen, onlyPart) = (false, [])
     }
 

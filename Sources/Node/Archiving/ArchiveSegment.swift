@@ -6,7 +6,7 @@ import Primitives
 ///     segment := magic u32 · version u8 · block* · CRC-32C u32
 ///     block   := original length u32 · stored length u32 · LZ4 of record*
 ///     record  := arrival time i64 · table incarnation vint · length vint · mutation
-package struct ArchiveSegment {
+package struct ArchiveSegment: Sendable {
     package enum Defect: Error {
         case wrongChecksum
         case unknownFormat
@@ -71,6 +71,9 @@ package struct ArchiveSegment {
         guard bytes.starts(with: ArchiveSegment.header) else { throw .unknownFormat }
         self.bytes = bytes
     }
+
+    /// All its blocks, for `encode`.
+    package var blocks: [UInt8] { Array(bytes.dropFirst(ArchiveSegment.header.count)) }
 
     /// Returns the records of the next block, or nil at the end.
     mutating func nextBlock() throws(DecodingError) -> [Record]? {

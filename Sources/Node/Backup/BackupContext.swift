@@ -82,12 +82,17 @@ package struct BackupContext: Sendable {
     }
 
     /// Whether this node starts the scheduled backups. Joining nodes are excluded, since they may not be ready.
-    func runsSchedules(in metadata: ClusterMetadata) -> Bool {
-        liveMembers(in: metadata).first { metadata.member($0)?.state.isStaying == true } == local
+    func runsSchedules(in metadata: ClusterMetadata) -> Bool { scheduler(in: metadata) == local }
+
+    func scheduler(in metadata: ClusterMetadata) -> NodeID? {
+        liveMembers(in: metadata).first { metadata.member($0)?.state.isStaying == true }
     }
 
     func name(of node: NodeID) -> String { metadata.current?.member(node)?.internode.description ?? node.description }
 
+}
+
+extension Host {
     /// Maps items with at most `width` running concurrently, spread over the loops. Cancellation is propagated, and no
     /// item is started after an error.
     func map<Item: Sendable, Value: Sendable>(
@@ -95,7 +100,7 @@ package struct BackupContext: Sendable {
     ) async throws -> [Value] {
         let results: MapResults<Value> = MapResults()
         let workers: [any BackgroundWork] = (0..<min(width, items.count)).map { worker in
-            host.background.run("backup transfer", on: host.loops[worker % host.loops.count]) {
+            background.run("backup transfer", on: loops[worker % loops.count]) {
                 while !Task.isCancelled, let index = results.nextIndex(below: items.count) {
                     do {
                         let value: Value = try await body(items[index])

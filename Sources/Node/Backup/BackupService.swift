@@ -16,6 +16,7 @@ package final class BackupService: Sendable {
     private let supervisor: JobSupervisor
     private let visibility: RestoreVisibility
     package let archiver: Archiver
+    package let restorable: RestorableTimes = RestorableTimes()
     private let supervisorTask: Mutex<(any BackgroundWork)?> = Mutex(nil)
 
     private static let maximumScheduleCount: Int = 100
@@ -35,7 +36,8 @@ package final class BackupService: Sendable {
         context.messenger.handle(.backupTask) {
             try await supervisor.tasks.answer(try TaskRequest(bytes: $0.body), from: $0.sender).bytes
         }
-        context.messenger.handle(.backupProgress) { [visibility] message in
+        context.messenger.handle(.backupProgress) { [visibility, restorable] message in
+            if message.body.isEmpty { return restorable.bytes }
             let body: [UInt8] = Array(message.body.prefix(16))
             guard let id = UUID(body.span.bytes) else { throw Refusal(code: 1, reason: "the job ID is malformed") }
             try await visibility.answer(Array(message.body.dropFirst(16)), message.sender)
@@ -43,7 +45,7 @@ package final class BackupService: Sendable {
         }
         let watch: any BackgroundWork = host.background.run("watch the archives", on: host.loops[0]) { [self] in
             await archiver.beginUploads()
-            await ArchiveGapWatch.run(context)
+            await ArchiveGapWatch.run(context, restorable)
         }
         let work: any BackgroundWork = host.background.run("supervise backup jobs", on: host.loops[0]) { [context] in
             while (try? await host.time.sleep(for: .seconds(1))) != nil {
@@ -76,6 +78,7 @@ package final class BackupService: Sendable {
         let id: UUID = context.newID()
         try await context.change(isRequested: true) { metadata in
             if request.kind == .backup { try BackupCatalog(of: metadata, scope: request.scope).require(request.scope) }
+            if request.needsRecoveryFormats { try metadata.requireRecoveryFormats() }
             try metadata.submit(request, id: id, driver: context.local, now: context.now)
         }
         wake()
@@ -126,7 +129,7 @@ package final class BackupService: Sendable {
 
     /// Gives the views of restored tables up to 30 seconds to be built, so that small ones are complete when RESTORE returns.
     package func waitForViews(of job: BackupJob) async throws {
-        guard job.request.kind == .restore else { return }
+        guard job.request.kind == .restore, !job.request.isDryRun else { return }
         let (metadata, store): (ClusterMetadata, ShardStore) = (try context.current(), context.engine.shards[0])
         // A build needs all replicas.
         guard metadata.members.allSatisfy({ $0.state == .left || context.liveness.isAlive($0.id) }) else { return }
@@ -216,9 +219,37 @@ package final class BackupService: Sendable {
                     "A cluster has at most \(BackupService.maximumScheduleCount) backup schedules.")
             }
             try BackupCatalog(of: metadata, scope: requested.scope).require(requested.scope)
+            if requested.verifies || requested.minuteOfDay != nil { try metadata.requireRecoveryFormats() }
             var schedule: BackupSchedule = requested
             schedule.createdMicroseconds = context.now
             schedule.nextMicroseconds = schedule.createdMicroseconds
+            metadata.store(schedule)
+        }
+    }
+
+    /// Changes a schedule, which keeps its backups and its archive.
+    package func alterSchedule(_ name: String, _ body: @Sendable (inout BackupSchedule) throws -> Void) async throws {
+        try await context.change(isRequested: true) { metadata in
+            try metadata.requireRecoveryFormats()
+            guard let former = try metadata.schedule(name) else {
+                throw BackupError.invalid("There is no backup schedule \(name). SHOW BACKUP SCHEDULES lists them.")
+            }
+            var schedule: BackupSchedule = former
+            try body(&schedule)
+            try schedule.validate()
+            if schedule.intervalMicroseconds != former.intervalMicroseconds
+                || schedule.minuteOfDay != former.minuteOfDay
+            {
+                schedule.advance(past: context.now)
+                // A first backup or a retry is not put off.
+                if former.lastSuccessMicroseconds == nil || former.lastFailure != nil {
+                    schedule.nextMicroseconds = min(schedule.nextMicroseconds, former.nextMicroseconds)
+                }
+            }
+            // An archive needs a base.
+            if schedule.isContinuous, !former.isContinuous {
+                (schedule.nextMicroseconds, schedule.hasMarker) = (context.now, false)
+            }
             metadata.store(schedule)
         }
     }

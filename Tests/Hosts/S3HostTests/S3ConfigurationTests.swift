@@ -37,7 +37,8 @@ import Testing
                 let configuration = S3Configuration(
                     settings: settings,
                     variables: variables.merging(["HOME": fixture.folder, "AWS_PROFILE": "p"]) { $1 })
-                let (key, endpoint) = (try configuration.credentials(), try configuration.endpoint(of: "b"))
+                guard case .fixed(let key) = try configuration.credentialSource(region: "r") else { return "" }
+                let endpoint = try configuration.endpoint(of: "b")
                 return "\(key.accessKeyID) \(key.secretAccessKey) \(endpoint.region) \(endpoint.host)"
             }
             let variables = ["AWS_ACCESS_KEY_ID": "ENV\n", "AWS_SECRET_ACCESS_KEY": "e", "AWS_REGION": "env"]

@@ -10,7 +10,8 @@ final class SteppedTime: TimeSource {
     let sleeps = Mutex<[Duration]>([])
     /// How far each reading advances the clock.
     let stepSeconds = Atomic<UInt64>(0)
-    let wallMicroseconds: Int64 = 1_369_353_600_000_000
+    let wallOffsetSeconds = Atomic<Int64>(0)
+    var wallMicroseconds: Int64 { (1_369_353_600 + wallOffsetSeconds.load(ordering: .relaxed)) * 1_000_000 }
     private let seconds = Atomic<UInt64>(0)
 
     var monotonicNanoseconds: UInt64 {

@@ -46,7 +46,7 @@ package struct BackupPlan: Sendable {
             try authorizer.requireRestore(of: source, as: target ?? source, overwrites: try flag(.overwrite) ?? false)
         case .list, .verify: try authorizer.requireReadingDestinations()
         case .drop: try authorizer.require(.backup, on: nil)
-        case .listJobs, .cancelJob, .dropSchedule, .listSchedules: break
+        case .listJobs, .cancelJob, .alterSchedule, .dropSchedule, .listSchedules: break
         }
     }
 

@@ -41,7 +41,9 @@ struct ProfileFile {
                 throw .refused("Line \(index + 1) of \(path) must be a [profile], or a key = value below one.")
             }
             let key: String = line[..<separator].trimmed.lowercased()
-            let value: String = Self.value(line[separator...].dropFirst().trimmed)
+            // The quotes of a command are for the shell.
+            let whole: String = line[separator...].dropFirst().trimmed
+            let value: String = key == "credential_process" ? whole : Self.value(whole)
             let indent: Int = raw.prefix(while: \.isWhitespace).count
             if let parent, indent > parent.indent {
                 sections[section]?["\(parent.key).\(key)"] = value.isEmpty ? nil : value

@@ -1,7 +1,7 @@
 import Environment
 
 /// An access key, whose parts all come from one source.
-struct S3Credentials: Sendable {
+struct S3Credentials: Hashable, Sendable {
     let accessKeyID: String
     let secretAccessKey: String
     let sessionToken: String?

@@ -1,8 +1,10 @@
 /// A response that reports success, or an error that the request expects.
 struct S3Response: Sendable {
-    private static let transientCodes: Set<String> = [
+    static let transientCodes: Set<String> = [
         "InternalError", "ServiceUnavailable", "SlowDown", "RequestTimeout", "OperationAborted", "IncompleteBody",
-        "BadDigest", "XAmzContentChecksumMismatch", "XAmzContentSHA256Mismatch", "NoSuchUpload",
+        "BadDigest", "XAmzContentChecksumMismatch", "XAmzContentSHA256Mismatch", "NoSuchUpload", "Throttling",
+        "ThrottlingException", "KMS.ThrottlingException", "RequestThrottled", "RequestLimitExceeded",
+        "BandwidthLimitExceeded", "TooManyRequestsException",
     ]
 
     let http: HTTPTransfer.Response

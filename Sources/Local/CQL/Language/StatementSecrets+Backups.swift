@@ -19,13 +19,15 @@ extension StatementSecrets {
         let text: String = String(decoding: bytes, as: UTF8.self)
         let isMisspelled: Bool = lexemes.first?.kind == .identifier && text.contains("://")
         guard isMisspelled || BackupStatement.begins(text) else { return nil }
-        var isInReplication: Bool = false
+        var (isInReplication, isInMapping): (Bool, Bool) = (false, false)
         for (index, lexeme) in lexemes.enumerated().dropFirst() {
             let before: String = word(index - 1)
             var isSecret: Bool = false
             switch lexeme.kind {
             case .equal: isSecret = BackupStatement.Option(rawValue: before.filter { $0 != "\"" }) == nil
-            case .leftBrace: isInReplication = word(index - 2).contains(BackupStatement.Option.replication.rawValue)
+            case .leftBrace:
+                isInMapping = word(index - 2) == BackupStatement.Option.datacenters.rawValue
+                isInReplication = isInMapping || word(index - 2).contains(BackupStatement.Option.replication.rawValue)
             case .rightBrace: isInReplication = false
             case .colon: isSecret = !isInReplication  // a URL without quotes
             case .invalid: isSecret = true
@@ -34,7 +36,7 @@ extension StatementSecrets {
                 let content: String = word(index).filter { $0 != "'" && $0 != "$" }
                 let isExpected: Bool =
                     isInReplication
-                    ? before != ":" || word(index - 2) == "'class'" || Int(content) != nil
+                    ? isInMapping || before != ":" || word(index - 2) == "'class'" || Int(content) != nil
                     : ["to", "from", "in", "of", "backup", "job", "="].contains(before) || content.contains("://")
                 isSecret = !isExpected || containsSecrets(url: content)
             default: break

@@ -69,6 +69,8 @@ package struct FormatVersion: RawRepresentable, Hashable, Comparable, Sendable, 
     package static let rangeStates: FormatVersion = FormatVersion(rawValue: 15)
     /// Transactions share the partitions that they only read, and are identified in feeds and recorded whole for backups.
     package static let wholeTransactions: FormatVersion = FormatVersion(rawValue: 15)
+    /// Restore plans, salvage, successors, altered schedules, merged archive segments and long file lists.
+    package static let disasterRecovery: FormatVersion = FormatVersion(rawValue: 15)
     /// Change feeds track and recover the changes that a read quorum has missed.
     package static let changeGaps: FormatVersion = FormatVersion(rawValue: 15)
 

@@ -58,10 +58,13 @@ struct BackupArguments {
 
     func options() throws(AdminFailure) -> [Property] {
         try unconsumed.map { (parameter) throws(AdminFailure) in
-            guard parameter.name == BackupStatement.Option.replication.rawValue else {
+            guard [.replication, .datacenters].contains(BackupStatement.Option(rawValue: parameter.name)) else {
                 return Property(name: parameter.name, value: .literal(.string(parameter.value)))
             }
             guard case .object(let members)? = try? JSONValue(parsing: parameter.value) else {
+                if parameter.name == BackupStatement.Option.datacenters.rawValue {
+                    throw .invalid(#"datacenters must be JSON, such as {"east": "west"}."#)
+                }
                 throw .invalid(#"replication must be JSON, such as {"class": "NetworkTopologyStrategy", "dc1": 3}."#)
             }
             let entries: [Property.Entry] = members.map {

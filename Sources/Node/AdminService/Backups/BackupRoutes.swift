@@ -34,6 +34,7 @@ struct BackupRoutes: Sendable {
                     name: try $0.required(.name), try $0.scope(), to: try $0.required(.destination),
                     ifNotExists: try $0.flag(.ifNotExists))
             },
+            statement(.post, "/schedules/alter") { .alterSchedule(name: try $0.required(.name)) },
             statement(.post, "/schedules/drop") {
                 .dropSchedule(name: try $0.required(.name), ifExists: try $0.flag(.ifExists))
             },

@@ -28,6 +28,14 @@ extension MetricsRoutes {
         for schedule in schedules {
             writer.sample(MetricsWriter.Labels(["schedule": schedule.name]), seconds(schedule.intervalMicroseconds))
         }
+        writer.family(
+            "martlet_backup_restorable_age_seconds", .gauge,
+            "The age of the newest time that a schedule's destination can restore.")
+        for schedule in schedules {
+            writer.sample(
+                MetricsWriter.Labels(["schedule": schedule.name]),
+                seconds(now - service.restorable.newest(of: schedule)))
+        }
         let archives: [ArchiveStatus] = await service.archiveStatuses()
         writer.family(
             "martlet_backup_archive_lag_seconds", .gauge,

@@ -3,9 +3,12 @@ import Environment
 import Logging
 import Primitives
 
+/// Finds the newest time that each schedule can restore.
+///
 /// Brings a schedule's next backup forward when its archive has had a gap, since no later time can be restored without one.
 struct ArchiveGapWatch {
     private let context: BackupContext
+    private let restorable: RestorableTimes
     /// For each archive, the number of rounds until it may trigger another backup.
     private var cooldownRounds: [UUID: Int64] = [:]
     private var failing: Set<UUID> = []
@@ -14,13 +17,14 @@ struct ArchiveGapWatch {
 
     private static let periodMicroseconds: Int64 = 30_000_000
 
-    private init(context: BackupContext) {
+    private init(context: BackupContext, _ restorable: RestorableTimes) {
+        self.restorable = restorable
         self.context = context
     }
 
     /// Runs until it is cancelled.
-    static func run(_ context: BackupContext) async {
-        var watch: ArchiveGapWatch = ArchiveGapWatch(context: context)
+    static func run(_ context: BackupContext, _ restorable: RestorableTimes) async {
+        var watch: ArchiveGapWatch = ArchiveGapWatch(context: context, restorable)
         while (try? await context.host.time.sleep(for: .microseconds(periodMicroseconds))) != nil {
             await watch.round()
         }
@@ -29,11 +33,16 @@ struct ArchiveGapWatch {
     private mutating func round() async {
         cooldownRounds = cooldownRounds.compactMapValues { $0 > 1 ? $0 - 1 : nil }
         // The supervisor reports schedules that cannot be read.
-        guard let metadata = context.metadata.current, context.runsSchedules(in: metadata),
-            let schedules = try? metadata.schedules()
+        guard let metadata = context.metadata.current, let scheduler = context.scheduler(in: metadata),
+            let schedules = try? metadata.schedules(), !schedules.isEmpty
         else { return }
+        guard scheduler == context.local else {
+            try? await restorable.copy(
+                context.messenger.request(.backupProgress, [], to: scheduler, timeout: .seconds(5)))
+            return
+        }
         newest = newest.filter { schedules.map(\.archiveID).contains($0.key) }
-        for schedule in schedules where schedule.isContinuous && cooldownRounds[schedule.archiveID] == nil {
+        for schedule in schedules {
             do {
                 try await check(schedule, metadata)
                 failing.remove(schedule.archiveID)
@@ -50,8 +59,8 @@ struct ArchiveGapWatch {
         let isExpiring: Bool = try metadata.openJobs().contains {
             $0.request.kind == .expire && $0.state == .running && $0.request.destination == observed.destination
         }
-        guard observed.lastSuccessMicroseconds != nil, try !metadata.hasOpenJob(.backup, of: observed), !isExpiring,
-            let reason = try await gap(of: observed, metadata)
+        guard observed.lastSuccessMicroseconds != nil, let reason = try await gap(of: observed, metadata),
+            cooldownRounds[observed.archiveID] == nil, try !metadata.hasOpenJob(.backup, of: observed), !isExpiring
         else { return }
         let now: Int64 = context.now
         try await context.change { metadata in
@@ -70,20 +79,29 @@ struct ArchiveGapWatch {
         let (id, now): (UUID, Int64) = (schedule.archiveID, context.now)
         let repository: BackupRepository = try await context.destinations.open(schedule.destination)
         let expiry: UUID = try metadata.backupTotals().generation
-        if newest[id]?.success != schedule.lastSuccessMicroseconds || newest[id]?.expiry != expiry {
+        var isListed: Bool = false
+        if let known = newest[id]?.base, known.id != schedule.corruptBackup {
+            isListed = (try? await repository.get(known.key, 1)) != nil
+        }
+        if !isListed || newest[id]?.success != schedule.lastSuccessMicroseconds || newest[id]?.expiry != expiry {
             let all: [BackupManifest] = try await repository.listing(of: metadata.clusterID).backups
             let scheduleBackups: [BackupManifest] = all.filter {
-                $0.belongs(to: schedule.name, schedule.scope, created: schedule.createdMicroseconds)
+                schedule.owns($0) && $0.id != schedule.corruptBackup
             }
             newest[id] = (schedule.lastSuccessMicroseconds, expiry, scheduleBackups.max { $0.epoch < $1.epoch })
         }
         let base: BackupManifest? = newest[id]?.base
+        guard schedule.isContinuous else {
+            restorable.set(base?.startedMicroseconds, of: schedule)
+            return nil
+        }
         let index: ArchiveIndex = try await ArchiveIndex(
             repository, below: [metadata.clusterID, id],
             since: (base?.startedMicroseconds ?? now) - ArchiveLog.leadMicroseconds)
-        guard let history = index.histories.first, history.isRunning(at: now) else { return nil }
-        guard let base else { return "the schedule has no backup left" }
-        let gap: ArchiveHistory.Gap = history.firstGap(after: base, in: schedule.scope)
+        let gap: ArchiveHistory.Gap? = base.flatMap { index.histories.first?.firstGap(after: $0, in: schedule.scope) }
+        restorable.set(base.map { max($0.startedMicroseconds, gap?.from ?? 0) }, of: schedule)
+        guard index.histories.first?.isRunning(at: now) == true else { return nil }
+        guard let gap else { return "the schedule has no backup left" }
         return gap.isFinal ? gap.reason : nil
     }
 }

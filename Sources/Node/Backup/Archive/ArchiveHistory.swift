@@ -37,8 +37,14 @@ struct ArchiveHistory {
     var schedule: String { logs[0].schedule }
     var scope: BackupScope { logs[0].scope }
 
+    /// No archived write is later than this.
+    var lastWrite: Int64 { logs.filter { $0.segmentsEnd > $0.keys.start }.map(\.segmentsEnd).max() ?? .min }
+
     /// The maximum lag of a node that is uploading normally.
-    var maximumLagMicroseconds: Int64 { logs[0].intervalMicroseconds + ArchiveBuffer.clockToleranceMicroseconds }
+    var maximumLagMicroseconds: Int64 {
+        (logs.max { $0.keys.start < $1.keys.start } ?? logs[0]).intervalMicroseconds
+            + ArchiveBuffer.clockToleranceMicroseconds
+    }
 
     /// Returns the start of the schedule's oldest backup. The archive before it can expire.
     func horizon(among backups: [BackupManifest]) -> Int64? {

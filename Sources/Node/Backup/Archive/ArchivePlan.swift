@@ -34,6 +34,10 @@ struct ArchivePlan: Sendable {
     let omitted: [String]
     /// The members that were not archiving together, at the time or shortly before.
     let interrupted: [String]
+    /// The gap that a salvage passes over.
+    var gapWarning: String?
+    /// The metadata epoch of `catalog`, if it is later than that of the base.
+    var epoch: Int = 0
 
     /// A group is recorded on at least two nodes, so one interruption loses none.
     var interruptionWarning: String? {
@@ -54,15 +58,17 @@ struct ArchivePlan: Sendable {
     ///
     /// - Throws: a `BackupError` that names the gap, if the archive cannot prove that it has every QUORUM write.
     static func make(
-        _ repository: BackupRepository, scope: BackupScope, asOfMicroseconds time: Int64, backup: UUID?
+        _ repository: BackupRepository, scope: BackupScope, asOfMicroseconds time: Int64, backup: UUID?,
+        salvages: Bool = false
     ) async throws -> ArchivePlan {
         let errorPrefix: String = "The \(scope) cannot be restored as of \(ArchiveLog.text(time))"
         let advice: String = "SHOW BACKUPS lists the times that can be restored."
         guard time <= repository.host.time.wallMicroseconds + ArchiveBuffer.clockToleranceMicroseconds else {
             throw BackupError.invalid("\(errorPrefix): that is in the future.")
         }
-        let backups: [BackupManifest] = try await repository.candidates(backup, holding: nil)
-        let index: ArchiveIndex = try await index(of: backups[0].clusterID, reaching: time, scope, repository)
+        let backups: [BackupManifest] = try await repository.candidates(backup, holding: scope, isLater: true)
+        let cluster: UUID = (backups.last { $0.capturedMicroseconds <= time } ?? backups[0]).clusterID
+        let index: ArchiveIndex = try await index(of: cluster, reaching: time, scope, repository)
         let problem: String = index.unreadable.first.map { " " + $0.reason } ?? ""
         guard index.histories.contains(where: { $0.scope.contains(scope) }) else {
             throw BackupError.invalid(
@@ -72,25 +78,45 @@ struct ArchivePlan: Sendable {
         let choices: [(history: ArchiveHistory, base: BackupManifest)] = index.histories.flatMap { history in
             history.bases(for: scope, among: backups).filter { $0.capturedMicroseconds <= time }.map { (history, $0) }
         }
-        var gaps: [ArchiveHistory.Gap] = []
-        for (history, base) in choices.sorted(by: { $0.base.capturedMicroseconds > $1.base.capturedMicroseconds }) {
+        var best: (history: ArchiveHistory, base: BackupManifest, gap: ArchiveHistory.Gap)?
+        for (history, base) in choices.sorted(by: { $0.base.capturedMicroseconds > $1.base.capturedMicroseconds })
+        where best?.gap.from ?? .min <= time {
             let gap: ArchiveHistory.Gap = history.firstGap(after: base, in: scope)
-            if gap.from > time {
-                let plan: ArchivePlan = try await ArchivePlan(history, base, scope, asOf: time, repository)
-                if scope == .cluster || plan.catalog.contents.contains(scope) { return plan }
-                throw BackupError.invalid(
-                    "The \(scope) did not exist at \(ArchiveLog.text(time)). Choose another time.")
-            }
-            gaps.append(gap)
+            if gap.from > best?.gap.from ?? .min { best = (history, base, gap) }
         }
-        guard let gap = gaps.max(by: { $0.from < $1.from }) else {
+        guard let (history, base, gap) = best else {
             let subject: String = backup.map { "backup \($0) was not" } ?? "no backup was"
             throw BackupError.invalid(
                 "\(errorPrefix): \(subject) taken of it between the start of the archive and then. \(advice)")
         }
-        throw BackupError.invalid(
-            "\(errorPrefix): the archive has a gap from \(ArchiveLog.text(gap.from)) (\(gap.reason)).\(problem) \(advice)"
-        )
+        let hole: String = "a gap from \(ArchiveLog.text(gap.from)) (\(gap.reason))"
+        guard gap.from > time || salvages else {
+            throw BackupError.invalid(
+                "\(errorPrefix): the archive has \(hole).\(problem) \(advice) \(RestoreSource.salvageAdvice)")
+        }
+        var plan: ArchivePlan = try await ArchivePlan(history, base, scope, asOf: time, repository)
+        if gap.from <= time { plan.gapWarning = "\(RestoreSource.lossPrefix) writes to any token in or after \(hole)." }
+        if scope == .cluster || plan.catalog.contents.contains(scope) { return plan }
+        throw BackupError.invalid("The \(scope) did not exist at \(ArchiveLog.text(time)). Choose another time.")
+    }
+
+    /// Returns the newest time that the archive can restore, or with salvage the last one that it has; nil if a backup is newer.
+    static func latestTime(for request: BackupRequest, in repository: BackupRepository) async throws -> Int64? {
+        let (scope, now): (BackupScope, Int64) = (request.scope, repository.host.time.wallMicroseconds)
+        let backups: [BackupManifest] = try await repository.candidates(request.backup, holding: scope, isLater: true)
+        var latest: Int64?
+        for history in try await index(of: backups[backups.count - 1].clusterID, reaching: now, scope, repository)
+            .histories
+        {
+            for base in history.bases(for: scope, among: backups) {
+                var time: Int64 = history.firstGap(after: base, in: scope).from - 1
+                if request.salvages { time = max(time, history.lastWrite) }
+                if time >= base.capturedMicroseconds { latest = max(time, latest ?? time) }
+            }
+        }
+        return latest.flatMap { time in
+            backups.contains { $0.holds(scope) && $0.startedMicroseconds > time } ? nil : time
+        }
     }
 
     /// Reads the logs once all running nodes have archived up to `time`, or should have.
@@ -122,6 +148,7 @@ struct ArchivePlan: Sendable {
             (min(time, base.startedMicroseconds) - ArchiveLog.writeSpreadMicroseconds)..<(time + 1)
         self.interrupted = coverage.interrupted(among: history.placement(at: time)?.members ?? [], before: time)
         self.base = base.id
+        self.epoch = history.version(at: time)?.epoch ?? 0
         self.catalog = catalog
         self.scope = scope
         self.times = times
@@ -162,7 +189,7 @@ extension ArchivePlan: Report {
             "base": .id(base), "catalog": .string(Base64.encode(catalog.encoded())),
             "scope": scope.json, "from": .time(times.lowerBound), "until": .time(times.upperBound),
             "sources": .reports(sources), "tables": .reports(tables), "omitted": .texts(omitted),
-            "interrupted": .texts(interrupted),
+            "interrupted": .texts(interrupted), "gap_warning": .optional(gapWarning), "epoch": .integer(epoch),
         ])
     }
 
@@ -176,6 +203,8 @@ extension ArchivePlan: Report {
             throw MalformedReport("The catalog is invalid: \(error)")
         }
         base = try record.id("base")
+        gapWarning = try record.optionalText("gap_warning")
+        epoch = try record.optionalInteger("epoch") ?? 0
         scope = try record.report("scope")
         omitted = json["omitted"].elements.map(\.plainText)
         interrupted = json["interrupted"].elements.map(\.plainText)

@@ -20,12 +20,13 @@ final class ArchiveWriter: @unchecked Sendable {
         let placement: [UInt8]
     }
 
-    let schedule: BackupSchedule
+    var schedule: BackupSchedule
     let id: UUID
     let buffer: ArchiveBuffer
     private let context: BackupContext
     private let cluster: UUID
     private var repository: BackupRepository?
+    private let merger: SegmentMerger
     private var log: ArchiveLog?
     /// The origin of the next log.
     private var origin: ArchiveLog.Origin
@@ -61,6 +62,7 @@ final class ArchiveWriter: @unchecked Sendable {
             context.engine.slices, clock: context.coordination.services.clock.data)
         self.context = context
         self.cluster = cluster
+        self.merger = SegmentMerger(context)
         self.origin = origin
         self.resumedMicroseconds = origin == .continued ? context.now : nil
         self.drainedThroughMicroseconds = start
@@ -106,8 +108,7 @@ final class ArchiveWriter: @unchecked Sendable {
     func start() {
         if origin != .continued { drainedThroughMicroseconds = context.now }
         let loop: any Loop = context.host.loops[0]
-        // The other half of the interval is left for the upload.
-        let period: Duration = .microseconds(schedule.archiveIntervalMicroseconds / 2)
+
         buffer.due.signal()
         work = context.host.background.run("archive writes", on: loop) { [self] in
             var timer: (any LoopTimer)?
@@ -115,7 +116,10 @@ final class ArchiveWriter: @unchecked Sendable {
             while true {
                 await buffer.due.wait()
                 timer?.cancel()
-                timer = loop.schedule(after: period) { [buffer] in buffer.due.signal() }
+                // The other half of the interval is left for the upload.
+                timer = loop.schedule(after: .microseconds(schedule.archiveIntervalMicroseconds / 2)) { [buffer] in
+                    buffer.due.signal()
+                }
                 let isLast: Bool = isFinishing
                 do throws(CancellationError) { try await flush() } catch { return }
                 guard isLast else { continue }
@@ -147,7 +151,10 @@ final class ArchiveWriter: @unchecked Sendable {
         _ = context.host.loops[0].schedule(after: ArchiveWriter.finishTimeout) { work.cancel() }
     }
 
-    func wait() async { await work?.wait() }
+    func wait() async {
+        await work?.wait()
+        await merger.stop()
+    }
 
     private func flush() async throws(CancellationError) {
         let (now, nanoseconds): (Int64, UInt64) = (context.now, context.host.time.monotonicNanoseconds)
@@ -198,6 +205,7 @@ final class ArchiveWriter: @unchecked Sendable {
         if let resumed = resumedMicroseconds.take(), origin == .continued, try await hasLog(from: after) {
             (origin, start) = (.restarted, max(after, min(resumed, through - 1)))
         }
+        if log?.intervalMicroseconds != schedule.archiveIntervalMicroseconds { log = nil }
         var next: ArchiveLog = log ?? beginLog(after: start)
         next.versions += versions.map(\.version).filter { $0.epoch > next.versions.last?.epoch ?? 0 }
         next.events += batch.events
@@ -208,6 +216,7 @@ final class ArchiveWriter: @unchecked Sendable {
             segment = await ArchiveSegment.encode(&batch.blocks, key: key)
             next.segmentsEnd = through
         }
+        let stored: StoredObject? = segment.map { StoredObject(key: key, byteCount: $0.count) }
         try await retryUntilUploaded { repository in
             if let segment { try await repository.put(key, segment) }
             segment = nil
@@ -222,6 +231,7 @@ final class ArchiveWriter: @unchecked Sendable {
             }
             try await repository.put(next.keys.log, document: next)
         }
+        if let stored, let repository, !isFinishing { merger.add(stored, of: next.keys, in: repository) }
         (log, origin) = (next.isFull ? nil : next, .continued)
     }
 
@@ -248,13 +258,26 @@ final class ArchiveWriter: @unchecked Sendable {
         while true {
             do {
                 if repository == nil { repository = try await context.destinations.open(schedule.destination) }
-                if let repository { return try await body(repository) }
+                if let repository {
+                    try await requireMarker(in: repository)
+                    return try await body(repository)
+                }
             } catch {
                 recordFailure("\(BackupError(error))")
                 // The log may expire during a long outage.
                 storedDigests = []
             }
             try await context.host.time.sleep(for: .seconds(1))
+        }
+    }
+
+    private func requireMarker(in repository: BackupRepository) async throws {
+        guard schedule.hasMarker else { return }
+        do { _ = try await repository.get(BackupLayout(cluster: cluster).marker, 1) } catch ObjectStoreError.notFound(
+            let key)
+        {
+            throw BackupError.unavailable(
+                "\(repository.url) lacks \(key). Mount the directory; if it was emptied, take a backup.")
         }
     }
 

@@ -121,6 +121,14 @@ package final class Archiver: @unchecked Sendable {
             && appliedMetadata?.access == metadata.access
         writers = writers.filter { archiveIDs.contains($0.id) } + added
         finishing += dropped
+        for writer in writers {
+            guard let schedule = schedules.first(where: { $0.archiveID == writer.id }) else { continue }
+            if exchange(&writer.schedule, with: schedule).archiveIntervalMicroseconds
+                != schedule.archiveIntervalMicroseconds
+            {
+                writer.buffer.due.signal()
+            }
+        }
         (appliedMetadata, stoppedAtMicroseconds) = (metadata, [:])
         for writer in isUnchanged ? added : writers + finishing { writer.follow(metadata) }
         if !added.isEmpty { await installTaps() }

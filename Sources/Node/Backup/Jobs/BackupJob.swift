@@ -19,6 +19,8 @@ package struct BackupJob {
         package var warnings: [String] = []
         /// Set if the job failed.
         package var failure: BackupError?
+        /// What a dry run has found.
+        package var plan: [RestoreStep] = []
     }
 
     package let id: UUID
@@ -35,6 +37,8 @@ package struct BackupJob {
     var checkpoint: JSONValue = .null
     /// Whether it is too late to cancel the job.
     var isCommitting: Bool = false
+    /// Whether an expiry has removed its manifests, so that it deletes only objects which no backup uses.
+    var isSweeping: Bool = false
     package var endedMicroseconds: Int64?
     package var outcome: Outcome = Outcome()
 
@@ -47,6 +51,8 @@ package struct BackupProgress {
     package var totalByteCount: Int = 0
     /// What it is doing or waiting for.
     package var note: String = ""
+    /// Whether a task has done work that a retry keeps.
+    var hasAdvanced: Bool = false
 }
 
 extension BackupJob.Outcome: Report {
@@ -54,7 +60,7 @@ extension BackupJob.Outcome: Report {
         .record([
             "message": .string(message), "backup": .id(backup), "byte_count": .integer(byteCount),
             "transferred_byte_count": .integer(transferredByteCount), "warnings": .texts(warnings),
-            "failure": failure?.json ?? .null,
+            "failure": failure?.json ?? .null, "plan": plan.isEmpty ? .null : .reports(plan),
         ])
     }
 
@@ -66,6 +72,7 @@ extension BackupJob.Outcome: Report {
         transferredByteCount = try record.integer("transferred_byte_count")
         warnings = try record.texts("warnings")
         failure = try record.optionalReport("failure")
+        if record["plan"] != nil { plan = try record.reports("plan", of: RestoreStep.self) }
     }
 }
 
@@ -76,6 +83,7 @@ extension BackupJob: Report {
             "driver": .id(driver.uuid), "term": .integer(term), "epoch": .integer(Int(clamping: epoch)),
             "state": .string(state.rawValue), "checkpoint": checkpoint, "is_committing": .boolean(isCommitting),
             "ended_microseconds": .time(endedMicroseconds), "outcome": outcome.json,
+            "is_sweeping": .boolean(isSweeping),
         ])
     }
 
@@ -92,6 +100,7 @@ extension BackupJob: Report {
         isCommitting = try record.boolean("is_committing")
         endedMicroseconds = try record.optionalTime("ended_microseconds")
         outcome = try record.report("outcome")
+        isSweeping = json["is_sweeping"].isTrue
     }
 }
 
@@ -99,7 +108,7 @@ extension BackupProgress: Report {
     package var json: JSONValue {
         .record([
             "done_byte_count": .integer(doneByteCount), "total_byte_count": .integer(totalByteCount),
-            "note": .string(note),
+            "note": .string(note), "has_advanced": .boolean(hasAdvanced),
         ])
     }
 
@@ -108,5 +117,6 @@ extension BackupProgress: Report {
         doneByteCount = try record.integer("done_byte_count")
         totalByteCount = try record.integer("total_byte_count")
         note = try record.text("note")
+        hasAdvanced = json["has_advanced"].isTrue
     }
 }

@@ -76,12 +76,30 @@ extension ClusterMetadata {
 
     /// The backups that failed, were cancelled or were dropped, and may still have objects; oldest first.
     var discardedBackups: [UUID] {
+        get { self[ids: "discarded"] }
+        set { self[ids: "discarded"] = newValue }
+    }
+
+    /// The lost clusters whose backups this one has taken over, oldest first.
+    var predecessors: [UUID] {
+        get { self[ids: "predecessors"] }
+        set { self[ids: "predecessors"] = newValue }
+    }
+
+    private subscript(ids name: String) -> [UUID] {
         get {
-            (backupRecords["discarded"] ?? []).split(separator: UInt8(ascii: "\n")).compactMap {
+            (backupRecords[name] ?? []).split(separator: UInt8(ascii: "\n")).compactMap {
                 UUID(text: String(decoding: $0, as: UTF8.self))
             }
         }
-        set { backupRecords["discarded"] = newValue.isEmpty ? nil : newValue.flatMap { "\($0)\n".utf8 } }
+        set { backupRecords[name] = newValue.isEmpty ? nil : newValue.flatMap { "\($0)\n".utf8 } }
+    }
+
+    func requireRecoveryFormats() throws(BackupError) {
+        if formats >= .disasterRecovery { return }
+        throw .invalid(
+            "This statement or option needs formats \(FormatVersion.disasterRecovery), and the cluster writes \(formats). See nodetool upgrade."
+        )
     }
 
     mutating func discard(_ backups: [UUID]) {
@@ -102,7 +120,9 @@ extension ClusterMetadata {
     func blockingJob(of job: BackupJob) throws -> BackupJob? {
         guard job.state == .queued else { return nil }
         let others: [BackupJob] = try openJobs().filter { $0.request.destination == job.request.destination }
-        let running: [BackupJob] = others.filter { $0.state == .running }
+        let running: [BackupJob] = others.filter {
+            $0.state == .running && !($0.isSweeping && job.request.kind == .restore)
+        }
         if let conflict = running.first(where: { $0.request.conflicts(with: job.request) }) { return conflict }
         // An earlier expiry goes first, unless this job would then have to wait for a long job of another kind.
         guard job.request.kind != .restore, running.allSatisfy({ $0.request.kind == job.request.kind }) else {
@@ -145,17 +165,21 @@ extension ClusterMetadata {
     private mutating func advanceSchedule(after job: BackupJob, now: Int64) throws {
         guard var schedule = try schedules().first(where: { $0.owns(job.request) }) else { return }
         schedule.lastFailure = job.outcome.failure?.description
-        if job.request.kind == .backup, job.state == .failed {
+        let kind: BackupRequest.Kind = job.request.kind
+        if kind == .verify, job.outcome.failure?.kind == .corrupt { schedule.corruptBackup = job.request.backup }
+        if kind == .backup && job.state == .failed || kind == .verify && job.outcome.failure?.kind == .corrupt {
             schedule.nextMicroseconds = min(schedule.nextMicroseconds, now + BackupSchedule.retryMicroseconds)
         }
-        if job.request.kind == .backup, job.state == .succeeded {
-            schedule.lastSuccessMicroseconds = job.createdMicroseconds
-            if try schedule.retentionMicroseconds != nil && !hasOpenJob(.expire, of: schedule) {
-                let id: UUID = .version4(high: job.id.low, low: job.id.high)
-                try submit(schedule.request(.expire), id: id, driver: job.driver, now: now)
-            }
-        }
+        if kind == .backup, job.state == .succeeded { schedule.lastSuccessMicroseconds = job.createdMicroseconds }
         store(schedule)
+        guard kind != .expire, job.state == .succeeded else { return }
+        // Older backups expire only once the new one is verified.
+        var next: BackupRequest = schedule.request(kind == .backup && schedule.verifies ? .verify : .expire)
+        if next.kind == .verify { next.backup = job.id } else if schedule.retentionMicroseconds == nil { return }
+        if try hasOpenJob(next.kind, of: schedule) { return }
+        try submit(
+            next, id: .version4(high: job.id.low, low: job.id.high &+ (next.kind == .verify ? 1 : 0)),
+            driver: job.driver, now: now)
     }
 
     func hasOpenJob(_ kind: BackupRequest.Kind, of schedule: BackupSchedule) throws -> Bool {

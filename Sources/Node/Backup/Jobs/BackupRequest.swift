@@ -33,6 +33,21 @@ package struct BackupRequest {
     /// The replication of keyspaces that a restore creates; nil for the original one.
     package var replication: [String: String]?
 
+    /// Whether a restore goes up to the newest time that it can.
+    package var isLatest: Bool = false
+    package var isDryRun: Bool = false
+    package var salvages: Bool = false
+    /// Whether this cluster takes over the schedules and backups of the restored one.
+    package var isSuccessor: Bool = false
+    /// New names of datacenters; an empty one leaves its datacenter out.
+    package var datacenters: [String: String] = [:]
+    /// What else the role that asked for a restore may do in its target.
+    package var mayRemoveMasks: Bool = true
+    package var mayGrant: Bool = true
+
+    /// Whether a node of release 1.20 would ignore some of its options.
+    var needsRecoveryFormats: Bool { isLatest || isDryRun || salvages || isSuccessor || !datacenters.isEmpty }
+
     package init(_ kind: Kind, _ destination: BackupURL, scope: BackupScope = .cluster) {
         self.kind = kind
         self.destination = destination
@@ -56,6 +71,9 @@ extension BackupRequest: Report {
             "as_of_microseconds": .time(asOfMicroseconds), "overwrites": .boolean(overwrites),
             "replication": .options(replication), "may_change_functions": .boolean(mayChangeFunctions),
             "schedule_created_microseconds": .time(scheduleCreatedMicroseconds),
+            "is_latest": .boolean(isLatest), "is_dry_run": .boolean(isDryRun), "salvages": .boolean(salvages),
+            "is_successor": .boolean(isSuccessor), "datacenters": .options(datacenters),
+            "may_remove_masks": .boolean(mayRemoveMasks), "may_grant": .boolean(mayGrant),
         ])
     }
 
@@ -74,5 +92,12 @@ extension BackupRequest: Report {
         overwrites = try record.boolean("overwrites")
         mayChangeFunctions = json["may_change_functions"] != .boolean(false)
         replication = record.options("replication")
+        datacenters = record.options("datacenters") ?? [:]
+        (isLatest, isDryRun) = (json["is_latest"].isTrue, json["is_dry_run"].isTrue)
+        (salvages, isSuccessor) = (json["salvages"].isTrue, json["is_successor"].isTrue)
+        (mayRemoveMasks, mayGrant) = (
+            json["may_remove_masks"].isTrue || scope == .cluster && record["may_remove_masks"] == nil,
+            json["may_grant"].isTrue
+        )
     }
 }

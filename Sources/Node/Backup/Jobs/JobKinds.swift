@@ -1,3 +1,4 @@
+import AdminProtocol
 import DataModel
 
 /// Dispatches to the implementation of each kind of job.
@@ -17,6 +18,7 @@ extension BackupRequest.Kind {
         switch self {
         case .backup: try await NodeBackup(task).perform()
         case .verify: try await BackupVerifier.perform(task)
+        case .restore where task.input["estimate"] != .null: try await SpaceEstimate(task).json
         case .restore: try await NodeRestore(task).perform()
         case .expire: throw BackupError.invalid("This kind of job has no tasks.")
         }

@@ -10,6 +10,7 @@ final class JobRun: Sendable {
     private struct State {
         var attempt: Int = 1
         var serial: Int = 0
+        var hasAdvanced: Bool = false
         var note: String = ""
         var nodes: [NodeID: BackupProgress] = [:]
     }
@@ -55,6 +56,9 @@ final class JobRun: Sendable {
             } catch {
                 if Task.isCancelled || error is CancellationError { return }
                 let failure: BackupError = BackupError(error)
+                if state.withLock({ exchange(&$0.hasAdvanced, with: false) }) {
+                    remainingDelays = JobRun.retryDelaySeconds[...]
+                }
                 guard failure.kind == .unavailable, let pause = remainingDelays.popFirst() else {
                     return await fail(failure)
                 }
@@ -132,7 +136,7 @@ final class JobRun: Sendable {
         let requests: [(NodeID, TaskRequest)] = nodes.map {
             ($0, TaskRequest(job: id, term: term, serial: serial, epoch: context.metadata.epoch, input: input($0)))
         }
-        return try await context.map(requests, width: nodes.count) { [self] node, request in
+        return try await context.host.map(requests, width: nodes.count) { [self] node, request in
             let status: TaskStatus = try await follow(request, on: node)
             guard let failure = status.failure else { return .success(status.result) }
             return .failure(BackupError(kind: failure.kind, description: "Node \(context.name(of: node)): \(failure)"))
@@ -151,7 +155,9 @@ final class JobRun: Sendable {
             do {
                 let status: TaskStatus = try TaskStatus(
                     bytes: try await context.messenger.request(.backupTask, body, to: node, timeout: timeout))
-                state.withLock { $0.nodes[node] = status.progress }
+                state.withLock {
+                    ($0.nodes[node], $0.hasAdvanced) = (status.progress, $0.hasAdvanced || status.progress.hasAdvanced)
+                }
                 if status.hasEnded { return status }
                 (request.input, lastResponseNanoseconds) = (.null, time.monotonicNanoseconds)
             } catch {

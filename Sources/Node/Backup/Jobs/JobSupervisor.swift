@@ -86,7 +86,9 @@ final class JobSupervisor: @unchecked Sendable {
 
     private func startIfDue(_ seen: BackupSchedule) async throws {
         let now: Int64 = context.now
-        guard seen.isDue(at: now), try !context.current().hasOpenJob(.backup, of: seen) else { return }
+        guard seen.isDue(at: now),
+            try ![.backup, .verify].contains(where: { try context.current().hasOpenJob($0, of: seen) })
+        else { return }
         let id: UUID = context.newID()
         try await context.change { metadata in
             guard var schedule = try metadata.schedule(seen.name), schedule == seen else { return }

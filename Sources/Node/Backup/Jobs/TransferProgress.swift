@@ -6,6 +6,8 @@ final class TransferProgress: Sendable {
     private let throttle: ByteThrottle
     private let expectedByteCount: Mutex<Int> = Mutex(0)
 
+    private let hasAdvanced: Atomic<Bool> = Atomic(false)
+
     init(of throttle: ByteThrottle) {
         self.throttle = throttle
     }
@@ -15,6 +17,7 @@ final class TransferProgress: Sendable {
         var progress: BackupProgress = BackupProgress()
         progress.doneByteCount = throttle.acquiredByteCount
         progress.totalByteCount = max(progress.doneByteCount, expectedByteCount.withLock { $0 })
+        progress.hasAdvanced = hasAdvanced.load(ordering: .relaxed)
         return progress
     }
 
@@ -22,4 +25,6 @@ final class TransferProgress: Sendable {
         let done: Int = throttle.acquiredByteCount
         expectedByteCount.withLock { $0 = max($0, done) &+ byteCount }
     }
+
+    func noteAdvance() { hasAdvanced.store(true, ordering: .relaxed) }
 }

@@ -3,7 +3,7 @@ import Coordination
 import DataModel
 import Primitives
 
-/// The schema of a scope without change logs and, for a cluster, its roles and permissions.
+/// The schema of a scope without change logs, the permissions on it and, for a cluster, the roles.
 struct BackupCatalog: Hashable, Sendable {
     /// Only its keyspaces are used.
     var schema: Schema = Schema()
@@ -29,6 +29,10 @@ struct BackupCatalog: Hashable, Sendable {
         guard let name = scope.names.first else { return self }
         var limited: BackupCatalog = self
         limited.access = AccessRules()
+        for (resource, grants) in access.grants where resource.keyspace == name {
+            if case .table(_, let table) = resource, !scope.contains(.table(keyspace: name, name: table)) { continue }
+            limited.access.set(grants, on: resource)
+        }
         limited.schema.keyspaces = schema.keyspaces.filter { $0.key == name }
         guard case .table = scope, var keyspace = schema.keyspace(name) else { return limited }
         let id: UUID? = keyspace.tables.values.first { scope.contains($0) }?.id

@@ -24,7 +24,7 @@ struct BackupContents: Sendable {
         }
         var parts: [BackupPart] = []
         for entry in manifest.parts {
-            let part: BackupPart? = try await intact { () -> BackupPart in try await repository.document(entry.object) }
+            let part: BackupPart? = try await intact { () -> BackupPart in try await repository.part(entry.object) }
             if let part { parts.append(part) }
         }
         do {

@@ -14,6 +14,9 @@ struct BackupLayout: Sendable {
     var parts: String { "parts/\(cluster)/" }
     var data: String { "data/\(cluster)/" }
 
+    /// Tells an archiving node that it sees the shared directory, and not an empty mount point.
+    var marker: String { "archive/markers/\(cluster)" }
+
     func manifest(_ backup: UUID) -> String { "\(manifests)\(backup).json" }
 
     func part(of backup: UUID, unique: UUID) -> String { "\(parts)\(backup)/\(unique).json" }
@@ -21,6 +24,8 @@ struct BackupLayout: Sendable {
     func catalog(of backup: UUID, unique: UUID) -> String { "\(parts)\(backup)/\(unique).catalog" }
 
     func tail(of backup: UUID, unique: UUID) -> String { "\(parts)\(backup)/\(unique).tail" }
+    func fileList(of backup: UUID, unique: UUID) -> String { "\(parts)\(backup)/\(unique).files" }
+
     func data(of node: NodeID) -> String { "\(data)\(node)/" }
 
     func file(of node: NodeID, generation: UUID, fingerprint: UUID) -> String {
@@ -34,7 +39,9 @@ struct BackupLayout: Sendable {
 
     /// Whether a key below a folder has the format of the keys above. Foreign objects are left alone.
     static func isOwn(_ key: String, below folder: String) -> Bool {
-        guard let suffix = [".json", ".catalog", ".sst", ".tail"].first(where: key.hasSuffix) else { return false }
+        guard let suffix = [".json", ".catalog", ".sst", ".tail", ".files"].first(where: key.hasSuffix) else {
+            return false
+        }
         let path: Substring = key.dropFirst(folder.count).dropLast(suffix.count)
         return !path.isEmpty && path.split(separator: "/").allSatisfy { UUID(text: String($0)) != nil }
     }

@@ -33,31 +33,49 @@ extension BackupRepository {
         return listing
     }
 
-    /// Returns the backups that contain a scope, oldest first. There is at least one, and all are of the same cluster.
+    /// Returns the backups that contain a scope, oldest first. There is at least one, and all are of one cluster and its
+    /// predecessors: this cluster if it has any.
     ///
     /// - Parameters:
     ///   - id: limits the result to one backup.
     ///   - scope: nil for any.
-    func candidates(_ id: UUID?, holding scope: BackupScope?) async throws -> [BackupManifest] {
+    ///   - isLater: whether the scope may have been created after the backup.
+    func candidates(_ id: UUID?, holding scope: BackupScope?, isLater: Bool = false) async throws -> [BackupManifest] {
         let listing: BackupListing = try await listing(in: BackupLayout.allManifests, of: id)
         let advice: String = "SHOW BACKUPS lists the backups; name one by its ID."
         // The unreadable backup may be the newest.
         if let corrupt = listing.unreadable.first { throw BackupError.corrupt("\(corrupt.reason) \(advice)") }
-        var found: [BackupManifest] = listing.backups.filter { scope.map($0.holds) ?? true }
-        // A clone keeps the schedules of its original, and the first half of its ID.
-        if found.contains(where: { $0.clusterID == clusterID }) {
-            found.removeAll { $0.clusterID != clusterID && $0.clusterID.high == clusterID?.high }
+        let found: [BackupManifest] = listing.backups.filter {
+            scope.map(isLater ? $0.scope.contains : $0.holds) ?? true
         }
-        guard let first = found.first else {
+        var lines: [UUID: Set<UUID>] = [:]
+        for backup in listing.backups {
+            lines[backup.clusterID, default: [backup.clusterID]].formUnion(backup.predecessors)
+        }
+        let succeeded: Set<UUID> = Set(listing.backups.flatMap(\.predecessors))
+        var groups: [UUID: [BackupManifest]] = lines.filter { $0.key == clusterID || !succeeded.contains($0.key) }
+            .mapValues { line in found.filter { line.contains($0.clusterID) }.sorted(by: BackupManifest.precedes) }
+            .filter { !$0.value.isEmpty }
+        // The empty backups of a new cluster must not hide those of the lost one.
+        if let own = clusterID.flatMap({ groups[$0] }),
+            own.contains(where: { backup in backup.contents.contains { $0.names.count == 2 } })
+        {
+            return own
+        }
+        if groups.count > 1, let scope, case let holding = groups.filter({ $0.value.contains { $0.holds(scope) } }),
+            !holding.isEmpty
+        {
+            groups = holding
+        }
+        guard let first = groups.values.first else {
             throw BackupError.invalid(
                 "\(url) has no backup\(id.map { " \($0)" } ?? "")\(scope.map { " of the \($0)" } ?? ""). "
                     + "SHOW BACKUPS lists what it has.")
         }
-        guard found.allSatisfy({ $0.clusterID == first.clusterID }) else {
+        guard groups.values.allSatisfy({ $0 == first }) else {
             throw BackupError.invalid("\(url) has backups of several clusters. \(advice)")
         }
-        // Epochs are in order even if a clock was wrong.
-        return found.sorted { $0.epoch < $1.epoch }
+        return first
     }
 
     /// Returns the backup with the given ID, or else the newest that contains the scope.

@@ -42,6 +42,15 @@ package struct BackupManifest {
     let catalogs: [BackupObject]
     let coverage: [BackupCoverage]
     let parts: [Part]
+    /// The lost clusters whose backups its cluster had taken over, oldest first.
+    var predecessors: [UUID] = []
+    /// The schedules within its scope.
+    var schedules: [BackupSchedule] = []
+
+    /// Orders the backups of a cluster and its predecessors. Epochs are in order even if a clock was wrong.
+    static func precedes(_ left: BackupManifest, _ right: BackupManifest) -> Bool {
+        (left.predecessors.count, left.epoch) < (right.predecessors.count, right.epoch)
+    }
 
     var key: String { BackupLayout(cluster: clusterID).manifest(id) }
 
@@ -103,6 +112,7 @@ extension BackupManifest: Report {
             "sent_byte_count": .integer(sentByteCount), "warnings": .texts(warnings), "contents": .reports(contents),
             "catalogs": .reports(catalogs), "coverage": .reports(coverage), "parts": .reports(parts),
             "schedule_created_microseconds": .time(scheduleCreatedMicroseconds),
+            "predecessors": .texts(predecessors.map(\.description)), "schedules": .reports(schedules),
         ])
     }
 
@@ -125,5 +135,7 @@ extension BackupManifest: Report {
         catalogs = try record.reports("catalogs", of: BackupObject.self)
         coverage = try record.reports("coverage", of: BackupCoverage.self)
         parts = try record.reports("parts", of: Part.self)
+        predecessors = json["predecessors"].elements.compactMap { UUID(text: $0.plainText) }
+        if record["schedules"] != nil { schedules = try record.reports("schedules", of: BackupSchedule.self) }
     }
 }

@@ -24,7 +24,7 @@ struct BackupPart {
         let complete: TokenRanges
         /// The stamp of the last truncation known to the node; 0 for none.
         let truncation: Int64
-        let files: [File]
+        var files: [File]
 
         /// Estimates the bytes that one of the files has for some of the complete tokens.
         func byteCount(of file: File, in tokens: TokenRanges) -> Int {
@@ -45,12 +45,14 @@ struct BackupPart {
     let capturedMicroseconds: Int64
     let sentByteCount: Int
     let warnings: [String]
-    let tables: [Table]
+    var tables: [Table]
     /// The segments of the `BackupTail`.
     var tail: [BackupObject] = []
     var truncatedTables: [UUID] = []
+    /// The objects that have `tables`, if there are too many files for one document.
+    var fileLists: [BackupObject] = []
 
-    var objects: [BackupObject] { files.map(\.object) + tail }
+    var objects: [BackupObject] { files.map(\.object) + tail + fileLists }
 
     var files: [File] { tables.flatMap(\.files) }
 
@@ -110,7 +112,9 @@ extension BackupPart: Report {
         .record([
             "node": .id(node.uuid), "began_microseconds": .time(startedMicroseconds),
             "captured_microseconds": .time(capturedMicroseconds), "sent_byte_count": .integer(sentByteCount),
-            "warnings": .texts(warnings), "tables": .reports(tables), "tail": tail.isEmpty ? .null : .reports(tail),
+            "warnings": .texts(warnings),  // Earlier releases must not take the part for an empty one.
+            "tables": fileLists.isEmpty ? .reports(tables) : .null, "file_lists": .reports(fileLists),
+            "tail": tail.isEmpty ? .null : .reports(tail),
             "truncated_tables": .texts(truncatedTables.map(\.description)),
         ])
     }
@@ -122,7 +126,8 @@ extension BackupPart: Report {
         capturedMicroseconds = try record.time("captured_microseconds")
         sentByteCount = try record.integer("sent_byte_count")
         warnings = try record.texts("warnings")
-        tables = try record.reports("tables", of: Table.self)
+        fileLists = record["file_lists"] == nil ? [] : try record.reports("file_lists", of: BackupObject.self)
+        tables = fileLists.isEmpty ? try record.reports("tables", of: Table.self) : []
         truncatedTables = json["truncated_tables"].elements.compactMap { UUID(text: $0.plainText) }
         if record["tail"] != nil { tail = try record.reports("tail", of: BackupObject.self) }
     }

@@ -21,13 +21,18 @@ struct NodeRestore {
     private let source: RestoreSource
     private let ledger: RestoreStaging.Ledger
     private let division: DownloadDivision
+    private let space: RestoreSpace
     /// The nodes that have all of their parts. Nil in the first task.
     private let ready: [NodeID]?
     private var tables: [(definition: TableDefinition, source: UUID, tokens: TokenRanges)] = []
+    /// A large copy is loaded in up to 16 parts of at least this size, each of which survives a failure.
+    private static let partByteCount: Int = 4 << 30
+
     private var context: BackupContext { task.context }
 
     static func input(
-        _ source: RestoreSource, _ share: RestorePlacement.Share, _ division: DownloadDivision, ready: [NodeID]?
+        _ source: RestoreSource, _ share: RestorePlacement.Share, _ division: DownloadDivision, ready: [NodeID]?,
+        estimate archivedByteCount: Int? = nil
     ) -> JSONValue {
         let tokens: [JSONValue.Member] = share.sorted { $0.key < $1.key }.map {
             JSONValue.Member(name: $0.key, value: .tokens($0.value))
@@ -35,16 +40,25 @@ struct NodeRestore {
         return .record([
             "backup": .id(source.contents.manifest.id), "archive": source.archive?.json ?? .null,
             "tokens": .object(tokens), "division": division.json, "ready": ready.map { .nodes($0) } ?? .null,
+            "estimate": .optional(archivedByteCount),
         ])
+    }
+
+    static func source(of task: NodeTask) async throws -> RestoreSource {
+        let input: JSONRecord = try JSONRecord(task.input)
+        return try await RestoreSource(
+            task.job.request, backup: try input.id("backup"), archive: try input.optionalReport("archive"),
+            in: task.repository)
     }
 
     init(_ task: NodeTask) async throws {
         let input: JSONRecord = try JSONRecord(task.input)
         self.task = task
-        self.source = try await RestoreSource(
-            task.job.request.scope, backup: try input.id("backup"),
-            archive: try input["archive"].map { try ArchivePlan(json: $0) }, in: task.repository)
+        self.source = try await NodeRestore.source(of: task)
+        let fresh: RestoreSpace = try await RestoreSpace(task.context)
         self.ledger = try task.context.staging.ledger(of: task.job.id)
+        self.space = ledger.space ?? fresh
+        ledger.space = space
         self.division = try DownloadDivision(json: task.input["division"])
         self.ready = input["division"] == nil ? [] : input["ready"] == nil ? nil : try input.nodes("ready")
         let share: JSONRecord = try JSONRecord(task.input["tokens"])
@@ -63,12 +77,26 @@ struct NodeRestore {
         for peer in ready ?? [] where peer != context.local && source.contents.problems.isEmpty {
             try await merge(from: peer)
         }
-        try await download()
-        if ready != nil { try await replay() }
+        do {
+            try await download()
+            if ready != nil, task.job.request.salvages { try await salvage() }
+            if ready != nil { try await replay() }
+        } catch  where BackupError(error).kind == .unavailable && !(error is CancellationError) {
+            // A full disk ends the job, which frees its space.
+            try await space.require(0)
+            throw error
+        }
+        let lost: [JSONValue.Member] = tables.compactMap { table in
+            ledger.salvaged[table.definition.id].map {
+                JSONValue.Member(name: "\(table.definition.keyspace).\(table.definition.name)", value: .tokens($0.lost))
+            }
+        }
         let problems: [String] = source.contents.problems + ledger.corrupt.values.sorted()
         return .record([
             "byte_count": .integer(ledger.downloadedByteCount), "is_intact": .boolean(problems.isEmpty),
-            "warnings": .texts(problems.map { "\($0) Other copies were used." } + ledger.archiveWarnings),
+            "warnings": .texts(
+                problems.map { task.job.request.salvages ? $0 : "\($0) Other copies were used." }
+                    + ledger.archiveWarnings), "lost": .object(lost),
         ])
     }
 
@@ -95,7 +123,15 @@ struct NodeRestore {
         }
         for (table, copies) in zip(tables, all) {
             try source.requireCoverage(of: table.source, in: table.tokens, corrupt: ledger.corrupt)
-            for (node, copy, tokens) in copies { try await load(tokens, of: table.definition.id, in: copy, from: node) }
+            for (node, copy, tokens) in copies {
+                let byteCount: Int = copy.files.reduce(0) { $0 &+ copy.byteCount(of: $1, in: tokens) }
+                let count: Int =
+                    try context.current().formats >= .rangeStates ? min(16, byteCount / NodeRestore.partByteCount) : 1
+                for part in tokens.intersection(copy.complete).split(into: count) {
+                    try await load(part, of: table.definition.id, in: copy, from: node)
+                }
+            }
+            try source.requireCoverage(of: table.source, in: table.tokens, corrupt: ledger.corrupt)
         }
     }
 
@@ -139,13 +175,40 @@ struct NodeRestore {
             let files: [BackupPart.File] = copy.files.filter { neededTokens.intersects($0.tokens) }
             do {
                 let startByteCount: Int = task.throttle.acquiredByteCount
-                try await ReplicaDownload(task: task, table: table, copy: copy, neededTokens: neededTokens).load(files)
+                try await ReplicaDownload(
+                    task: task, table: table, copy: copy, neededTokens: neededTokens, space: space
+                ).load(files)
                 try await context.staging.noteLoaded([(node, neededTokens)], of: table, job: task.job.id)
                 ledger.downloadedByteCount &+= task.throttle.acquiredByteCount - startByteCount
+                task.progress.noteAdvance()
             } catch let corrupt as ReplicaDownload.CorruptObject {
                 ledger.corrupt[corrupt.key] = corrupt.reason
                 try source.requireCoverage(of: copy.id, in: tokens, corrupt: ledger.corrupt)
             }
+        }
+    }
+
+    /// Loads the readable parts of damaged copies, where the intact ones are too few.
+    private func salvage() async throws {
+        let saved: [UUID: TableDefinition] = source.catalog.tables.reduce(into: [:]) { $0[$1.id] = $1 }
+        for (table, id, tokens) in tables where source.archive?.usesBase(id) ?? true {
+            let earlier: (done: TokenRanges, lost: TokenRanges) = ledger.salvaged[table.id] ?? (.none, .none)
+            guard let original = saved[id],
+                case let uncovered = try source.contents.uncovered(original, without: Set(ledger.corrupt.keys))
+                    .intersection(tokens).subtracting(earlier.done), !uncovered.isEmpty
+            else { continue }
+            var intact: [TokenRanges] = []
+            for (part, copy) in source.replicas(of: id) {
+                let wanted: TokenRanges = copy.complete.intersection(uncovered).subtracting(
+                    ledger.loaded[table.id]?[part.node] ?? .none)
+                intact.append(
+                    copy.complete.subtracting(
+                        try await CopySalvage(task: task, table: table.id, copy: copy, space: space).load(wanted)))
+            }
+            let lost: TokenRanges = try source.contents.manifest.coverage(of: original.keyspace).uncovered(by: intact)
+                .intersection(uncovered)
+            ledger.salvaged[table.id] = (earlier.done.union(uncovered), earlier.lost.union(lost))
+            task.progress.noteAdvance()
         }
     }
 
@@ -159,8 +222,21 @@ struct NodeRestore {
             if !rest.isEmpty { (neededTokens[id], targets[id]) = (rest, table.id) }
         }
         if neededTokens.isEmpty { return }
+        let progress: ArchivePlan.Progress =
+            ledger.replay.flatMap { $0.tokens == neededTokens ? $0.progress : nil } ?? ArchivePlan.Progress()
+        let resumed: [ArchiveKeys: Int64] = progress.next
+        ledger.replay = (neededTokens, progress)
+        defer { if progress.next != resumed { task.progress.noteAdvance() } }
+        var unflushedByteCount: Int = 0
         func write(_ batch: ReplayBatch) async throws {
             let byteCount: Int = batch.byteCount
+            // Memtables take their disk space only later.
+            unflushedByteCount += byteCount
+            if try await space.available() < unflushedByteCount {
+                try await context.engine.flush(tables: tables.map(\.definition.id))
+                try await space.require(byteCount)
+                unflushedByteCount = byteCount
+            }
             try await task.throttle.acquire(byteCount)
             ledger.downloadedByteCount &+= byteCount
             try await context.staging.whileStaged(task.job.id) { try await apply(batch, to: targets) }
@@ -168,7 +244,10 @@ struct NodeRestore {
         let truncated: Set<UUID> = Set(source.contents.parts.flatMap(\.truncatedTables))
         try await replayTails(
             neededTokens.filter { !truncated.contains($0.key) && source.archive?.usesBase($0.key) ?? true }, write)
-        let warnings: [String] = try await source.archive?.replay(task.repository, tables: neededTokens, write) ?? []
+        let warnings: [String] =
+            try await source.archive?.replay(
+                task.repository, tables: neededTokens, progress: progress, salvages: task.job.request.salvages, write)
+            ?? []
         ledger.archiveWarnings += warnings
         // Staging tables bypass the commit log.
         try await context.engine.flush(tables: tables.map(\.definition.id))

@@ -18,6 +18,7 @@ struct ReplicaDownload: Sendable {
     /// The table in the backup.
     let copy: BackupPart.Table
     let neededTokens: TokenRanges
+    let space: RestoreSpace
 
     /// The number of concurrent SSTable downloads.
     private static let width: Int = 3
@@ -33,7 +34,7 @@ struct ReplicaDownload: Sendable {
             throw CancellationError()
         }
         do {
-            _ = try await context.map(files, width: ReplicaDownload.width) { try await add($0, to: ingest) }
+            _ = try await context.host.map(files, width: ReplicaDownload.width) { try await add($0, to: ingest) }
             try await context.staging.whileStaged(task.job.id) {
                 guard try await ingest.commit() == .live else { throw CancellationError() }
             }
@@ -47,7 +48,7 @@ struct ReplicaDownload: Sendable {
         let (path, key): (String, String) = ("\(folder)/\(task.context.newID()).sst", file.object.key)
         let wanted: TokenRanges = neededTokens.subtracting(file.hidden)
         guard wanted.intersects(file.tokens) else { return }
-        try await requireSpace(for: copy.byteCount(of: file, in: wanted))
+
         do {
             if try await extract(wanted, of: file, into: ingest) { return }
             try await download(file.object, to: path)
@@ -66,7 +67,9 @@ struct ReplicaDownload: Sendable {
     /// Reads only the needed blocks of an SSTable. Returns false if all of it has to be downloaded.
     private func extract(_ wanted: TokenRanges, of file: BackupPart.File, into ingest: TableIngest) async throws -> Bool
     {
-        guard ingest.copiesBlocks, !wanted.contains(file.tokens) || file.stripe != .all else { return false }
+        // A whole download that has to be divided among the shards takes twice its size.
+        let isTight: Bool = try await space.available() < 2 * ReplicaDownload.width * file.object.byteCount
+        guard ingest.copiesBlocks, isTight || !wanted.contains(file.tokens) || file.stripe != .all else { return false }
         let (key, host): (String, Host) = (file.object.key, task.context.host)
         return try await task.repository.reading(file.object) {
             // The reads run in tasks of their own.
@@ -75,7 +78,8 @@ struct ReplicaDownload: Sendable {
                 if isCancelled.load(ordering: .relaxed) { throw CancellationError() }
                 try await task.throttle.acquire(count)
                 return try await LoopWork("read a backup", on: host.loops[0], of: host) {
-                    try await task.repository.get(key, count, at: offset)
+                    try await space.require(count)
+                    return try await task.repository.get(key, count, at: offset)
                 }.value()
             }
             do {
@@ -91,20 +95,14 @@ struct ReplicaDownload: Sendable {
         }
     }
 
-    /// Fails the job before a full disk makes the node reject client writes. A rewrite needs twice the space.
-    private func requireSpace(for byteCount: Int) async throws {
-        let free: Int = try await disk.freeByteCount(folder)
-        guard free / 2 < byteCount else { return }
-        throw BackupError.invalid(
-            "The data directory has \(free) bytes free, and the next SSTable needs \(2 * byteCount). Free disk "
-                + "space, and run the restore again.")
-    }
-
     private func download(_ object: BackupObject, to path: String) async throws {
-        try await requireSpace(for: object.byteCount)
+        try await space.require(2 * object.byteCount)
         let file: any DiskFile = try await disk.open(path, .create)
         do {
-            try await task.repository.download(object, throttle: task.throttle) { try await file.write($0, at: $1) }
+            try await task.repository.download(object, throttle: task.throttle) {
+                try await space.require($0.count)
+                try await file.write($0, at: $1)
+            }
         } catch {
             await file.close()
             throw error

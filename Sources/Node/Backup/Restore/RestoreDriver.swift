@@ -17,15 +17,23 @@ struct RestoreDriver {
         var shares: [NodeID: RestorePlacement.Share] = [:]
         var byteCounts: [NodeID: Int] = [:]
         var warnings: Set<String> = []
+        /// What a salvage could not read, by table name.
+        var lost: [String: TokenRanges] = [:]
         /// How often each node went down during its task.
         var outageCounts: [NodeID: Int] = [:]
     }
 
     /// A node that keeps going down is left to self-healing.
     private static let maximumOutageCount: Int = 2
+    /// Plans stay in the metadata with their jobs.
+    private static let stepsPerSubject: Int = 200
 
     private let run: JobRun
     private let source: RestoreSource
+    private let repository: BackupRepository
+    private let merge: RestoreMerge
+    /// What else the destination has.
+    private var sourceWarnings: [String] = []
     private var context: BackupContext { run.context }
 
     init(run: JobRun, repository: BackupRepository) async throws {
@@ -35,15 +43,44 @@ struct RestoreDriver {
         let backup: UUID? = UUID(text: job.checkpoint.plainText) ?? request.backup
         // Late uploads can change a plan, and the staging tables keep what earlier attempts have loaded.
         var archive: ArchivePlan? = try metadata.archivePlan(of: run.id)
-        if archive == nil, let time = request.asOfMicroseconds {
+        if archive == nil, job.checkpoint == .null || !request.isLatest,
+            let time = request.isLatest
+                ? try await ArchivePlan.latestTime(for: request, in: repository) : request.asOfMicroseconds
+        {
             archive = try await ArchivePlan.make(
-                repository, scope: request.scope, asOfMicroseconds: time, backup: backup)
+                repository, scope: request.scope, asOfMicroseconds: time, backup: backup, salvages: request.salvages)
         }
-        self.run = run
-        self.source = try await RestoreSource(request.scope, backup: backup, archive: archive, in: repository)
+        let source: RestoreSource = try await RestoreSource(request, backup: backup, archive: archive, in: repository)
+        let (base, backups): (BackupManifest, [BackupManifest]) = (
+            source.contents.manifest, try await repository.listing().backups
+        )
+        let newest: BackupManifest =
+            backups.filter { $0.clusterID == base.clusterID && $0.scope.contains(request.scope) }.max(
+                by: BackupManifest.precedes) ?? base
+        (self.run, self.source, self.repository) = (run, source, repository)
+        merge = RestoreMerge(
+            request: request, source: source, succession: Succession(newest: newest, request: request),
+            context: run.context)
+        if let warning = try await source.laterWarning(among: backups, isLatest: request.isLatest, repository) {
+            sourceWarnings.append(warning)
+        }
+        let line: [UUID] = newest.predecessors + [base.clusterID]
+        if request.backup == nil,
+            let other = backups.last(where: {
+                $0.holds(request.scope) && !line.contains($0.clusterID) && !$0.predecessors.contains(base.clusterID)
+            })
+        {
+            sourceWarnings.append(
+                "The destination also has backups of another cluster, such as \(other.id). The option backup chooses one."
+            )
+        }
     }
 
     func drive() async throws {
+        if try !context.current().isStaged(run.id), try context.current().formats >= .disasterRecovery {
+            try await plan()
+            if run.request.isDryRun { return }
+        }
         let staged: RestoredSchema = try await stage()
         var loads: LoadResults = LoadResults()
         while true {
@@ -65,6 +102,79 @@ struct RestoreDriver {
         }
     }
 
+    /// Refuses a restore that conflicts or cannot fit, and ends a dry run.
+    private func plan() async throws {
+        run.note("planning")
+        let live: ClusterMetadata = try context.current()
+        let staged: RestoredSchema = try RestoredSchema(
+            source.catalog, for: run.request, in: live, makeID: context.newID)
+        var trial: ClusterMetadata = live
+        let (changes, warnings): ([RestoreStep], [String]) = try merge.apply(staged, to: &trial)
+        try await merge.succession.requireLoss(repository, context)
+        let estimates: [(name: String, space: SpaceEstimate)]? = try await estimate(staged, live)
+        let refusal: String? = estimates?.first { !$0.space.fits }.map {
+            "The restore does not fit. Node \($0.name) \($0.space.text) Free disk space, or add nodes."
+        }
+        guard run.request.isDryRun else {
+            if let refusal { throw BackupError.invalid(refusal) }
+            return
+        }
+        let manifest: BackupManifest = source.contents.manifest
+        var steps: [RestoreStep] =
+            (estimates?.map { RestoreStep("space", "Node \($0.name) \($0.space.text)") } ?? [
+                RestoreStep("space", "Unknown until the ring change has ended.")
+            ]) + changes
+        steps += (source.losses + sourceWarnings + warnings + source.contents.problems).map {
+            RestoreStep("warning", $0)
+        }
+        var plan: [RestoreStep] = [
+            RestoreStep(
+                "time",
+                "\(ArchiveLog.text(source.microseconds)), from backup \(manifest.id) of the cluster \(manifest.clusterName)."
+            )
+        ]
+        var counts: [String: Int] = [:]
+        for step in steps {
+            counts[step.subject, default: 0] += 1
+            if counts[step.subject] == RestoreDriver.stepsPerSubject {
+                plan.append(RestoreStep(step.subject, "Further ones are not listed."))
+            }
+            if counts[step.subject, default: 0] < RestoreDriver.stepsPerSubject { plan.append(step) }
+        }
+        let verdict: String =
+            refusal
+            ?? (estimates?.contains(where: \.space.mayNotFit) == true
+                ? "The restore may run out of disk space." : "The restore can start.")
+        try await run.succeed(
+            BackupJob.Outcome(
+                message: "\(verdict) This dry run has changed nothing.", backup: manifest.id,
+                warnings: refusal.map { [$0] } ?? [], plan: plan))
+    }
+
+    /// Asks the live replicas; nil during a ring change.
+    private func estimate(_ staged: RestoredSchema, _ live: ClusterMetadata) async throws -> [(
+        name: String, space: SpaceEstimate
+    )]? {
+        guard let placement = try RestorePlacement(staged, in: live) else { return nil }
+        let nodes: [NodeID] = placement.shares.keys.filter(context.liveness.isAlive).sorted()
+        try placement.requireReplicas(without: placement.shares.keys.filter { !nodes.contains($0) }, name: context.name)
+        let division: DownloadDivision = try placement.division(among: Set(nodes), finished: [])
+        var archived: Int = 0
+        for log in source.archive?.sources ?? [] {
+            archived &+=
+                try await source.archive?.segments(of: log, in: repository).reduce(0) { $0 &+ $1.object.byteCount } ?? 0
+        }
+        var loads: LoadResults = LoadResults()
+        let records: [NodeID: JSONValue] = try await results(of: nodes, &loads) { node in
+            let share: RestorePlacement.Share = placement.shares[node] ?? [:]
+            return NodeRestore.input(
+                source, share, division.limited(to: share), ready: nil, estimate: min(archived, 1 << 42))
+        }
+        return try records.sorted { $0.key < $1.key }.map {
+            (context.name(of: $0.key), try SpaceEstimate(json: $0.value))
+        }
+    }
+
     /// Records the backup, the archive plan and the staging tables, unless an earlier attempt has.
     private func stage() async throws -> RestoredSchema {
         let committed: ClusterMetadata = try await run.change { job, metadata in
@@ -77,7 +187,7 @@ struct RestoreDriver {
                 throw BackupError.unavailable("An earlier attempt has chosen another backup or archive plan.")
             }
             var trial: ClusterMetadata = metadata
-            try merge(staged, into: &trial)
+            try merge.apply(staged, to: &trial)
             job.checkpoint = backup
             try metadata.stage(staged, plan: source.archive, for: run.id)
         }.metadata
@@ -107,18 +217,29 @@ struct RestoreDriver {
         }
     }
 
-    /// Returns the results of the nodes that stayed up.
     private func perform(on nodes: [NodeID], _ loads: inout LoadResults, _ input: (NodeID) -> JSONValue) async throws
         -> [NodeID: JSONRecord]
     {
-        var records: [NodeID: JSONRecord] = [:]
+        let records: [NodeID: JSONRecord] = try await results(of: nodes, &loads, input).mapValues { try JSONRecord($0) }
+        for (node, record) in records {
+            loads.byteCounts[node] = try record.integer("byte_count")
+            loads.warnings.formUnion(try record.texts("warnings"))
+            guard let lost = record["lost"] else { continue }
+            for name in lost.members.map(\.name) {
+                loads.lost[name] = try JSONRecord(lost).tokens(name).union(loads.lost[name] ?? .none)
+            }
+        }
+        return records
+    }
+
+    /// Returns the results of the nodes that stayed up.
+    private func results(of nodes: [NodeID], _ loads: inout LoadResults, _ input: (NodeID) -> JSONValue) async throws
+        -> [NodeID: JSONValue]
+    {
+        var records: [NodeID: JSONValue] = [:]
         for (node, result) in zip(nodes, try await run.perform(on: nodes, input)) {
             switch result {
-            case .success(let json):
-                let record: JSONRecord = try JSONRecord(json)
-                records[node] = record
-                loads.byteCounts[node] = try record.integer("byte_count")
-                loads.warnings.formUnion(try record.texts("warnings"))
+            case .success(let json): records[node] = json
             case .failure(let failure):
                 guard failure.kind == .unavailable, !context.liveness.isAlive(node) else { throw failure }
                 loads.outageCounts[node, default: 0] += 1
@@ -133,30 +254,35 @@ struct RestoreDriver {
         let lease: IntentBarrier.Lease? = await context.coordination.intents.raise(
             on: staged.tables.compactMap { live.table($0.keyspace, $0.name)?.id }, timeout: .seconds(2))
         defer { context.coordination.intents.lift(lease) }
-        var warnings: [String] = [
+        let losses: [String] = losses(loads)
+        var trial: ClusterMetadata = try context.current()
+        var warnings: [String] = losses + sourceWarnings
+        warnings += [
             source.partialWarning(beside: try context.current()), source.archive?.interruptionWarning,
         ].compactMap {
             $0
         }
         warnings += lease?.warnings ?? []
-        warnings += try access(in: try context.current()).warnings
+        warnings += try merge.apply(staged, to: &trial).warnings
         warnings += staged.viewWarnings(in: live)
         warnings += staged.feedWarnings(in: try context.current())
         warnings += absent.map {
             "Node \(context.name(of: $0)) was down. It fetches the restored rows from the other replicas when it returns."
         }
-        warnings += source.contents.manifest.lastingWarnings + loads.warnings.sorted()
+        warnings += source.contents.manifest.lastingWarnings + loads.warnings.subtracting(losses).sorted()
         let files: [BackupPart.File] = staged.sources.values.flatMap(source.replicas).flatMap(\.copy.files)
         let name: String = run.request.target.map { " as \($0.names.joined(separator: "."))" } ?? ""
         let outcome: BackupJob.Outcome = BackupJob.Outcome(
-            message: "Restored the \(run.request.scope)\(name).", backup: source.contents.manifest.id,
+            message:
+                "Restored \(losses.isEmpty ? "" : "part of ")the \(run.request.scope)\(name). Its data is as of \(ArchiveLog.text(source.microseconds)).",
+            backup: source.contents.manifest.id,
             byteCount: files.reduce(0) { $0 &+ $1.object.byteCount },
             transferredByteCount: loads.byteCounts.values.reduce(0, &+), warnings: warnings)
         try await run.succeed(outcome) { metadata in
             guard try RestorePlacement(staged, in: metadata)?.shares == placement.shares else {
                 throw PlacementChanged()
             }
-            try merge(staged, into: &metadata)
+            try merge.apply(staged, to: &metadata)
             for node in absent { metadata.setUnloadedTables(staged.tables.map(\.id), of: node, job: run.id) }
             for node in metadata.members.filter({ $0.state == .left }).map(\.id) {
                 for job in metadata.missedRestores(of: node) { metadata.setUnloadedTables([], of: node, job: job) }
@@ -166,81 +292,18 @@ struct RestoreDriver {
         }
     }
 
-    /// - Throws: at the first conflict.
-    private func merge(_ staged: RestoredSchema, into metadata: inout ClusterMetadata) throws {
-        let datacenters: [String] = Topology(metadata, local: .none).datacenters
-        for keyspace in staged.schema.sortedKeyspaces where metadata.schema.keyspace(keyspace.name) == nil {
-            _ = try RestoredSchema.checkedReplication(of: keyspace, datacenters)
+    /// What a salvage lacks. The log gets all token ranges.
+    private func losses(_ loads: LoadResults) -> [String] {
+        var losses: [String] = source.losses + loads.warnings.filter { $0.hasPrefix(RestoreSource.lossPrefix) }.sorted()
+        for (table, tokens) in loads.lost.sorted(by: { $0.key < $1.key }) where !tokens.isEmpty {
+            let ranges: [String] = tokens.runs.map { "[\($0.lowerBound), \($0.upperBound)]" }
+            let subject: String =
+                "\(RestoreSource.lossPrefix) rows of \(table), or have outdated or deleted ones, in the token ranges "
+            if ranges.count > 16 { run.warn(subject + ranges.joined(separator: ", ")) }
+            losses.append(
+                subject + ranges.prefix(16).joined(separator: ", ")
+                    + (ranges.count > 16 ? ", and more that the log names." : "."))
         }
-        try checkFormats(of: staged, against: metadata.formats)
-        var conflict: RestoredSchema.FunctionConflict = run.request.overwrites ? .replace : .refuse
-        if case .table = run.request.scope { conflict = .keep }
-        let live: Schema = metadata.schema
-        let merged: Schema = try staged.merged(into: live, overwrites: run.request.overwrites, functions: conflict)
-        let now: Int64 = context.host.time.wallMicroseconds
-        metadata.set(staged.startingFeeds(in: merged, formats: metadata.formats, nowMicroseconds: now))
-        try context.features.check(metadata.schema, after: live)
-        for keyspace in live.sortedKeyspaces where !run.request.mayChangeFunctions {
-            if metadata.schema.keyspace(keyspace.name)?.functions == keyspace.functions { continue }
-            throw BackupError.invalid(
-                "The restore would create or replace a function, which needs the permissions CREATE and ALTER on ALL "
-                    + "FUNCTIONS IN KEYSPACE \(keyspace.name).")
-        }
-        var changed: Schema = Schema()
-        changed.keyspaces = metadata.schema.keyspaces.filter { staged.schema.keyspace($0.key) != nil }
-        let encoded: [UInt8] = SchemaCodec.encode(changed)
-        do { _ = try SchemaCodec.decode(encoded.span.bytes) } catch {
-            throw BackupError.invalid(
-                "The schema of the backup exceeds a limit when it is merged with the existing types and tables "
-                    + "(\(error)). Restore into a new keyspace with AS.")
-        }
-        // A later table with the name of a dropped view must not inherit its permissions.
-        for view in live.sortedKeyspaces.flatMap(\.sortedTables)
-        where view.isView && metadata.schema.table(view.keyspace, view.name)?.isView != true {
-            metadata.access.revokeAll(.table(keyspace: view.keyspace, name: view.name))
-        }
-        metadata.access = try access(in: metadata).rules
-    }
-
-    /// Rejects a schema that uses a feature which the cluster's format version lacks.
-    private func checkFormats(of staged: RestoredSchema, against formats: FormatVersion) throws {
-        if formats < .compactTables,
-            let table = staged.tables.first(where: { $0.options.compactStorage != nil })
-        {
-            throw BackupError.invalid(
-                "The table \(table.keyspace).\(table.name) was created with COMPACT STORAGE, which needs formats "
-                    + "\(FormatVersion.compactTables). The cluster writes \(formats): finish the upgrade first."
-            )
-        }
-        if formats < .transactionalModes,
-            let table = staged.tables.first(where: { $0.options.transactionalMode != .off })
-        {
-            throw BackupError.invalid(
-                "The table \(table.keyspace).\(table.name) has a transactional_mode, which needs formats "
-                    + "\(FormatVersion.transactionalModes). The cluster writes \(formats): finish the upgrade first."
-            )
-        }
-        if formats < .textIndexes,
-            let index = staged.tables.flatMap(\.indexes).first(where: \.index.isFullText)?.index
-        {
-            throw BackupError.invalid(
-                "The full-text index \(index.name) needs formats \(FormatVersion.textIndexes). The cluster writes "
-                    + "\(formats): finish the upgrade first.")
-        }
-        if staged.schema.hasFunctions, formats < .userFunctions {
-            throw BackupError.invalid(
-                "The backup has user-defined functions, which need formats \(FormatVersion.userFunctions), and the cluster "
-                    + "writes \(formats). See nodetool upgrade.")
-        }
-    }
-
-    private func access(in metadata: ClusterMetadata) throws -> RestoredAccess {
-        guard source.catalog.access.serviceLevels.isEmpty || metadata.formats >= .rangeStates else {
-            throw BackupError.invalid(
-                "The backup has service levels, which need formats \(FormatVersion.rangeStates). See nodetool upgrade.")
-        }
-        return try RestoredAccess(
-            source.catalog.access, into: metadata.access, overwrites: run.request.overwrites, epoch: metadata.epoch &+ 1
-        )
+        return losses
     }
 }

@@ -12,8 +12,21 @@ struct RestoreSource: Sendable {
     private let scope: BackupScope
     private let tables: [UUID: TableDefinition]
 
+    private let salvages: Bool
+    /// What a salvage is known to lack before it reads any rows.
+    private(set) var losses: [String] = []
+
+    static let salvageAdvice: String = "The option salvage = true restores what is intact, and names what is not."
+    static let lossPrefix: String = "The restore may lack"
+
+    /// The restore has every write that was acknowledged at QUORUM before this time.
+    var microseconds: Int64 { archive.map { $0.times.upperBound - 1 } ?? contents.manifest.startedMicroseconds }
+
     /// - Parameter backup: nil for the newest.
-    init(_ scope: BackupScope, backup: UUID?, archive: ArchivePlan?, in repository: BackupRepository) async throws {
+    init(_ request: BackupRequest, backup: UUID?, archive: ArchivePlan?, in repository: BackupRepository) async throws {
+        let scope: BackupScope = request.scope
+        self.salvages = request.salvages
+        self.losses = archive?.gapWarning.map { [$0] } ?? []
         let manifest: BackupManifest = try await repository.manifest(
             archive?.base ?? backup, holding: archive == nil ? scope : nil)
         self.contents = try await BackupContents(of: manifest, in: repository)
@@ -24,6 +37,12 @@ struct RestoreSource: Sendable {
         let saved: Set<UUID> = Set(contents.catalog.tables.map(\.id))
         for table in catalog.tables {
             if table.options.extensions[TableOptions.restoredName] != nil, !saved.contains(table.id) {
+                if salvages {
+                    losses.append(
+                        "\(RestoreSource.lossPrefix) the rows that an earlier restore loaded into \(table.keyspace).\(table.name)."
+                    )
+                    continue
+                }
                 throw BackupError.invalid(
                     "The table \(table.keyspace).\(table.name) was itself restored after backup \(manifest.id), so the "
                         + "archive lacks its rows. Choose a time before that restore, or after the next backup.")
@@ -44,6 +63,31 @@ struct RestoreSource: Sendable {
             + "(\(omitted.prefix(3).joined(separator: ", "))\(omitted.count > 3 ? ", …" : "")) are restored in part."
     }
 
+    /// Nil unless the destination may have later writes.
+    ///
+    /// - Parameter backups: all that the destination has.
+    func laterWarning(among backups: [BackupManifest], isLatest: Bool, _ repository: BackupRepository) async throws
+        -> String?
+    {
+        let base: BackupManifest = contents.manifest
+        let newer: [BackupManifest] = backups.filter {
+            $0.holds(scope) && ($0.predecessors + [$0.clusterID]).contains(base.clusterID)
+        }
+        let index: ArchiveIndex = try await ArchiveIndex(repository, below: [base.clusterID], since: microseconds)
+        let histories: [ArchiveHistory] = index.histories.filter {
+            $0.scope.contains(scope) || scope.contains($0.scope)
+        }
+        guard let last = (histories.map(\.lastWrite) + newer.map(\.startedMicroseconds)).max(), last > microseconds
+        else { return nil }
+        let narrower: ArchiveHistory? = histories.first { $0.lastWrite == last && !$0.scope.contains(scope) }
+        let advice: String =
+            narrower.map { "Restore the \($0.scope) AS OF 'latest' to include them." }
+            ?? (isLatest
+                ? "Too few replicas have archived them, or they follow a gap; salvage = true includes them."
+                : "AS OF 'latest' includes them.")
+        return "The destination may have later writes, up to \(ArchiveLog.text(last)). \(advice)"
+    }
+
     /// Returns each node's backed-up replica of a table, given the table's ID in the backup.
     func replicas(of table: UUID) -> [(part: BackupPart, copy: BackupPart.Table)] {
         guard archive?.usesBase(table) ?? true else { return [] }
@@ -56,12 +100,12 @@ struct RestoreSource: Sendable {
         guard let table = tables[id] else {
             throw BackupError.corrupt("The backup no longer has the table with ID \(id). Run the restore again.")
         }
-        guard archive?.usesBase(id) ?? true else { return }
+        guard !salvages, archive?.usesBase(id) ?? true else { return }
         let uncovered: TokenRanges = try contents.uncovered(table, without: Set(corrupt.keys)).intersection(tokens)
         if uncovered.isEmpty { return }
         throw BackupError.corrupt(
             "Backup \(contents.manifest.id) has too few intact copies of \(table.keyspace).\(table.name) for "
-                + "\(uncovered.summary). Choose another backup with the option backup = 'ID'. "
+                + "\(uncovered.summary). Choose another backup with the option backup = 'ID'. \(RestoreSource.salvageAdvice) "
                 + (contents.problems + corrupt.values.sorted()).prefix(10).joined(separator: " "))
     }
 }

@@ -33,7 +33,7 @@ final class RestoreVisibility: Sendable {
     /// The jobs as clients see them: a restore is running for as long as `wait` would not return.
     func listed(_ jobs: [BackupJob]) async throws -> [BackupJob] {
         guard jobs.contains(where: isUnconfirmed) else { return jobs }
-        return try await context.map(jobs, width: jobs.count(where: isUnconfirmed)) { [self] job in
+        return try await context.host.map(jobs, width: jobs.count(where: isUnconfirmed)) { [self] job in
             let warnings: [String] = try await ask(about: job, timeout: .seconds(1))
             guard !warnings.isEmpty, let ended = job.endedMicroseconds else { return job }
             var job: BackupJob = job
@@ -46,7 +46,8 @@ final class RestoreVisibility: Sendable {
     }
 
     private func isUnconfirmed(_ job: BackupJob) -> Bool {
-        job.request.kind == .restore && job.state == .succeeded && job.epoch >= confirmedEpoch.load(ordering: .relaxed)
+        job.request.kind == .restore && !job.request.isDryRun && job.state == .succeeded
+            && job.epoch >= confirmedEpoch.load(ordering: .relaxed)
     }
 
     /// Asks each live node once, and returns a warning for each that has not confirmed.
@@ -59,7 +60,7 @@ final class RestoreVisibility: Sendable {
         let nodes: [NodeID] = context.liveMembers(in: try context.current()).filter {
             $0 != context.local || !isApplied
         }
-        let warnings: [[String]] = try await context.map(nodes, width: nodes.count) { [context] node in
+        let warnings: [[String]] = try await context.host.map(nodes, width: nodes.count) { [context] node in
             do {
                 _ = try await context.messenger.request(.backupProgress, body, to: node, timeout: timeout)
                 return []

@@ -1,3 +1,4 @@
+import Cluster
 import DataModel
 
 /// Merges the roles and permissions of a backup into those of the cluster. Nothing that only the cluster has is removed.
@@ -6,13 +7,27 @@ struct RestoredAccess {
     private(set) var warnings: [String] = []
     private let overwrites: Bool
 
-    /// - Parameter epoch: the metadata epoch in which the new roles are created.
     /// - Throws: if a role, identity or CIDR group differs and may not be overwritten.
-    init(_ saved: AccessRules, into live: AccessRules, overwrites: Bool, epoch: UInt64) throws {
-        self.rules = live
-        self.overwrites = overwrites
+    init(_ saved: AccessRules, into metadata: ClusterMetadata, _ request: BackupRequest) throws {
+        let (live, epoch): (AccessRules, UInt64) = (metadata.access, metadata.epoch &+ 1)
+        let datacenters: [String] = Topology(metadata, local: .none).datacenters
+        (rules, overwrites) = (live, request.overwrites)
         for (name, role) in saved.roles.sorted(by: { $0.key < $1.key }) {
             var role: Role = role
+            // No datacenter would mean all of them, so one that is left out keeps its name.
+            if !request.datacenters.isEmpty {
+                role.datacenters = Set(
+                    role.datacenters.map { old in request.datacenters[old].flatMap { $0.isEmpty ? nil : $0 } ?? old }
+                ).sorted()
+            }
+            if !role.datacenters.isEmpty, !role.datacenters.contains(where: datacenters.contains) {
+                let problem: String =
+                    "The role \(name) may log in only to \(role.datacenters.joined(separator: ", ")), which this cluster lacks."
+                if overwrites, live.isSuperuser(name), live.roles[name]?.datacenters != role.datacenters {
+                    throw BackupError.invalid("\(problem) Use the option datacenters.")
+                }
+                warnings.append("\(problem) Use ALTER ROLE, or the option datacenters.")
+            }
             let existing: Role? = live.roles[name]
             role.creationEpoch = existing?.creationEpoch ?? epoch
             // A new cluster has one superuser, whose salted password hash never equals that of the backup.
@@ -39,11 +54,44 @@ struct RestoredAccess {
             try check("service level \(name)", live.serviceLevels[name], level)
             rules.serviceLevels[name] = level
         }
-        for (resource, grants) in saved.grants {
+        for (resource, grants) in saved.grants where request.scope == .cluster {
             for (role, permissions) in grants {
                 rules.set(permissions.union(live.grants[resource]?[role] ?? []), of: role, on: resource)
             }
         }
+    }
+
+    /// Brings back the grants on the keyspace, tables and functions that a narrower restore creates under their own names.
+    ///
+    /// - Parameter epoch: roles created after it only share their names with those of the backup.
+    mutating func grant(
+        _ saved: AccessRules, onNewIn restored: Schema, after live: Schema, epoch: UInt64, isAllowed: Bool
+    ) {
+        func exists(_ resource: AccessResource, in schema: Schema) -> Bool {
+            switch resource {
+            case .table(let keyspace, let name): schema.table(keyspace, name) != nil
+            case .function(let keyspace, let name, _):
+                schema.keyspace(keyspace)?.functions.values.contains { $0.signature.name == name } == true
+            default: resource.keyspace.flatMap(schema.keyspace) != nil
+            }
+        }
+        var omitted: Set<String> = []
+        for (resource, grants) in saved.grants where exists(resource, in: restored) && !exists(resource, in: live) {
+            for (name, permissions) in grants {
+                guard let role = rules.roles[name] else { continue }
+                if isAllowed, role.creationEpoch <= epoch {
+                    rules.set(permissions, of: name, on: resource)
+                } else {
+                    omitted.insert(name)
+                }
+            }
+        }
+        if omitted.isEmpty { return }
+        warnings.append(
+            "The grants of \(omitted.sorted().prefix(20).joined(separator: ", ")) were not restored: "
+                + (isAllowed
+                    ? "these roles were created after the backup."
+                    : "that needs all permissions on the keyspace and its functions."))
     }
 
     private func check<Value: Equatable>(_ what: String, _ live: Value?, _ saved: Value) throws {

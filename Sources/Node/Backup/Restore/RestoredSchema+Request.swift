@@ -14,6 +14,10 @@ extension RestoredSchema {
         }
         self.init()
         let datacenters: [String] = Topology(metadata, local: .none).datacenters
+        for name in request.datacenters.values.sorted() where !name.isEmpty && !datacenters.contains(name) {
+            throw BackupError.invalid(
+                "The option datacenters names \(name), but this cluster has \(datacenters.joined(separator: ", ")).")
+        }
         for saved in catalog.schema.sortedKeyspaces {
             var keyspace: KeyspaceDefinition = saved
             keyspace.tables = saved.tables.filter { !$0.value.isView }
@@ -21,7 +25,9 @@ extension RestoredSchema {
             if names.count == 2, let table = keyspace.sortedTables.first { keyspace.tables = [names[1]: table] }
             try RestoredSchema.checkNames(of: keyspace)
             let live: KeyspaceDefinition? = metadata.schema.keyspace(keyspace.name)
-            keyspace.replication = request.replication ?? live?.replication ?? keyspace.replication
+            keyspace.replication =
+                request.replication ?? live?.replication
+                ?? RestoredSchema.renaming(request.datacenters, in: keyspace.replication)
             if live == nil || request.replication != nil {
                 keyspace.replication = try RestoredSchema.checkedReplication(of: keyspace, datacenters)
             }
@@ -33,6 +39,15 @@ extension RestoredSchema {
             try add(keyspace, live: live, makeID: makeID)
             try addViews(of: saved, as: keyspace.name, scope: request.scope, in: metadata, makeID: makeID)
         }
+    }
+
+    /// Datacenters that get the same name keep the greatest of their factors.
+    private static func renaming(_ names: [String: String], in replication: [String: String]) -> [String: String] {
+        Dictionary(
+            replication.map { ($0.key == "class" ? $0.key : names[$0.key] ?? $0.key, $0.value) }.filter {
+                !$0.0.isEmpty
+            }
+        ) { Int($0) ?? 0 > Int($1) ?? 0 ? $0 : $1 }
     }
 
     private static func checkNames(of keyspace: KeyspaceDefinition) throws {
@@ -53,7 +68,9 @@ extension RestoredSchema {
     static func checkedReplication(of keyspace: KeyspaceDefinition, _ datacenters: [String]) throws -> [String: String]
     {
         func refusal(_ reason: String) -> BackupError {
-            .invalid("The replication of \(keyspace.name) \(reason). Choose one with the option replication = {...}.")
+            .invalid(
+                "The replication of \(keyspace.name) \(reason). Choose one with the option replication = {...}, "
+                    + "or rename datacenters with datacenters = {'old': 'new'}.")
         }
         let strategy: ReplicationStrategy
         do {

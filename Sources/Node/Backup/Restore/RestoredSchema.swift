@@ -74,7 +74,8 @@ struct RestoredSchema: Sendable, Equatable {
                     "The table \(saved.name).\(table.name) already exists. Restore it under another name with AS, or "
                         + "replace it with overwrite = true.")
             }
-            let adapted: KeyspaceDefinition = try RestoredSchema.adoptingTypes(of: keyspace, saved)
+            let adapted: KeyspaceDefinition = try RestoredSchema.adoptingTypes(
+                of: &keyspace, saved, overwrites: overwrites, functions)
             keyspace.types.merge(adapted.types) { $1 }
             try RestoredSchema.mergeFunctions(of: adapted, into: &keyspace, functions)
             for table in adapted.sortedTables { keyspace.tables[table.changeLogName] = nil }
@@ -90,9 +91,10 @@ struct RestoredSchema: Sendable, Equatable {
         return merged
     }
 
-    /// Uses the live version of each type, which may have gained fields as ALTER TYPE allows.
+    /// Uses the live version of each type, which may have gained fields as ALTER TYPE allows. An overwrite replaces a type
+    /// that differs otherwise, if it replaces all its users.
     private static func adoptingTypes(
-        of live: KeyspaceDefinition, _ saved: KeyspaceDefinition
+        of live: inout KeyspaceDefinition, _ saved: KeyspaceDefinition, overwrites: Bool, _ functions: FunctionConflict
     ) throws -> KeyspaceDefinition {
         var adapted: KeyspaceDefinition = saved
         for name in saved.typesInDependencyOrder.map(\.name) {
@@ -100,9 +102,26 @@ struct RestoredSchema: Sendable, Equatable {
             let isInKey: Bool = saved.sortedTables.flatMap(\.partitionKey).contains { $0.type.refersToUserType(name) }
             guard new.fieldNames.starts(with: old.fieldNames), new.fieldTypes.starts(with: old.fieldTypes), !isInKey
             else {
-                throw BackupError.invalid(
-                    "The type \(live.name).\(name) differs from the one in the backup. Drop it, or restore into another "
-                        + "keyspace with AS.")
+                let changed: KeyspaceDefinition = live.replacingUserType(old)
+                var users: [String] = live.sortedTables.filter {
+                    saved.tables[$0.name] == nil && changed.tables[$0.name] != $0
+                }.map(\.name)
+                users += live.types.filter { saved.types[$0.key] == nil && changed.types[$0.key] != $0.value }.keys
+                    .sorted()
+                users += live.functions.filter {
+                    changed.functions[$0.key] != $0.value && (functions != .replace || saved.functions[$0.key] == nil)
+                }.map(\.value.signature.name).sorted()
+                guard overwrites, users.isEmpty else {
+                    let advice: String =
+                        users.isEmpty
+                        ? "Replace it with overwrite = true"
+                        : "It is used by \(users.prefix(5).joined(separator: ", ")), which stay. Drop those"
+                    throw BackupError.invalid(
+                        "The type \(live.name).\(name) differs from the one in the backup. \(advice), or restore into another keyspace with AS."
+                    )
+                }
+                live.functions = changed.functions
+                continue
             }
             adapted = adapted.replacingUserType(new)
         }

@@ -1,12 +1,16 @@
 package import AdminProtocol
 package import DataModel
+import Primitives
 
 /// A schedule by which the cluster takes and expires backups automatically.
 package struct BackupSchedule {
     package let name: String
     package let scope: BackupScope
     package let destination: BackupURL
-    package let intervalMicroseconds: Int64
+    package var intervalMicroseconds: Int64
+    /// When a period begins, in UTC; nil for the time of the schedule's creation.
+    package var minuteOfDay: Int?
+    package var verifies: Bool = false
     /// Nil keeps its backups forever.
     package var retentionMicroseconds: Int64?
     package var bytesPerSecond: Int = 0
@@ -19,9 +23,14 @@ package struct BackupSchedule {
     package internal(set) var lastSuccessMicroseconds: Int64?
     /// Why its last job failed; nil if it did not.
     package internal(set) var lastFailure: String?
+    /// The last backup that failed its verification.
+    var corruptBackup: UUID?
+    /// Whether its destination has the cluster's `BackupLayout.marker`.
+    var hasMarker: Bool = false
 
     /// The delay before a failed backup is retried.
     static let retryMicroseconds: Int64 = 300_000_000
+    private static let dayMicroseconds: Int64 = 86_400_000_000
     /// From a second to a century.
     private static let validMicroseconds: ClosedRange<Int64> = 1_000_000...36_525 * 86_400_000_000
 
@@ -40,6 +49,11 @@ package struct BackupSchedule {
         guard given.compactMap(\.self).allSatisfy(BackupSchedule.validMicroseconds.contains) else {
             throw .invalid("The options every, retention and archive_interval must be between a second and 100 years.")
         }
+        let day: Int64 = BackupSchedule.dayMicroseconds
+        guard minuteOfDay == nil || day.isMultiple(of: intervalMicroseconds) || intervalMicroseconds.isMultiple(of: day)
+        else {
+            throw .invalid("With time_of_day, the option every must be whole days, or divide a day evenly.")
+        }
     }
 
     /// A time that is more than two periods ahead was set by a wrong clock.
@@ -47,7 +61,11 @@ package struct BackupSchedule {
 
     /// Advances to the next multiple of the period since creation, so that the time of day does not drift.
     mutating func advance(past now: Int64) {
-        nextMicroseconds = now + intervalMicroseconds - max(0, now - createdMicroseconds) % intervalMicroseconds
+        let midnight: Int64 = createdMicroseconds - createdMicroseconds % BackupSchedule.dayMicroseconds
+        let elapsed: Int64 =
+            minuteOfDay.map { now - midnight - Int64($0) * 60_000_000 } ?? max(0, now - createdMicroseconds)
+        nextMicroseconds =
+            now + intervalMicroseconds - (elapsed % intervalMicroseconds + intervalMicroseconds) % intervalMicroseconds
     }
 
     func request(_ kind: BackupRequest.Kind) -> BackupRequest {
@@ -64,7 +82,7 @@ package struct BackupSchedule {
             && request.scheduleCreatedMicroseconds ?? createdMicroseconds == createdMicroseconds
     }
 
-    private func owns(_ backup: BackupManifest) -> Bool {
+    func owns(_ backup: BackupManifest) -> Bool {
         backup.belongs(to: name, scope, created: createdMicroseconds)
     }
 
@@ -73,7 +91,7 @@ package struct BackupSchedule {
     /// time.
     func expired(among backups: [BackupManifest], now: Int64) -> [BackupManifest] {
         guard let retentionMicroseconds else { return [] }
-        let ownBackups: [BackupManifest] = backups.filter(owns).sorted { $0.epoch < $1.epoch }
+        let ownBackups: [BackupManifest] = backups.filter(owns).sorted(by: BackupManifest.precedes)
         // The older backups may be the only complete ones.
         if ownBackups.last?.unstreamedWarnings.isEmpty == false { return [] }
         let old: [BackupManifest] = ownBackups.filter { $0.endedMicroseconds < now - retentionMicroseconds }
@@ -90,6 +108,8 @@ extension BackupSchedule: Report {
             "archive_interval_microseconds": .time(archiveIntervalMicroseconds),
             "created_microseconds": .time(createdMicroseconds), "next_microseconds": .time(nextMicroseconds),
             "last_success_microseconds": .time(lastSuccessMicroseconds), "last_failure": .optional(lastFailure),
+            "minute_of_day": .optional(minuteOfDay), "verifies": .boolean(verifies),
+            "corrupt_backup": .id(corruptBackup), "has_marker": .boolean(hasMarker),
         ])
     }
 
@@ -107,5 +127,8 @@ extension BackupSchedule: Report {
         nextMicroseconds = try record.time("next_microseconds")
         lastSuccessMicroseconds = try record.optionalTime("last_success_microseconds")
         lastFailure = try record.optionalText("last_failure")
+        minuteOfDay = try record.optionalInteger("minute_of_day").map { min(max(0, $0), 1_439) }
+        corruptBackup = try record.optionalID("corrupt_backup")
+        (verifies, hasMarker) = (json["verifies"].isTrue, json["has_marker"].isTrue)
     }
 }

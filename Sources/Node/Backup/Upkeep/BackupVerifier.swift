@@ -13,15 +13,7 @@ struct BackupVerifier {
         let contents: BackupContents = try await BackupContents(of: manifest, in: repository)
         let nodes: [NodeID] = run.context.liveMembers(in: try run.context.current())
         guard !nodes.isEmpty else { throw BackupError.unavailable("No node is up.") }
-        var shares: [NodeID: [BackupObject]] = [:]
-        for (index, object) in contents.parts.flatMap(\.objects).enumerated() {
-            shares[nodes[index % nodes.count], default: []].append(object)
-        }
-        run.note("verifying")
-        let findings: [JSONValue.Member] = try await run.perform(on: shares.keys.sorted()) {
-            .record(["manifest": .string(manifest.key), "objects": .reports(shares[$0] ?? [])])
-        }
-        .flatMap { try $0.get().members }
+        let (findings, byteCount): ([JSONValue.Member], Int) = try await read(contents, on: nodes)
         let corrupt: Set<String> = Set(findings.map(\.name))
         var problems: [String] = contents.problems + findings.map(\.value.plainText)
         // Nodes of release 1.10 do not mark corrupt objects themselves.
@@ -52,7 +44,27 @@ struct BackupVerifier {
         try await run.succeed(
             BackupJob.Outcome(
                 message: message, backup: manifest.id, byteCount: manifest.byteCount,
-                transferredByteCount: run.progress.doneByteCount, warnings: warnings))
+                transferredByteCount: byteCount, warnings: warnings))
+    }
+
+    /// Has the nodes read all objects, in tasks of a limited size.
+    private func read(_ contents: BackupContents, on nodes: [NodeID]) async throws -> ([JSONValue.Member], Int) {
+        run.note("verifying")
+        let (objects, step): ([BackupObject], Int) = (
+            contents.parts.flatMap(\.objects), nodes.count * 5 * BackupRepository.filesPerList
+        )
+        var (findings, byteCount): ([JSONValue.Member], Int) = ([], 0)
+        for start in stride(from: 0, to: objects.count, by: step) {
+            var shares: [NodeID: [BackupObject]] = [:]
+            for (index, object) in objects[start...].prefix(step).enumerated() {
+                shares[nodes[index % nodes.count], default: []].append(object)
+            }
+            findings += try await run.perform(on: shares.keys.sorted()) {
+                .record(["manifest": .string(contents.manifest.key), "objects": .reports(shares[$0] ?? [])])
+            }.flatMap { try $0.get().members }
+            byteCount += run.progress.doneByteCount
+        }
+        return (findings, byteCount)
     }
 
     /// Returns what is wrong with each missing or corrupt object, by its key.
@@ -62,7 +74,7 @@ struct BackupVerifier {
         } catch ObjectStoreError.notFound { throw task.unsharedDestination }
         let objects: [BackupObject] = try task.input["objects"].elements.map { try BackupObject(json: $0) }
         for object in objects { task.progress.expect(object.byteCount) }
-        let findings: [[JSONValue.Member]] = try await task.context.map(objects, width: 2) { object in
+        let findings: [[JSONValue.Member]] = try await task.context.host.map(objects, width: 2) { object in
             do {
                 try await task.repository.download(object, throttle: task.throttle) { _, _ in }
                 return []

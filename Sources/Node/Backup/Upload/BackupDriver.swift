@@ -26,10 +26,21 @@ struct BackupDriver {
             try await run.change { job, _ in (job.checkpoint, job.isCommitting) = (manifest.json, true) }
         }
         try await repository.put(manifest.key, document: manifest)
+        let archived: [BackupSchedule] = try metadata.schedules().filter {
+            $0.isContinuous && $0.destination == repository.url && $0.destination.bucket == nil
+        }
+        if !archived.isEmpty { try await repository.put(BackupLayout(cluster: metadata.clusterID).marker, [0x0A]) }
         try await run.succeed(
             BackupJob.Outcome(
                 message: "Backed up the \(manifest.scope).", backup: manifest.id, byteCount: manifest.byteCount,
-                transferredByteCount: manifest.sentByteCount, warnings: manifest.warnings))
+                transferredByteCount: manifest.sentByteCount, warnings: manifest.warnings)
+        ) { metadata in
+            for var schedule in try metadata.schedules()
+            where archived.contains(where: { $0.archiveID == schedule.archiveID }) {
+                schedule.hasMarker = true
+                metadata.store(schedule)
+            }
+        }
     }
 
     private func collect(_ plan: BackupPlan) async throws -> BackupManifest {
@@ -84,7 +95,9 @@ struct BackupDriver {
             capturedMicroseconds: parts.map(\.capturedMicroseconds).reduce(plan.startedMicroseconds, max),
             endedMicroseconds: context.now, byteCount: parts.flatMap(\.files).reduce(0) { $0 + $1.object.byteCount },
             sentByteCount: parts.reduce(0) { $0 + $1.sentByteCount }, warnings: plan.warnings(after: failures),
-            contents: plan.catalog.contents, catalogs: catalogs, coverage: plan.coverage, parts: entries)
+            contents: plan.catalog.contents, catalogs: catalogs, coverage: plan.coverage, parts: entries,
+            predecessors: metadata.predecessors,
+            schedules: try metadata.schedules().filter { run.request.scope.contains($0.scope) })
     }
 
     /// Two nodes record each group, so one tail may be missing. But in a datacenter of one node, a batch has only one batchlog
@@ -175,6 +188,6 @@ struct BackupDriver {
 
     /// Any problem with a part is retryable, because the next attempt writes a new one.
     private func readBack(_ object: BackupObject) async throws -> BackupPart {
-        do { return try await repository.document(object) } catch { throw BackupError.unavailable("\(error)") }
+        do { return try await repository.part(object) } catch { throw BackupError.unavailable("\(error)") }
     }
 }

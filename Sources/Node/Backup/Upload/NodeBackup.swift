@@ -84,7 +84,7 @@ struct NodeBackup {
         var sentByteCount: Int = 0
         // Pop each table off the list, so that a compaction can delete its SSTables once they are uploaded.
         while let captured = waiting.popLast() {
-            let uploads: [SSTableUploader.Upload?] = try await context.map(
+            let uploads: [SSTableUploader.Upload?] = try await context.host.map(
                 captured.files, width: NodeBackup.concurrentUploadCount
             ) {
                 try await uploader.store($0)
@@ -107,7 +107,13 @@ struct NodeBackup {
             sentByteCount: sentByteCount,
             warnings: warnings, tables: tables, tail: state.tail.segments, truncatedTables: state.tail.truncatedTables)
         let key: String = uploader.layout.part(of: task.job.id, unique: context.newID())
-        return try await task.repository.put(key, document: part).json
+        let isSplit: Bool = try context.current().formats >= .disasterRecovery
+        let stored: BackupPart =
+            isSplit
+            ? try await task.repository.storingFileLists(of: part) {
+                uploader.layout.fileList(of: task.job.id, unique: context.newID())
+            } : part
+        return try await task.repository.put(key, document: stored).json
     }
 
     /// Reading what the driver wrote also proves that both see the same destination.

@@ -38,7 +38,7 @@ struct SSTableUploader: Sendable {
         }
         for object in earlier.reversed() where isIncremental {
             do {
-                let part: BackupPart = try await task.repository.document(object)
+                let part: BackupPart = try await task.repository.part(object)
                 for file in part.files where stored[file.object.key] == file.object.byteCount {
                     shared[file.fingerprint] = file.object
                 }

@@ -40,6 +40,14 @@ package struct BackupCommands: Sendable {
         case .cancelJob(let id): try await cancel(try BackupPlan.id(id))
         case .createSchedule(let name, let scope, let url, let ifNotExists):
             try await service.create(try plan.schedule(name, scope, url), ifNotExists: ifNotExists)
+        case .alterSchedule(let name):
+            try await service.alterSchedule(name) { [authorizer] schedule in
+                try authorizer.require(.backup, on: schedule.scope.written)
+                let retention: Int64 = schedule.retentionMicroseconds ?? .max
+                try plan.apply(to: &schedule)
+                // This removes backups, as DROP BACKUP does.
+                if schedule.retentionMicroseconds ?? .max < retention { try authorizer.require(.backup, on: nil) }
+            }
         case .dropSchedule(let name, let ifExists):
             try await service.dropSchedule(name, ifExists: ifExists) { [authorizer] in
                 try authorizer.require(.backup, on: $0.scope.written)
@@ -60,6 +68,14 @@ package struct BackupCommands: Sendable {
         if request.kind == .restore, let principal, let keyspace = (request.target ?? request.scope).names.first {
             let granted: PermissionSet = principal.permissions(on: .functions(keyspace: keyspace))
             request.mayChangeFunctions = granted.isSuperset(of: [.create, .alter])
+            request.mayRemoveMasks =
+                (try? authorizer.require(.alter, on: (request.target ?? request.scope).written)) != nil
+            request.mayGrant = [AccessResource.keyspace(keyspace), .functions(keyspace: keyspace)].allSatisfy {
+                principal.permissions(on: $0).isSuperset(of: $0.permissions)
+            }
+            if request.isSuccessor, !principal.isSuperuser {
+                throw CQLError.unauthorized(message: "Only superusers can take over the backups of a lost cluster")
+            }
         }
         return try await service.submit(request)
     }
@@ -85,7 +101,7 @@ package struct BackupCommands: Sendable {
             throw BackupError.invalid("Job \(id) failed. \(job.outcome.failure?.description ?? job.outcome.message)")
         }
         try await service.waitForViews(of: job)
-        var rows: BackupRows = await rows(of: [job])
+        var rows: BackupRows = job.request.isDryRun ? BackupRows(job.outcome) : await rows(of: [job])
         rows.warnings = job.outcome.warnings
         if let refusal { rows.warnings.append(refusal) }
         return rows

@@ -15,10 +15,17 @@ extension BackupPlan {
         case .restore(let source, let url, let target, let time):
             request = BackupRequest(.restore, try BackupURL(url), scope: BackupScope(source))
             request.target = target.map { BackupScope($0) }
-            request.asOfMicroseconds = try time.map(Self.microseconds(at:))
+            request.isLatest = time?.lowercased() == "latest"
+            if !request.isLatest { request.asOfMicroseconds = try time.map(Self.microseconds(at:)) }
             request.backup = try value(.backup, "an ID that SHOW BACKUPS lists") { UUID(text: $0) }
             request.overwrites = try flag(.overwrite) ?? false
             request.replication = try replication()
+            request.datacenters = try datacenters()
+            (request.isDryRun, request.salvages) = (try flag(.dryRun) ?? false, try flag(.salvage) ?? false)
+            request.isSuccessor = try flag(.successor) ?? false
+            if request.isSuccessor, target != nil {
+                throw BackupError.invalid("A successor restores under the original names. Leave out AS or successor.")
+            }
         case .verify(let id, let url):
             request = BackupRequest(.verify, try BackupURL(url))
             request.backup = try id.map(Self.id)
@@ -37,16 +44,48 @@ extension BackupPlan {
         }
         var schedule: BackupSchedule = BackupSchedule(
             name: name, scope: BackupScope(scope), destination: try BackupURL(url), intervalMicroseconds: every)
-        schedule.retentionMicroseconds = try microseconds(.retention)
-        schedule.bytesPerSecond = try bytesPerSecond()
-        schedule.isContinuous = try flag(.continuous) ?? false
+        try apply(to: &schedule)
+        return schedule
+    }
+
+    /// Sets the options that the statement has.
+    func apply(to schedule: inout BackupSchedule) throws {
+        func text(_ option: BackupStatement.Option) throws -> String? {
+            try value(option, "a text") { $0.lowercased() }
+        }
+        if statement.options.isEmpty { throw BackupError.invalid("Name the options to change after WITH.") }
+        schedule.intervalMicroseconds = try microseconds(.every) ?? schedule.intervalMicroseconds
+        if let given = try text(.retention) {
+            schedule.retentionMicroseconds = given == "none" ? nil : try microseconds(.retention)
+        }
+        if let given = try text(.timeOfDay) {
+            schedule.minuteOfDay =
+                given == "none" ? nil : try value(.timeOfDay, "a time in UTC such as '02:30'", Self.minuteOfDay)
+        }
+        if try text(.throttle) != nil { schedule.bytesPerSecond = try bytesPerSecond() }
+        schedule.isContinuous = try flag(.continuous) ?? schedule.isContinuous
+        schedule.verifies = try flag(.verify) ?? schedule.verifies
         if let interval = try microseconds(.archiveInterval) {
             guard schedule.isContinuous else {
                 throw BackupError.invalid("The option archive_interval requires continuous = true.")
             }
             schedule.archiveIntervalMicroseconds = interval
         }
-        return schedule
+    }
+
+    private static func minuteOfDay(_ text: String) -> Int? {
+        let parts: [UInt8?] = text.split(separator: ":", omittingEmptySubsequences: false).map { UInt8($0) }
+        guard parts.count == 2, let hour = parts[0], let minute = parts[1], hour < 24, minute < 60 else { return nil }
+        return Int(hour) * 60 + Int(minute)
+    }
+
+    private func datacenters() throws -> [String: String] {
+        guard let option = statement.options.first(where: { $0.name == BackupStatement.Option.datacenters.rawValue })
+        else { return [:] }
+        guard let entries = option.entries else {
+            throw BackupError.invalid("The option datacenters must be a map such as {'east': 'west'}.")
+        }
+        return entries.reduce(into: [:]) { $0[$1.key] = $1.value }
     }
 
     static func id(_ text: String) throws -> UUID {
@@ -56,7 +95,7 @@ extension BackupPlan {
 
     private static func microseconds(at time: String) throws -> Int64 {
         guard let milliseconds = try? TimestampText.milliseconds(time), (0...Int64.max / 1_000).contains(milliseconds)
-        else { throw BackupError.invalid("AS OF requires a timestamp such as '2026-12-01 10:15:00Z'.") }
+        else { throw BackupError.invalid("AS OF requires a timestamp such as '2026-12-01 10:15:00Z', or 'latest'.") }
         return milliseconds * 1_000
     }
 

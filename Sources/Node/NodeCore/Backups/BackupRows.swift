@@ -20,7 +20,9 @@ package struct BackupRows: Sendable {
             let request: BackupRequest = job.request
             let hasScope: Bool = request.kind == .backup || request.kind == .restore || request.schedule != nil
             let scope: String = request.scope.description + (request.target.map { " as \($0)" } ?? "")
-            let notes: [String] = [job.outcome.failure?.description ?? progress.note] + job.outcome.warnings
+            let notes: [String] =
+                [job.outcome.failure?.description ?? progress.note] + job.outcome.plan.map(\.detail)
+                + job.outcome.warnings
             rows.append([
                 "id": .uuid(job.id), "kind": .text(request.kind.rawValue), "scope": hasScope ? .text(scope) : nil,
                 "destination": .text(request.destination.description), "state": .text(job.state.rawValue),
@@ -33,18 +35,27 @@ package struct BackupRows: Sendable {
         }
     }
 
+    /// The plan of a dry run.
+    init(_ outcome: BackupJob.Outcome) {
+        columns = ["subject": .text, "detail": .text]
+        rows = outcome.plan.map { ["subject": .text($0.subject), "detail": .text($0.detail)] }
+        rows.append(["subject": .text("result"), "detail": .text(outcome.message)])
+    }
+
     init(_ listing: BackupListing) {
         columns = [
             "id": .uuid, "kind": .text, "cluster": .text, "scope": .text, "schedule": .text, "started": .timestamp,
             "ended": .timestamp, "transferred_bytes": .bigint, "total_bytes": .bigint, "message": .text,
         ]
+        let hasSeveralClusters: Bool = Set(listing.backups.map(\.clusterID)).count > 1
         for backup in listing.backups {
+            let origin: [String] = hasSeveralClusters ? ["Taken by cluster \(backup.clusterID)."] : []
             rows.append([
                 "id": .uuid(backup.id), "kind": .text("backup"), "cluster": .text(backup.clusterName),
                 "scope": .text(backup.scope.description), "schedule": backup.schedule.map(VirtualTableValue.text),
                 "started": Self.time(backup.startedMicroseconds), "ended": Self.time(backup.endedMicroseconds),
                 "transferred_bytes": .bigint(backup.sentByteCount), "total_bytes": .bigint(backup.byteCount),
-                "message": .text(backup.warnings.joined(separator: " ")),
+                "message": .text((origin + backup.warnings).joined(separator: " ")),
             ])
         }
         for span in listing.spans {
@@ -63,7 +74,7 @@ package struct BackupRows: Sendable {
         columns = [
             "name": .text, "scope": .text, "destination": .text, "every": .text, "retention": .text,
             "continuous": .boolean, "archive_interval": .text, "bytes_per_second": .bigint, "last_success": .timestamp,
-            "next_backup": .timestamp, "last_failure": .text,
+            "next_backup": .timestamp, "last_failure": .text, "time_of_day": .text, "verify": .boolean,
         ]
         for schedule in schedules {
             rows.append([
@@ -77,6 +88,10 @@ package struct BackupRows: Sendable {
                 "last_success": Self.time(schedule.lastSuccessMicroseconds),
                 "next_backup": Self.time(schedule.nextMicroseconds),
                 "last_failure": schedule.lastFailure.map(VirtualTableValue.text),
+                "time_of_day": schedule.minuteOfDay.map {
+                    .text("\($0 / 600)\($0 / 60 % 10):\($0 % 60 / 10)\($0 % 10)")
+                },
+                "verify": .boolean(schedule.verifies),
             ])
         }
     }

@@ -3,6 +3,7 @@ extension Settings {
     static let s3: [Setting] = [
         .backupS3Endpoint, .backupS3Region, .backupS3AccessKeyID, .backupS3SecretAccessKey, .backupS3SessionToken,
         .backupS3CredentialsFile, .backupS3Profile, .backupS3AddressingStyle, .backupS3CAFile, .backupS3Checksum,
+        .backupS3InstanceProfile, .backupS3StorageClass, .backupS3KMSKeyID,
     ]
 }
 
@@ -36,4 +37,14 @@ extension Setting {
     static let backupS3Checksum: SettingKey<String> = .oneOf(
         "backup_s3_checksum", choices: ["crc32c", "md5"], default: "crc32c",
         meaning: "The checksum with which the S3 server verifies uploads: crc32c, or md5 for older servers.")
+
+    static let backupS3InstanceProfile: SettingKey<Bool> = .boolean(
+        "backup_s3_instance_profile", default: "false",
+        meaning: "Whether a node without other S3 credentials asks the EC2 metadata service for those of its role.")
+    static let backupS3StorageClass: SettingKey<String> = .text(
+        "backup_s3_storage_class", default: "",
+        meaning: "The storage class of backed-up SSTables, such as STANDARD_IA; empty for the server's default.")
+    static let backupS3KMSKeyID: SettingKey<String> = .text(
+        "backup_s3_sse_kms_key_id", default: "",
+        meaning: "The KMS key with which S3 encrypts new objects; empty for the bucket's default encryption.")
 }

@@ -14,13 +14,16 @@ extension NodeStart {
         for setting in Settings.s3 where !configuration.text(of: setting).isEmpty {
             s3[String(setting.name.dropFirst(prefix.count))] = configuration.text(of: setting)
         }
-        let allowed: [BackupURL] = try NodeConfiguration.backupDestinations(configuration[.backupDestinations])
+        let allowed: [(url: BackupURL, options: [String: String])] = try NodeConfiguration.backupDestinations(
+            configuration[.backupDestinations])
         let service: BackupService = BackupService(
             BackupContext(
                 metadata: membership.metadata, engine: streams.engine, coordination: data.coordination,
                 watermarks: repair.watermarks, streams: streams.receiver,
                 destinations: BackupDestinations(
-                    allowed: allowed, s3Settings: s3, host: host, clusterID: membership.metadata.current?.clusterID),
+                    allowed: allowed.map(\.url), s3Settings: s3,
+                    options: Dictionary(allowed.map { ($0.url, $0.options) }) { $1 }, host: host,
+                    clusterID: membership.metadata.current?.clusterID),
                 staging: staging, features: configuration.restorableFeatures, log: logs.logger("backup")),
             directory: repair.directory)
         try await service.archiver.start()
@@ -37,11 +40,33 @@ extension NodeStart {
 }
 
 extension NodeConfiguration {
-    static func backupDestinations(_ text: String) throws(ConfigurationError) -> [BackupURL] {
+    static func backupDestinations(_ text: String) throws(ConfigurationError) -> [(
+        url: BackupURL, options: [String: String]
+    )] {
         try text.split(separator: ",").map { (entry) throws(ConfigurationError) in
             do throws(BackupError) {
-                return try BackupURL(trimmed(entry))
+                let url: BackupURL = try BackupURL(trimmed(entry.prefix { $0 != "?" }))
+                return (url, try destinationOptions(trimmed(entry.drop { $0 != "?" }.dropFirst()), of: url))
             } catch { throw .permanent("The setting backup_destinations is invalid. \(error)") }
         }
+    }
+
+    /// Keys are not among them, because the setting is shown in virtual tables.
+    private static func destinationOptions(_ query: String, of url: BackupURL) throws(BackupError) -> [String: String] {
+        let names: [String] = Settings.s3.map { String($0.name.dropFirst("backup_s3_".count)) }.filter {
+            !BackupDestinations.keySettings.contains($0)
+        }
+        var (options, trial): ([String: String], NodeConfiguration) = ([:], NodeConfiguration())
+        for pair in query.split(separator: "&") {
+            let (name, value): (String, String) = (
+                String(pair.prefix { $0 != "=" }), String(pair.drop { $0 != "=" }.dropFirst())
+            )
+            guard url.description.hasPrefix("s3:"), names.contains(name) else {
+                throw .invalid("Only S3 destinations have options: \(names.joined(separator: ", ")).")
+            }
+            do { try trial.set("backup_s3_" + name, value) } catch { throw .invalid("\(error)") }
+            options[name] = value
+        }
+        return options
     }
 }

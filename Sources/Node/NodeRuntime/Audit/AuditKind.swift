@@ -64,6 +64,7 @@ package enum AuditKind: String, CaseIterable, Sendable {
     case dropBackup = "DROP_BACKUP"
     case cancelBackupJob = "CANCEL_BACKUP_JOB"
     case createBackupSchedule = "CREATE_BACKUP_SCHEDULE"
+    case alterBackupSchedule = "ALTER_BACKUP_SCHEDULE"
     case dropBackupSchedule = "DROP_BACKUP_SCHEDULE"
     /// Also covers listing jobs and schedules.
     case listBackups = "LIST_BACKUPS"

@@ -69,6 +69,7 @@ struct AuditedStatement: Equatable {
             // A filter on one of two keyspaces must not hide the other.
             if keyspace != origin { (keyspace, scope) = (nil, nil) }
         case .createSchedule(_, let scope, _, _): self.init(.createBackupSchedule, of: scope, session)
+        case .alterSchedule: self.init(.alterBackupSchedule)
         case .dropSchedule: self.init(.dropBackupSchedule)
         case .verify: self.init(.verifyBackup)
         case .drop: self.init(.dropBackup)

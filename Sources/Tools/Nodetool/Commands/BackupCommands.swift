@@ -7,6 +7,8 @@ enum BackupCommands {
         ["--cluster"], "All keyspaces, with roles and permissions.")
     private static let throttle: NodetoolCommand.Option = .init(
         ["--throttle"], value: "RATE", "The limit for each node, such as 50MiB/s.")
+    private static let timeOfDay: NodetoolCommand.Option = .init(
+        ["--time-of-day"], value: "HH:MM", "When a period begins, in UTC, or none.")
     private static let scope: [String] = ["destination", "keyspace", "table"]
 
     static let all: [NodetoolCommand] = [
@@ -21,9 +23,13 @@ enum BackupCommands {
                 cluster, throttle, .init(["--backup"], value: "ID", "The backup (default: the latest)."),
                 .init(["--as-keyspace"], value: "NAME", "Restore into this keyspace."),
                 .init(["--as-table"], value: "NAME", "Restore the table under this name."),
-                .init(["--as-of"], value: "TIME", "Restore to this point in time, such as 2026-12-01T10:15:00Z."),
+                .init(["--as-of"], value: "TIME", "Restore to a time such as 2026-12-01T10:15:00Z, or to latest."),
                 .init(["--overwrite"], "Replace existing tables."),
                 .init(["--replication"], value: "JSON", "The replication of keyspaces that are created."),
+                .init(["--datacenters"], value: "JSON", "New names of the datacenters in keyspaces and roles."),
+                .init(["--dry-run"], "Show the plan, and change nothing."),
+                .init(["--salvage"], "Restore what is intact, and name what is not."),
+                .init(["--successor"], "Take over the schedules and backups of a lost cluster."),
             ]),
         command(
             "verifybackup", "Check a backup, by default the latest, without restoring it", .job("/verify"), "URL [ID]",
@@ -41,7 +47,18 @@ enum BackupCommands {
                 .init(["--retention"], value: "DURATION", "Delete backups after this time (default: never)."),
                 .init(["--continuous"], "Also archive all writes, for point-in-time restore."),
                 .init(["--archive-interval"], value: "DURATION", "How often writes are archived (default: 10s)."),
+                timeOfDay, .init(["--verify"], "Verify each backup before older ones expire."),
                 .init(["--if-not-exists"], "Do nothing if the schedule exists."),
+            ]),
+        command(
+            "alterbackupschedule", "Change the options of a backup schedule", .change("/schedules/alter"), "NAME",
+            ["name"],
+            [
+                throttle, timeOfDay, .init(["--every"], value: "DURATION", "The period."),
+                .init(["--retention"], value: "DURATION", "Delete backups after this time, or none."),
+                .init(["--continuous"], value: "BOOLEAN", "Whether all writes are archived."),
+                .init(["--archive-interval"], value: "DURATION", "How often writes are archived."),
+                .init(["--verify"], value: "BOOLEAN", "Whether each backup is verified."),
             ]),
         command(
             "dropbackupschedule", "Remove a backup schedule, and keep its backups", .change("/schedules/drop"), "NAME",
@@ -96,6 +113,9 @@ enum BackupCommands {
             json = try await call.post("/backups" + path, query + .given(["detached": "true"]))
         case .job(let path): json = try await call.operate("/backups" + path, query)["result"]
         }
-        return NodetoolOutput(json, json["rows"].elements.map(BackupText.record).joined())
+        return NodetoolOutput(
+            json,
+            json["rows"].elements.count > 1
+                ? BackupText.table(json["rows"].elements) : json["rows"].elements.map(BackupText.record).joined())
     }
 }

@@ -19,11 +19,13 @@ extension HelpText {
             syntax: """
                 RESTORE {CLUSTER | KEYSPACE <keyspace> | TABLE <table>} FROM '<url>'
                   [AS <name>] [AS OF '<time>']
-                  [WITH {{overwrite | detached} = {true | false} | backup = '<id>' |
-                  replication = <map> | throttle = '<rate>'} [AND …]]
+                  [WITH {{overwrite | detached | dry_run | salvage | successor} =
+                  {true | false} | backup = '<id>' |
+                  {replication | datacenters} = <map> | throttle = '<rate>'} [AND …]]
                 """,
             """
             Restores the latest backup by default. AS OF needs a continuous schedule.
+            AS OF 'latest' restores everything that the destination has.
             Existing tables are replaced only with overwrite = true.
 
               RESTORE TABLE shop.orders FROM 's3://bucket/prefix' AS shop.orders_before
@@ -53,16 +55,17 @@ extension HelpText {
         HelpTopic(
             "CANCEL BACKUP JOB", syntax: "CANCEL BACKUP JOB '<id>'", "Stops a backup, a restore or a verification."),
         HelpTopic(
-            "CREATE BACKUP SCHEDULE",
+            "CREATE BACKUP SCHEDULE", aliases: ["ALTER BACKUP SCHEDULE"],
             syntax: """
                 CREATE BACKUP SCHEDULE [IF NOT EXISTS] <name>
                   FOR {CLUSTER | KEYSPACE <keyspace> | TABLE <table>} TO '<url>'
                   WITH {{every | retention | archive_interval} = '<interval>' |
-                  continuous = {true | false} | throttle = '<rate>'} [AND …]
+                  {continuous | verify} = {true | false} | time_of_day = '<time>' |
+                  throttle = '<rate>'} [AND …]
                 """,
             """
             Without a retention, backups never expire. A continuous schedule allows
-            point-in-time restore.
+            point-in-time restore. ALTER BACKUP SCHEDULE takes a name and these options.
 
               CREATE BACKUP SCHEDULE daily FOR CLUSTER TO 's3://bucket/prefix'
                 WITH every = '24h' AND retention = '7d' AND continuous = true;

@@ -2,7 +2,9 @@
 extension StatementParser {
     /// Parses a backup statement, if one is next.
     mutating func backupStatement() throws(CQLSyntaxError) -> BackupStatement? {
-        guard isAt(.identifier) || isAt(.create) || isAt(.drop) || isAt(.list), let action = try backupAction() else {
+        guard isAt(.identifier) || isAt(.create) || isAt(.alter) || isAt(.drop) || isAt(.list),
+            let action = try backupAction()
+        else {
             return nil
         }
         return BackupStatement(action, options: isAt(.with) ? try properties() : [])
@@ -23,6 +25,10 @@ extension StatementParser {
             let (ifNotExists, name): (Bool, String) = (try ifNotExists(), try name())
             try expect(word: "for")
             return .createSchedule(name: name, try backupScope(), to: try text(after: .to), ifNotExists: ifNotExists)
+        }
+        if accept(words: "alter", "backup") {
+            try expect(word: "schedule")
+            return .alterSchedule(name: try name())
         }
         if accept(words: "drop", "backup", "schedule") {
             let ifExists: Bool = try ifExists()

@@ -22,6 +22,7 @@ extension CQLPrinter {
         case .createSchedule(let schedule, let source, let url, let isConditional):
             return "CREATE BACKUP SCHEDULE \(ifNotExists(isConditional))\(name(schedule)) "
                 + "FOR \(scope(source)) TO \(string(url))"
+        case .alterSchedule(let schedule): return "ALTER BACKUP SCHEDULE \(name(schedule))"
         case .dropSchedule(let schedule, let isConditional):
             return "DROP BACKUP SCHEDULE \(ifExists(isConditional))\(name(schedule))"
         case .listSchedules: return "SHOW BACKUP SCHEDULES"

@@ -16,13 +16,17 @@ package struct BackupStatement: Hashable, Sendable {
         case listJobs
         case cancelJob(id: String)
         case createSchedule(name: String, Scope, to: String, ifNotExists: Bool)
+        case alterSchedule(name: String)
         case dropSchedule(name: String, ifExists: Bool)
         case listSchedules
     }
 
     package enum Option: String, Sendable {
         case detached, throttle, incremental, backup, overwrite, replication, every, retention, continuous
+        case salvage, successor, datacenters, verify
         case archiveInterval = "archive_interval"
+        case dryRun = "dry_run"
+        case timeOfDay = "time_of_day"
     }
 
     package var action: Action
@@ -36,10 +40,12 @@ package struct BackupStatement: Hashable, Sendable {
     package var allowedOptions: [Option] {
         switch action {
         case .backup: [.detached, .throttle, .incremental]
-        case .restore: [.backup, .overwrite, .replication, .detached, .throttle]
+        case .restore:
+            [.backup, .overwrite, .replication, .detached, .throttle, .datacenters, .dryRun, .salvage, .successor]
         case .verify: [.detached, .throttle]
         case .drop: [.detached]
-        case .createSchedule: [.every, .retention, .continuous, .archiveInterval, .throttle]
+        case .createSchedule, .alterSchedule:
+            [.every, .retention, .continuous, .archiveInterval, .throttle, .timeOfDay, .verify]
         case .list, .listJobs, .cancelJob, .dropSchedule, .listSchedules: []
         }
     }
@@ -49,7 +55,7 @@ package struct BackupStatement: Hashable, Sendable {
         case .backup(_, let url), .restore(_, let url, _, _), .verify(_, let url), .drop(_, let url), .list(let url),
             .createSchedule(_, _, let url, _):
             url
-        case .listJobs, .cancelJob, .dropSchedule, .listSchedules: nil
+        case .listJobs, .cancelJob, .alterSchedule, .dropSchedule, .listSchedules: nil
         }
     }
 
@@ -73,7 +79,8 @@ package struct BackupStatement: Hashable, Sendable {
         }
         switch nextWord() {
         case "backup", "restore": return true
-        case "show", "list", "verify", "cancel", "create", "drop": return ["backup", "backups"].contains(nextWord())
+        case "show", "list", "verify", "cancel", "create", "alter", "drop":
+            return ["backup", "backups"].contains(nextWord())
         default: return false
         }
     }

@@ -1,0 +1,94 @@
+import AdminProtocol
+import Cluster
+import DataModel
+import Environment
+import Primitives
+import Storage
+
+/// Keeps a restore from taking the disk space that the node needs for the writes of clients.
+struct RestoreSpace: Sendable {
+    let reserve: Int
+    private let context: BackupContext
+
+    init(_ context: BackupContext) async throws {
+        let free: Int = try await context.host.disk.freeByteCount(context.engine.options.dataDirectory)
+        (self.context, reserve) = (context, min(2 << 30, max(free / 4, min(free / 2, 64 << 20))))
+    }
+
+    /// The free bytes beyond the reserve.
+    func available() async throws -> Int {
+        try await context.host.disk.freeByteCount(context.engine.options.dataDirectory) - reserve
+    }
+
+    func require(_ byteCount: Int) async throws {
+        guard case let available = try await available(), available < byteCount else { return }
+        throw BackupError.invalid(
+            "The data directory has \(available + reserve) bytes free, and \(reserve) are kept for the writes of clients. Free disk space, and run the restore again."
+        )
+    }
+}
+
+/// The disk space that a restore takes on one node.
+struct SpaceEstimate {
+    /// For the SSTables of the backup.
+    private var needed: Int = 0
+    /// For archived writes, views and indexes. Overwritten rows and other tables make this too high, so it is no ground for a refusal.
+    private var further: Int = 0
+    private let available: Int
+    private let reserve: Int
+
+    var fits: Bool { needed <= available }
+    var mayNotFit: Bool { needed &+ further > available }
+
+    var text: String {
+        "needs \(NumberText.byteCount(needed))"
+            + (further > 0
+                ? ", and up to about \(NumberText.byteCount(further)) for archived writes, views and indexes" : "")
+            + ". It has \(NumberText.byteCount(available &+ reserve)) free, and keeps \(NumberText.byteCount(reserve)) for the writes of clients."
+    }
+
+    /// Performs a task with the input of a `NodeRestore`, before any table is staged.
+    init(_ task: NodeTask) async throws {
+        let (source, space): (RestoreSource, RestoreSpace) = (
+            try await NodeRestore.source(of: task), try await RestoreSpace(task.context)
+        )
+        (available, reserve) = (try await space.available(), space.reserve)
+        let division: DownloadDivision = try DownloadDivision(json: task.input["division"])
+        var archivedShare: Double = 0
+        for table in source.catalog.tables {
+            let copies: [BackupPart.Table] = source.replicas(of: table.id).map(\.copy)
+            let name: String = task.job.request.target?.names.first ?? table.keyspace
+            let parts: [TokenRanges] = division.tokens(of: task.context.local, in: name, among: copies.map(\.complete))
+            var byteCount: Int = 0
+            for (copy, tokens) in zip(copies, parts) where !tokens.isEmpty {
+                // Shards that share an SSTable list it once each.
+                var seen: Set<String> = []
+                for file in copy.files where seen.insert(file.object.key).inserted {
+                    byteCount &+= copy.byteCount(of: file, in: tokens)
+                }
+                await Task.yield()
+            }
+            let viewCount: Int = source.catalog.schema.keyspace(table.keyspace)?.views(of: table).count ?? 0
+            (needed, further) = (
+                needed &+ byteCount, further &+ byteCount &* viewCount &+ byteCount / 2 &* table.indexes.count
+            )
+            archivedShare = max(archivedShare, (try? JSONRecord(task.input["tokens"]).tokens(name).share) ?? 0)
+        }
+        further &+= Int(Double(try JSONRecord(task.input).size("estimate")) * archivedShare)
+    }
+}
+
+extension SpaceEstimate: Report {
+    var json: JSONValue {
+        .record([
+            "needed": .integer(needed), "further": .integer(further), "available": .integer(available),
+            "reserve": .integer(reserve),
+        ])
+    }
+
+    init(json: JSONValue) throws(MalformedReport) {
+        let record: JSONRecord = try JSONRecord(json)
+        (needed, further) = (try record.integer("needed"), try record.integer("further"))
+        (available, reserve) = (try record.integer("available"), try record.integer("reserve"))
+    }
+}
