@@ -61,6 +61,12 @@ package final class NodeChanges: Sendable {
         handle(.changeRead) { try await $0.read(ReadRequest($1)).bytes }
         handle(.changePublish) { try await $0.store(PublishRequest($1)) }
         handle(.changeLookup) { try await $0.lookUp(LookupRequest($1)) }
+        handle(.changeRepaired) { replica, body in
+            var reader: ByteReader = ByteReader(body.span.bytes)
+            try replica.node.services.missed?.clear(
+                reader.readIdentifier(), reader.readRun(), cutAtSeconds: reader.readInt64())
+            return []
+        }
         node.truncation.beforeEmptying { [weak self] in await self?.truncations.orderTruncation(of: $0) }
         node.truncation.pauseWrites { [weak self] base, deadline in
             guard let self, state.withLock({ $0.feeds.contains { $0.base.id == base } }) else { return nil }
@@ -79,6 +85,39 @@ package final class NodeChanges: Sendable {
             if state.feeds.isEmpty { state.expiry.take()?.cancel() }
             guard state.expiry == nil, !state.feeds.isEmpty, !state.isStopped else { return }
             state.expiry = host.background.run("expire changes", on: host.loops[0]) { [self] in await runExpiryLoop() }
+        }
+    }
+
+    /// Tells all members of a repair that may have filled their gaps. The coordinator of a change need not be one of its replicas.
+    package static func announceRepair(
+        of table: TableDefinition, _ tokens: ClosedRange<Token>, cutSeconds: Int64, to metadata: ClusterMetadata,
+        _ messenger: any Messenger
+    ) {
+        guard metadata.formats >= .changeGaps, table.options.cdc || table.isChangeLog else { return }
+        var writer: ByteWriter = ByteWriter()
+        writer.writeIdentifier(table.id)
+        writer.write(run: tokens)
+        writer.write(cutSeconds)
+        for member in metadata.members where member.state != .left {
+            messenger.send(.changeRepaired, writer.array(), to: member.id)
+        }
+    }
+
+    /// Whether a table is a change log whose readers on this node may have passed changes that it lacks. A stream would store
+    /// those without repeating them, and so hide them from the repair.
+    package func hasPendingGap(in table: UUID) async throws -> Bool {
+        try await node.replica.run(on: 0) { [node] shard in
+            guard let feed = shard.store.table(table)?.definition.changeFeed else { return false }
+            let (view, body): (ClusterView, [UInt8]) = (
+                node.shards[0].view, StatusRequest(log: table, base: feed.baseID, time: 0).bytes
+            )
+            let members: [NodeID] = view.topology.members.map(\.id).filter { view.isResponsive($0) }
+            let responses: [NodeID: Result<[UInt8], MessageFailure>] = await FeedResponseCollector.send(
+                .changeStatus, members.map { ($0, body) }, timeout: NodeChanges.inheritanceTimeout, node,
+                on: shard.store.loop)
+            return responses.values.flatMap { (try? FeedStatus($0.get()).gaps) ?? [] }.contains {
+                $0.pending != nil && ["", view.topology.localDatacenter].contains($0.datacenter)
+            }
         }
     }
 

@@ -198,11 +198,17 @@ package final class NodeViews: @unchecked Sendable {
     }
 
     private var hasWork: Bool {
-        registry.hasStarted && !registry.isStopped && !(registry.entries.isEmpty && records.isEmpty)
+        registry.hasStarted && !registry.isStopped
+            && !(registry.entries.isEmpty && records.isEmpty && suspectChecker.isIdle)
     }
 
     private func resume() {
         guard hasWork else { return }
+        watcher.onPoll = { [weak self] in
+            self?.checker.triggers.collect()
+            self?.checker.start()
+            self?.records.publish()
+        }
         builder.start()
         watcher.start()
         if records.hasDropped { records.publish() }

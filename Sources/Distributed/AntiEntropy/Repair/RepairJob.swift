@@ -224,6 +224,7 @@ package final class RepairJob: Sendable {
                 if continuation != nil { state.withLock { $0.progress.insert(target, isVerified: cut != nil) } }
                 if let cut, let tokens = target.range.tokens {
                     services.missed?.clear(target.table.id, tokens, cutAtSeconds: cut)
+                    services.didVerify(target.table, tokens, cut)
                 } else if !strategy.isPreview {
                     state.withLock { $0.report.unverifiedRangeCount += 1 }
                 }
@@ -290,11 +291,15 @@ package final class RepairCoordinator: Sendable {
         package var missed: MissedWrites?
         /// Returns the display name of a node.
         package var name: @Sendable (NodeID) -> String
+        /// Called with the cut of each range that a manual repair has verified.
+        var didVerify: @Sendable (RepairTable, ClosedRange<Token>, Int64) -> Void
 
         package init(
             host: Host, local: NodeID, messenger: any Messenger, liveness: Liveness,
-            missed: MissedWrites? = nil, name: @escaping @Sendable (NodeID) -> String = { $0.description }
+            missed: MissedWrites? = nil, name: @escaping @Sendable (NodeID) -> String = { $0.description },
+            didVerify: @escaping @Sendable (RepairTable, ClosedRange<Token>, Int64) -> Void = { _, _, _ in }
         ) {
+            self.didVerify = didVerify
             self.host = host
             self.local = local
             self.messenger = messenger

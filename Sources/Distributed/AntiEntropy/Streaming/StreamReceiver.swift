@@ -71,6 +71,7 @@ package final class StreamReceiver: Sendable {
     private let truncations: TruncationTimes?
     private let watermarks: RepairWatermarks?
     private let afterFetch: @Sendable (_ table: UUID, _ source: NodeID) async throws -> Void
+    private let skips: @Sendable (Pull, _ table: UUID) async throws -> Bool
     private var space: StreamSpace { engine.space }
     private let spaceCheck: PullSpaceCheck
     private let state = Mutex(State())
@@ -97,16 +98,18 @@ package final class StreamReceiver: Sendable {
     ///   - name: returns a node's address for error messages.
     ///   - truncations, watermarks: receive the sources' truncations and watermarks once their data is live.
     ///   - load: returns the size of all data of a node, or nil if it is unknown.
+    ///   - skips: whether a pull leaves a table to repair.
     ///   - afterFetch: must succeed before a table counts as fetched from a source.
     package init(
         engine: StorageEngine, host: Host, messenger: any Messenger, settings: StreamSettings = StreamSettings(),
         paxosTable: UUID?, knownEpoch: @escaping @Sendable () -> UInt64,
         name: @escaping @Sendable (NodeID) -> String = { "\($0)" }, truncations: TruncationTimes? = nil,
         watermarks: RepairWatermarks? = nil, load: @escaping @Sendable (NodeID) async -> Int? = { _ in 0 },
+        skips: @escaping @Sendable (Pull, UUID) async throws -> Bool = { _, _ in false },
         afterFetch: @escaping @Sendable (UUID, NodeID) async throws -> Void = { _, _ in }
     ) {
         self.spaceCheck = PullSpaceCheck(engine, engine.space, time: host.time, load: load)
-        self.afterFetch = afterFetch
+        (self.skips, self.afterFetch) = (skips, afterFetch)
         self.truncations = truncations
         self.watermarks = watermarks
         self.engine = engine
@@ -343,7 +346,7 @@ package final class StreamReceiver: Sendable {
             let (pieces, byteCount): ([TokenRanges], Int) = control.pieces.withLock {
                 $0.pieces(of: table, open, workerLimit: settings.partCount, minimumByteCount: minimum)
             }
-            for piece in pieces {
+            for piece in try await skips(pull, table) ? [] : pieces {
                 control.pieces.withLock { $0.begunByteCount += byteCount }
                 try await fetch(piece, of: table, from: part.sources, pull.firstGoal, control, loop)
                 control.pieces.withLock { $0.finishedByteCount += byteCount }

@@ -317,11 +317,22 @@ package struct FeedReader {
         guard case .after = request.start else {
             position.datacenter = datacenter
             if quorum.shard.view.messages.formats >= .changeGaps {
+
+                // A snapshot lacks the rows of a pending gap. Other readers do not want changes from before their start.
+                if position.snapshot == nil { position.verified = position.time }
                 position.verify(through: position.time, status.gaps)
+
             }
             return
         }
         if position.hasLostChanges(in: status.gaps) { throw FeedFailure.gap }
+        if position.datacenter != datacenter {
+            // What is verified but unread may be missing from the new replicas.
+            var moved: FeedPosition = position
+            (moved.datacenter, moved.verified) = (datacenter, position.verified.map { min($0, position.completeTime) })
+            if moved.hasLostChanges(in: status.gaps) { throw FeedFailure.gap }
+            position.verified = moved.verified
+        }
         guard let former = exchange(&position.datacenter, with: datacenter), former != datacenter,
             try !quorum.hasAllReplicas(in: former, position.tokens),
             case let time = max(position.verified ?? 0, status.horizon), time < position.completeTime

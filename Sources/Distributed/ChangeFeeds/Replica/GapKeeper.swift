@@ -36,8 +36,14 @@ final class GapKeeper: @unchecked Sendable {
     func review(_ base: UUID, log: UUID, cutoff: Int64) async -> Bool {
         guard gaps.all[base]?.contains(where: { $0.pending != nil }) == true else { return false }
         let targets: [NodeID] = await node.services.hints.backlog().map(\.target)
-        let hinted: Set<String> = Set(
-            targets.flatMap { ["", node.shards[0].view.topology.member($0)?.datacenter ?? ""] })
+        let view: ClusterView = node.shards[0].view
+        guard let replication = node.tables.find(base), let sets = try? view.placement(of: replication).distinctSets
+        else { return false }
+        var hinted: Set<String> = []
+        for plan in sets.map({ view.plan(for: $0, replication.counts) }) {
+            hinted.formUnion(
+                ChangeGaps.datacenters(withQuorumIn: plan.positions { (node: NodeID) in targets.contains(node) }, plan))
+        }
         let isMissed: Bool = node.services.missed?.copy(from: base, to: log) ?? false
         var hasLoss: Bool = false
         gaps.change(base) { gaps in

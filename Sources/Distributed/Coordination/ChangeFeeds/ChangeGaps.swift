@@ -54,13 +54,7 @@ package final class ChangeGaps: Sendable {
     /// Records an acknowledged change that some replicas have not confirmed.
     func note(_ time: Int64, of table: UUID, _ plan: ReplicaPlan, confirmed: UInt64) {
         let lacking: UInt64 = plan.allPositions & ~confirmed
-        var names: [String] = plan.readRule(.quorum).isMet(by: lacking) ? [""] : []
-        for datacenter in plan.counts.datacenters
-        where plan.counts.isDatacenterAware && plan.counts.datacenters.count > 1 {
-            let members: UInt64 = plan.positions { plan.set.datacenter(at: $0) == datacenter.name }
-            if (members & lacking).nonzeroBitCount > datacenter.factor / 2 { names.append(datacenter.name) }
-        }
-        for name in names {
+        for name in ChangeGaps.datacenters(withQuorumIn: lacking, plan) {
             change(table) { gaps in
                 guard let index = gaps.firstIndex(where: { $0.datacenter == name }) else {
                     return gaps.append(ChangeGap(datacenter: name, pending: time...time))
@@ -69,5 +63,16 @@ package final class ChangeGaps: Sendable {
                 gaps[index].pending = min(time, known.lowerBound)...max(time, known.upperBound)
             }
         }
+    }
+
+    /// The `ChangeGap.datacenter` of the readers for whom some replicas are enough.
+    package static func datacenters(withQuorumIn lacking: UInt64, _ plan: ReplicaPlan) -> [String] {
+        var names: [String] = plan.readRule(.quorum).isMet(by: lacking) ? [""] : []
+        for datacenter in plan.counts.datacenters
+        where plan.counts.isDatacenterAware && plan.counts.datacenters.count > 1 {
+            let members: UInt64 = plan.positions { plan.set.datacenter(at: $0) == datacenter.name }
+            if (members & lacking).nonzeroBitCount > datacenter.factor / 2 { names.append(datacenter.name) }
+        }
+        return names
     }
 }

@@ -37,6 +37,8 @@ package struct RangePull: Sendable, Hashable {
     /// See `StreamReceiver.Pull.isResumable`.
     package var isResumable: Bool = false
 
+    package static let rebuildTitle: String = "Rebuild"
+
     package init(id: UUID, title: String, parts: [Part], includesPaxos: Bool = true) {
         self.id = id
         self.title = title

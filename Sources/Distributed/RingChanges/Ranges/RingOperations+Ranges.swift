@@ -24,7 +24,8 @@ extension RingOperations {
             if fetched.isSuperset(of: plan.parts) { return }
             omitted(plan.missing.sorted())
             var pull: RangePull = RangePull(
-                id: .version4(high: host.entropy.next(), low: host.entropy.next()), title: "Rebuild", parts: plan.parts)
+                id: .version4(high: host.entropy.next(), low: host.entropy.next()), title: RangePull.rebuildTitle,
+                parts: plan.parts)
             pull.heldKeyspaces = Set(plan.parts.flatMap(\.keyspaces)).sorted()
             do {
                 try await recovery.rebuilding { [services, recovery, pull] in

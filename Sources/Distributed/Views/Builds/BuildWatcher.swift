@@ -10,6 +10,8 @@ import Storage
 /// Confined to loop 0; `Sendable` is unchecked for that reason.
 final class BuildWatcher: @unchecked Sendable {
     private let registry: ViewRegistry
+    /// Called after each poll, so that the view of a small table does not wait for a timer.
+    var onPoll: () -> Void = {}
     private var tasks: [(entry: ViewRegistry.Entry, work: any BackgroundWork)] = []
 
     init(_ registry: ViewRegistry) { self.registry = registry }
@@ -66,6 +68,7 @@ final class BuildWatcher: @unchecked Sendable {
             $0.belongs(to: entry.projection.view)
         }
         entry.isScanned = nodes.count == count && builds.allSatisfy { $0.position == nil }
+        onPoll()
         // Builds under different placements may not cover the ring. The check after the ring change completes them.
         return builds.contains(where: \.isBuiltEverywhere)
             || builds.count(where: { $0.isBuilt && $0.placementEpoch == epoch }) == count

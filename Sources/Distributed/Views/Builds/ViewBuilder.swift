@@ -53,8 +53,14 @@ final class ViewBuilder: @unchecked Sendable {
             }
         }
         entry.buildFailure = nil
-        // Base replicas that differ have built different rows.
-        if entry.build.rowCount > 0 { registry.doubt(entry, [.base], registry.ownedTokens(entry), "the view is new") }
+        // Base replicas that differ have built different rows, among them deleted ones.
+        entry.checks.verifiesBuild = !entry.build.needsCheck
+        if entry.build.rowCount > 0 {
+            registry.doubt(entry, [.base], registry.ownedTokens(entry), "the view is new")
+            if !entry.isComplete, entry.basis?.replicaCount ?? 0 > 1, registry.formats >= .rangeStates {
+                entry.build.needsCheck = true
+            }
+        }
         registry.log.info(
             "Sent this node's base rows to a new view", metadata: entry.logMetadata(["rows": "\(entry.build.rowCount)"])
         )

@@ -9,7 +9,7 @@ struct CheckBasis: Equatable, Sendable {
     let owned: TokenRanges
     /// The members that are not lost. One that goes takes its doubts along, and any writes that only it had.
     let members: [NodeID]
-    private let replicaCount: Int64
+    let replicaCount: Int64
     let formats: Int64
     private let truncations: Int64
     private let readdedColumns: Int64

@@ -32,6 +32,13 @@ final class CheckRun: @unchecked Sendable {
         defer { entry.checks.runCount -= 1 }
         let scope: ViewScope = try registry.scope(of: entry.id, without: registry.lostNodes)
         for pass in CheckPass.allCases {
+            // This pass needs all view replicas, and would start again and again.
+            if pass == .build, !doubts.tokens(pass).isEmpty,
+                let obstacle = scope.parts(of: .all).compactMap({ registry.obstacle(at: $0.upperBound, scope) }).first
+            {
+                failure = obstacle
+                continue
+            }
             let parts: [NodeID: [ClosedRange<Token>]] = Dictionary(grouping: scope.parts(of: doubts.tokens(pass))) {
                 scope.replicas(of: $0.upperBound).first ?? registry.node.services.local
             }

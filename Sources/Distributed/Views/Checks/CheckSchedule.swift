@@ -21,6 +21,7 @@ struct CheckSchedule: Sendable {
     init(nowSeconds: Int64) { routineSeconds = nowSeconds }
 
     var isEmpty: Bool { doubts.isEmpty && routine.isEmpty }
+    var doubtsBaseRows: Bool { !doubts.tokens(.build).isEmpty || !doubts.tokens(.base).isEmpty }
 
     mutating func request(_ passes: [CheckPass], _ tokens: TokenRanges, _ reason: String, at instant: Int64) {
         doubts.add(passes, tokens, at: instant)
@@ -53,6 +54,7 @@ struct CheckSchedule: Sendable {
         writer.writeSized((doubt?.reason ?? "").utf8)
         routine.write(to: &writer)
         writer.write(routineSeconds)
+        writer.writeFlag(verifiesBuild)
     }
 
     mutating func restore(from reader: inout ByteReader, at instant: Int64) throws(DecodingError) {
@@ -61,6 +63,6 @@ struct CheckSchedule: Sendable {
         noteDoubt(doubt?.reason ?? reason, at: instant)
         try routine.add(from: &reader, at: instant)
         routineSeconds = try reader.readInt64()
-        verifiesBuild = !doubts.tokens(.build).isEmpty
+        verifiesBuild = try reader.readFlag()
     }
 }

@@ -64,7 +64,7 @@ struct CheckTriggers: Sendable {
         if entry.build.needsCheck, !exchange(&entry.checks.verifiesBuild, with: true) {
             registry.doubt(entry, [.build], registry.ownedTokens(entry), "the view is new")
         }
-        if entry.checks.doubts.tokens(.build).isEmpty { entry.build.needsCheck = false }
+        if !entry.checks.doubtsBaseRows { entry.build.needsCheck = false }
         if entry.isComplete, entry.build.isBuilt { entry.build.placementEpoch = nil }
     }
 }

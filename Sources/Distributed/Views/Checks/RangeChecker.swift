@@ -46,7 +46,9 @@ final class RangeChecker: @unchecked Sendable {
             (mark, outcome.next) = (page.covered, page.covered?.token ?? due.runs.dropFirst().first?.lowerBound)
             if mark == nil { break }
         }
-        if let mark { unfinished = unfinished.suffix(16) + [(pass, mark, mark.token == run.lowerBound ? start : now)] }
+        if let mark, pass != .build || outcome.obstacle == nil {
+            unfinished = unfinished.suffix(16) + [(pass, mark, mark.token == run.lowerBound ? start : now)]
+        }
         if outcome.obstacle == nil, let done = run.prefix(before: outcome.next) {
             if checked[pass]?.runs.count ?? 0 > RangeChecker.memoryLimit { checked[pass] = nil }
             for covered in pass == .build ? [pass, .base] : [pass] {

@@ -10,6 +10,8 @@ final class SuspectChecker: @unchecked Sendable {
     private let registry: ViewRegistry
     private let records: CheckRecords
     private var work: (any BackgroundWork)?
+    /// Whether there are no views, and no suspects of dropped ones.
+    private(set) var isIdle: Bool = true
     private var live: [NodeID] = []
     private var nextScan: Duration = .zero
     private var findings: [UUID: CheckFindings] = [:]
@@ -24,6 +26,7 @@ final class SuspectChecker: @unchecked Sendable {
     init(_ registry: ViewRegistry, _ records: CheckRecords) { (self.registry, self.records) = (registry, records) }
 
     func start() {
+        if !registry.entries.isEmpty { isIdle = false }
         guard work == nil else { return }
         let before: [NodeID] = exchange(&live, with: registry.members.filter(registry.node.services.liveness.isAlive))
         guard before != live || registry.now >= nextScan else { return }
@@ -42,6 +45,7 @@ final class SuspectChecker: @unchecked Sendable {
         for (shard, log) in registry.suspects.shards.enumerated() {
             if let cut = await log.loop.value({ log.tables.isEmpty ? nil : log.cut }) { cuts.append((shard, cut)) }
         }
+        isIdle = cuts.isEmpty && registry.entries.isEmpty
         if cuts.isEmpty { return }
         try await waitForHints()
         let start: Duration = registry.now

@@ -128,11 +128,11 @@ final class ViewDelivery: @unchecked Sendable {
     /// Sends the updates left undelivered before the restart, and reports each as missed, since it may be obsolete or out of date.
     func replay(noteMissed: ([UInt8]) -> Void) async throws {
         try await outbox.replay { batches in
-            _ = await sender.send(batches.map(withoutObsolete))
             for batch in batches {
                 if batch.isPartial { suspects.add(Suspect(wholeOf: batch.base)) }
                 for mutation in batch.mutations { noteMissed(mutation) }
             }
+            _ = await sender.send(batches.map(withoutObsolete))
         }
     }
 

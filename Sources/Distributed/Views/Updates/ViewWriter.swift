@@ -32,8 +32,8 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
     private let suspects: SuspectLogs
     private let requests: CheckRequests
     private let locks: PartitionLocks = PartitionLocks()
-    /// How many large deletions are still being applied to views, by partition.
-    private var sweepCounts: [Token: Int] = [:]
+    /// The large deletions that are still being applied to views, by partition.
+    private var sweeps: [Token: [(scan: RowScan, ranges: RangeDeletions)]] = [:]
 
     /// How long an acknowledgment waits for the view replicas, so that clients read their own writes.
     private static let deliveryWait: Duration = .seconds(1)
@@ -182,7 +182,10 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
             (rows, rest, lacksRows) = try await read(change, in: table, memory)
         }
         // This write may replace a row in the memtable that a deletion has yet to read.
-        if sweepCounts[change.token] != nil { lacksRows = true }
+        for sweep in sweeps[change.token] ?? []
+        where change.rows.keys.contains(where: { (row: [UInt8]) in !sweep.ranges.covering(row.span.bytes).isNone }) {
+            lacksRows = true
+        }
         batch.isPartial = lacksRows || rest != nil
         // The schema and the ring can change while the write waits, so the updates are derived when it is applied.
         let position: LogPosition = try await replica.applyToStorage(mutation, to: table, ticket) {
@@ -197,7 +200,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
                 batch.mutations.isEmpty && !batch.isPartial ? nil : delivery.begin(batch, after: position, rest: nil)
             )
         }
-        sweepCounts[change.token, default: 0] += 1
+        sweeps[change.token, default: []].append((rest, change.ranges))
         return (
             position, delivery.begin(batch, after: position) { [batch] in try await self.sweep(rest, change, batch) }
         )
@@ -292,7 +295,10 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
     /// Applies the rest of a large deletion to the views, through a cursor that was opened before the deletion.
     /// Returns whether it got to the end.
     private func sweep(_ scan: RowScan, _ change: BaseChange, _ first: ViewBatch) async throws -> Bool {
-        defer { sweepCounts[change.token] = sweepCounts[change.token].flatMap { $0 > 1 ? $0 - 1 : nil } }
+        defer {
+            sweeps[change.token]?.removeAll { $0.scan === scan }
+            if sweeps[change.token]?.isEmpty == true { sweeps[change.token] = nil }
+        }
         var (hasMore, batch): (Bool, ViewBatch) = (true, first)
         while hasMore, !delivery.isStopped, projections[batch.base] != nil {
             var rows: [BaseChange.Transition] = []

@@ -178,7 +178,7 @@ struct ChangesRun {
                     + "or the table was recreated or restored, or cdc was turned off. \(restart)"
             case .gap:
                 "The position has expired: changes of \(name) were deleted before a repair brought them to its replicas, "
-                    + "which had missed their hints. Repair the table. \(restart)"
+                    + "which had missed their hints. Let a repair of the table finish. \(restart)"
             case .widerRange: "The token range must be within the one that the position was read for"
             case .future: "The position is in the future"
             }

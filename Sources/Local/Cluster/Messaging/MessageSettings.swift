@@ -89,7 +89,7 @@ extension Verb {
             .paxosPropose, .paxosCommit, .paxosPrepareWrite, .paxosRecordGroup, .intentFence, .paxosHoldingRead,
             .batchStore, .batchRemove,
             .checkedMutation, .checkedForwardedMutation,
-            .changePublish, .changeLookup:
+            .changePublish, .changeLookup, .changeRepaired:
             .data
         case .readRange, .findPlaces, .hint, .streamOpen, .streamFile, .streamRows, .streamClose, .streamTruncated,
             .streamDeletions, .streamSize, .streamLeaves, .streamHashes, .backupTask, .viewCheck, .changeRead,

@@ -100,6 +100,7 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     case changeRead = 209
     case changePublish = 210
     case changeLookup = 211
+    case changeRepaired = 212
 }
 
 extension Verb {

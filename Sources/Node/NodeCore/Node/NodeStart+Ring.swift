@@ -85,7 +85,8 @@ extension NodeStart {
             load: { node in
                 await data.gossip.endpoints().first { $0.id == node }?[.load].flatMap { Double($0) }
                     .flatMap { Int(exactly: $0.rounded()) }
-            }, afterFetch: { try await data.changes.inherit($0, from: $1) })
+            }, skips: { $0.title == RangePull.rebuildTitle ? try await data.changes.hasPendingGap(in: $1) : false },
+            afterFetch: { try await data.changes.inherit($0, from: $1) })
         return NodeStreams(
             source: source, receiver: receiver, engine: engine, metadata: metadata, local: NodeID(local.hostID),
             applied: applied, holds: repair.watermarks.holds, host: host)

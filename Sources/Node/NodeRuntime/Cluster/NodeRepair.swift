@@ -1,4 +1,5 @@
 package import AntiEntropy
+import ChangeFeeds
 package import Cluster
 package import Coordination
 package import DataModel
@@ -233,7 +234,13 @@ package final class NodeRepair: Sendable {
         let coordinator = RepairCoordinator(
             RepairCoordinator.Services(
                 host: host, local: local, messenger: messages, liveness: liveness, missed: missed,
-                name: { NodeRepair.name(of: $0, in: metadata.current) }))
+                name: { NodeRepair.name(of: $0, in: metadata.current) },
+                didVerify: { table, tokens, cut in
+                    guard let current = metadata.current,
+                        let definition = current.schema.table(table.keyspace, table.name)
+                    else { return }
+                    NodeChanges.announceRepair(of: definition, tokens, cutSeconds: cut, to: current, messages)
+                }))
         let continuous = ContinuousRepair(
             ContinuousRepair.Services(
                 host: host, local: local, messenger: messages, liveness: liveness, watermarks: watermarks,

@@ -5,7 +5,7 @@ import Driver
 /// The keys that may be live in a consumer's topic. They tell which rows a deletion of a range, partition or table has removed.
 ///
 /// A key is stored before its row is sent, and removed after its tombstone. An excess key only costs another tombstone, so
-/// the table needs no grace period. Its partitions have the tokens of the exported table.
+/// the grace period only has to let hints arrive. Its partitions have the tokens of the exported table.
 struct ExportedKeys: Sendable {
     enum Scope {
         case partition([UInt8], (start: [UInt8], end: [UInt8]))
@@ -24,7 +24,7 @@ struct ExportedKeys: Sendable {
         try await session.requireTable(
             ExportedKeys.suffix,
             "(partition blob, consumer text, clustering blob, key text, PRIMARY KEY (partition, consumer, clustering)) "
-                + "WITH gc_grace_seconds = 0")
+                + "WITH gc_grace_seconds = 10800")
     }
 
     func contains(_ key: ExportKey) async throws -> Bool {

@@ -18,6 +18,13 @@ final class RangeExport: @unchecked Sendable {
     private let sinks: Sinks
     private var table: ExportedTable
     private var pending: [(key: ExportKey, cause: FeedRow?)] = []
+    /// How many rows are read at once. It follows their size.
+    private var batchSize: Int = 8
+    /// The rows that changes of partitions in this page have sent.
+    private var expanded: Set<ExportKey> = []
+
+    private static let batchByteLimit: Int = 2 << 20
+    private static let expandedLimit: Int = 50_000
 
     init(_ range: HeldRange, _ session: ExportSession, _ envelope: RowEnvelope, to sinks: Sinks) async throws {
         (self.range, self.session, self.envelope, self.sinks) = (range, session, envelope, sinks)
@@ -45,6 +52,7 @@ final class RangeExport: @unchecked Sendable {
     private func export(_ changes: [FeedRow]) async throws {
         // All reads follow the whole page, so one is enough for each key. But consumers count the changes of a transaction.
         var seen: Set<ExportKey> = []
+        defer { expanded = [] }
         for change in changes {
             guard let text = change.key else {
                 if change.operation == .schema { table = try await ExportedTable(session) }
@@ -58,7 +66,8 @@ final class RangeExport: @unchecked Sendable {
             if !isRow, !isDeletion, change.isFromSnapshot || !table.hasStatics && session.options.columns != nil {
                 continue
             }
-            guard change.operation == .rangeDelete || seen.insert(key).inserted || change.transaction != nil else {
+            guard change.operation == .rangeDelete || seen.insert(key).inserted || isRow && change.transaction != nil
+            else {
                 continue
             }
             #if PLANTS
@@ -81,12 +90,19 @@ final class RangeExport: @unchecked Sendable {
     }
 
     private func add(_ scope: ExportedKeys.Scope, cause: FeedRow?) async throws {
-        try await keys.forEach(in: scope) { try await add(table.key($0), cause: cause) }
+        try await keys.forEach(in: scope) { values in
+            let key: ExportKey = try table.key(values)
+            if case .partition = scope {
+                if expanded.contains(key) { return }
+                if expanded.count < RangeExport.expandedLimit { expanded.insert(key) }
+            }
+            try await add(key, cause: cause)
+        }
     }
 
     private func add(_ key: ExportKey, cause: FeedRow?) async throws {
         pending.append((key, cause))
-        if pending.count >= ExportedKeys.pageSize { try await flush() }
+        if pending.count >= batchSize { try await flush() }
     }
 
     private func flush() async throws {
@@ -95,6 +111,11 @@ final class RangeExport: @unchecked Sendable {
         try await range.requireOwnership()
         var distinct: Set<ExportKey> = []
         var states: [RowState] = try await read(batch.map(\.key).filter { distinct.insert($0).inserted })
+        if let largest = states.compactMap({ $0.values?.reduce(1) { $0 + ($1?.count ?? 0) } }).max() {
+            batchSize = max(1, min(2 * batchSize, ExportedKeys.pageSize, RangeExport.batchByteLimit / largest))
+        } else {
+            batchSize = max(batchSize, min(2 * batchSize, 32))
+        }
         try await send(states, for: batch)
         if range.isValid {
             let timestamp: Int64 = range.nextTimestamp()

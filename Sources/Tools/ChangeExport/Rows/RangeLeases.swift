@@ -64,7 +64,14 @@ struct RangeLeases: Sendable {
             throw ExportFailure(
                 "the topic has the columns \(stored.joined(separator: ",")); add --reset to export others")
         }
-        try await update(RangeLeases.settingsNumber, "column_names = ?", [chosen], if: "EXISTS", [])
+        if stored == nil { try await storeColumns() }
+    }
+
+    /// Called once all ranges start from a snapshot.
+    func storeColumns() async throws {
+        try await update(
+            RangeLeases.settingsNumber, "column_names = ?", [session.options.columns?.sorted() ?? ["*"]], if: "EXISTS",
+            [])
     }
 
     func lease(_ number: Int) async throws -> Lease {

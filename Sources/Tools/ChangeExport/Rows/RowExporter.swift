@@ -130,7 +130,7 @@ package final class RowExporter: @unchecked Sendable {
                     ?? .snapshot
                 // Reading the keys of an earlier run takes long, and a crash meanwhile must not undo a reset.
                 try await range.renew(storing: position == .snapshot ? position : nil)
-                defer { if range.storedPosition != nil { rangesToReset.remove(range.number) } }
+                if rangesToReset.remove(range.number) != nil, rangesToReset.isEmpty { try await leases.storeColumns() }
                 try await RangeExport(range, session, envelope, to: sinks).run(from: position)
                 finished.insert(range.number)
             } catch {

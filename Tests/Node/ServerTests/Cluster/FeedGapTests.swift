@@ -127,4 +127,27 @@ import Testing
             #expect(try await consumer.read() == [])
         }
     }
+
+    @Test func aRebuildDoesNotHideTheGap() throws {
+        try run { nodes, consumer in
+            #expect(try await consumer.read() == [])
+            try await nodes[2].command(.work, "/ring/rebuild", [], from: nodes.cluster.clients)
+            try await repair(nodes)
+            #expect(try await consumer.read().count == all)
+        }
+    }
+
+    @Test func onlyReadersThatNeedALostChangeAreRefused() throws {
+        try run(ttl: 60) { nodes, consumer in
+            let client = try await nodes.cluster.clients.connect(to: nodes[0])
+            let first = try await client.query(
+                "SELECT position FROM changes(k.t) LIMIT 2", options: QueryOptions(consistency: .localQuorum))
+            var mover = Consumer(nodes: nodes, index: 2, position: try #require(Array(first.rows).last).literal(at: 0))
+            consumer.position = "'now'"
+            #expect(try await mover.read() + consumer.read() == [])
+            try await nodes.letTimePass(.seconds(70))
+            #expect(try await consumer.read() == [])
+            await #expect(throws: (any Error).self) { try await mover.read() }
+        }
+    }
 }

@@ -143,7 +143,6 @@ import Testing
             try await nodes.spread()
             try await nodes.restart(2)
             try await nodes.createView()
-            try await nodes.waitUntilViewsAreIdle()
             try await nodes.expectViewMatches()
         }
     }

@@ -111,4 +111,33 @@ import Views
             for index in 0..<2 { #expect(try await nodes.count("k.by_id", at: index, .one) == 10) }
         }
     }
+
+    @Test func trimmingAPartitionThatGrowsPutsNothingInDoubt() throws {
+        try OperatedCluster.run(["a", "a"], replication: "1") { nodes in
+            try await nodes.query(
+                "CREATE TABLE k.wide (p int, id int, v int, PRIMARY KEY (p, id))",
+                "CREATE MATERIALIZED VIEW k.by_id AS SELECT * FROM k.wide WHERE p IS NOT NULL AND id IS NOT NULL PRIMARY KEY (id, p)",
+                "UPDATE k.wide SET v = 1 WHERE p = 1 AND id IN (\((0..<2_500).map(String.init).joined(separator: ", ")))"
+            )
+            try await nodes.waitUntilViewsAreIdle()
+            nodes.cluster.delay(from: 0, to: 1, milliseconds: 400)
+            try await nodes.query(
+                "DELETE FROM k.wide WHERE p = 1 AND id < 2500", "UPDATE k.wide SET v = 1 WHERE p = 1 AND id = 5000")
+            for index in 0..<2 { #expect(try await nodes.viewStatus(at: index).checkState == "idle") }
+            try await nodes.waitUntilViewUpdatesAreDelivered()
+            #expect(try await nodes.count("k.by_id", .one) == 1)
+        }
+    }
+
+    @Test func theSuspectsOfADroppedViewAreRemoved() throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
+            try await nodes.createView()
+            try await nodes.kill(2)
+            try await nodes.spread()
+            try await nodes.query("DROP MATERIALIZED VIEW k.by_v")
+            try await nodes.cluster.waitUntil("no suspect is left", within: 30) {
+                try await nodes.cluster.execute("SELECT count(*) FROM system.view_suspects") == ["0"]
+            }
+        }
+    }
 }

@@ -70,7 +70,8 @@ import Views
             }
             try await nodes.spread()
             try await nodes.kill(2)
-            try await nodes.createView()
+            try await nodes.createView(awaitsBuild: false)
+            try await nodes.letTimePass(.seconds(10))
             for _ in 0..<4 { #expect(try await warnings().first?.contains("may lack rows") == true) }
             try await nodes.restart(2)
             try await nodes.waitUntilViewsAreIdle()
