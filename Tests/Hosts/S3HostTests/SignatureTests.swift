@@ -32,8 +32,12 @@ import Testing
         ]
         let endpoint = try S3Endpoint(
             bucket: "examplebucket", url: "https://s3.amazonaws.com", region: "us-east-1", style: .virtual, caFile: nil)
+        guard
+            case .fixed(let credentials) = try S3Configuration(settings: keys, variables: [:]).credentialSource(
+                region: "r")
+        else { throw CancellationError() }
         let signature = SignatureV4(
-            credentials: try S3Configuration(settings: keys, variables: [:]).credentials(), region: endpoint.region,
+            credentials: credentials, region: endpoint.region,
             wallSeconds: 1_369_353_600)
         let headers = signature.headers(for: request, host: endpoint.host, path: try endpoint.path(of: request.key))
         #expect(headers["authorization"]?.hasSuffix("Signature=" + expected) == true)

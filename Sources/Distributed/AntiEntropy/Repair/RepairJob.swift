@@ -1,5 +1,6 @@
 package import Cluster
 package import Coordination
+package import DataModel
 package import Environment
 package import Primitives
 import Synchronization

@@ -1,0 +1,110 @@
+"""docs/operating/disaster-recovery.md word for word, and what restores do to grants and masks."""
+
+import contextlib
+import pathlib
+import re
+import signal
+import time
+
+import pytest
+from cassandra import ConsistencyLevel, InvalidRequest
+from cassandra.auth import PlainTextAuthProvider
+
+import s3_server
+from martlet_cluster import MartletCluster
+
+RUNBOOK = pathlib.Path(__file__).parents[2] / "docs/operating/disaster-recovery.md"
+SECURED = {
+    "authenticator": "PasswordAuthenticator",
+    "authorizer": "CassandraAuthorizer",
+    "network_authorizer": "CassandraNetworkAuthorizer",
+    "dynamic_data_masking_enabled": "true",
+}
+
+
+def login(cluster, role, password):
+    provider = PlainTextAuthProvider(role, password)
+    return cluster.session(1, timeout=180, login=provider, consistency_level=ConsistencyLevel.QUORUM)
+
+
+@contextlib.contextmanager
+def started(folder, datacenter, password, settings):
+    cluster = MartletCluster(folder)
+    settings = {**SECURED, **settings, "initial_password": password}
+    try:
+        cluster.up("--dc", datacenter, *(f"--set={key}={value}" for key, value in settings.items()))
+        with login(cluster, "cassandra", password) as session:
+            yield cluster, session
+    finally:
+        cluster.destroy()
+
+
+def until(condition):
+    deadline = time.monotonic() + 120
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.2)
+
+
+def create_shop(session, factor):
+    session.execute(f"CREATE KEYSPACE shop WITH replication = {{'class': 'NetworkTopologyStrategy', 'east': {factor}}}")
+    session.execute("CREATE TABLE shop.orders (k int PRIMARY KEY, v text)")
+    session.execute("INSERT INTO shop.orders (k, v) VALUES (0, 'secret')")
+    session.execute("CREATE ROLE app WITH LOGIN = true AND PASSWORD = 'app' AND ACCESS TO DATACENTERS {'east'}")
+    session.execute("GRANT SELECT ON shop.orders TO app")
+
+
+def test_the_runbook_leads_from_an_empty_cluster_to_a_serving_one(tmp_path):
+    schedule, listing, plan, restore, jobs, verify = re.findall(r"```sql\n(.*?)```", RUNBOOK.read_text(), re.DOTALL)
+
+    def has_succeeded(session, kind):
+        return any((job.kind, job.state) == (kind, "succeeded") for job in session.execute(jobs))
+
+    with s3_server.running("bucket") as settings:
+        with started(tmp_path / "lost", "east:3", "former", settings) as (cluster, session):
+            create_shop(session, 3)
+            session.execute(schedule)
+            until(lambda: has_succeeded(session, "verify"))
+            for key in range(1, 200):
+                session.execute(f"INSERT INTO shop.orders (k) VALUES ({key})")
+            written = session.execute("SELECT toTimestamp(now()) FROM system.local").one()[0]
+            until(lambda: any(row.kind == "restorable" and row.ended > written for row in session.execute(listing)))
+            for number in (1, 2, 3):
+                cluster.signal(number, signal.SIGKILL)
+
+        with started(tmp_path / "new", "west:2", "temporary", settings) as (cluster, session):
+            reached = [row.ended for row in session.execute(listing) if row.kind == "restorable"][-1]
+            subjects = {row.subject for row in session.execute(plan)}
+            assert subjects >= {"time", "space", "schema", "role", "grant", "schedule", "result"}
+            with pytest.raises(InvalidRequest):
+                session.execute("SELECT * FROM shop.orders")
+            message = session.execute(restore).one().message
+            assert message.startswith("Restored the cluster.") and f"{reached:%H:%M:%S}" in message
+            with login(cluster, "app", "app") as application:
+                assert {row.k for row in application.execute("SELECT k FROM shop.orders")} == set(range(200))
+            until(lambda: has_succeeded(session, "backup"))
+            former, new = [row.id for row in session.execute(listing) if row.kind == "backup"]
+            assert session.execute(verify).one().backup == new
+
+            with login(cluster, "cassandra", "former") as owner:
+                owner.execute(f"DROP BACKUP '{former}' IN 's3://bucket/prefix'")
+                assert owner.execute("SHOW BACKUP SCHEDULES").one().time_of_day == "02:30"
+
+
+def test_a_restore_brings_back_grants_and_keeps_masks(tmp_path):
+    url = f"file://{tmp_path}"
+    with started(tmp_path / "cluster", "east:1", "first", {"backup_destinations": url}) as (cluster, session):
+        create_shop(session, 1)
+        session.execute(f"BACKUP KEYSPACE shop TO '{url}/backups'")
+        session.execute("DROP TABLE shop.orders")
+        restore = f"RESTORE TABLE shop.orders FROM '{url}/backups' WITH overwrite = true"
+        session.execute(restore)
+        with login(cluster, "app", "app") as application:
+            assert application.execute("SELECT v FROM shop.orders").one().v == "secret"
+            session.execute("ALTER TABLE shop.orders ALTER v MASKED WITH DEFAULT")
+            for permission in ("RESTORE", "CREATE", "DROP"):
+                session.execute(f"GRANT {permission} ON KEYSPACE shop TO app")
+            with pytest.raises(InvalidRequest, match="mask of shop.orders.v"):
+                application.execute(restore)
+            assert application.execute("SELECT v FROM shop.orders").one().v == "****"
+        assert "masks of shop.orders.v" in session.execute(restore).one().message
