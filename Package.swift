@@ -79,7 +79,9 @@ let groups: [String: [String]] = [
         "LiveImport",
         "AdminService", "Server", "EndToEnd",
     ],
-    "Hosts": ["SystemHost", "TLSHost", "PasswordHost", "S3Host", "KafkaHost", "UringHost", "SimulatedHost"],
+    "Hosts": [
+        "SystemHost", "TLSHost", "PasswordHost", "S3Host", "KafkaHost", "UringHost", "CryptoHost", "SimulatedHost",
+    ],
     "Libraries": ["Driver", "MartletClient", "MartletEmbedded"],
     "Tools": [
         "Shell", "ShellConsole", "LoadGeneration", "Bench", "Nodetool", "DevelopmentCluster", "ChangeExport", "martlet",
@@ -109,6 +111,11 @@ func tests(_ name: String, imports: [Target.Dependency], excluding: [String] = [
     .testTarget(
         name: name, dependencies: imports, path: path("Tests", name), exclude: excluding,
         swiftSettings: settings + wholeModules)
+}
+
+func benchmark(_ name: String, in folder: String, imports: [Target.Dependency]) -> Target {
+    .executableTarget(
+        name: "martlet-" + name, dependencies: imports, path: "Benchmarks/" + folder, swiftSettings: settings)
 }
 
 let cLibraries: [Target] = [
@@ -240,7 +247,8 @@ let layers: [Target] = [
     // The CQL driver.
     layer("Driver", imports: ["CQL", "Environment", "DataModel", "Primitives"]),
     // Hosts.
-    layer("SystemHost", imports: ["Environment", "Primitives", "CSystemCalls"] + nio),
+    layer("CryptoHost", imports: ["Environment", "Primitives"]),
+    layer("SystemHost", imports: ["CryptoHost", "Environment", "Primitives", "CSystemCalls"] + nio),
     // TLS for the streams of SystemHost, separate because BoringSSL takes minutes to build.
     layer(
         "TLSHost",
@@ -267,7 +275,7 @@ let layers: [Target] = [
             "Primitives", logging,
         ], unoptimised),
     // Optimised in debug builds too, where the tests would spend a quarter of their time in it.
-    layer("SimulatedHost", imports: ["Environment", "Primitives"], [.unsafeFlags(["-O"])]),
+    layer("SimulatedHost", imports: ["CryptoHost", "Environment", "Primitives"], [.unsafeFlags(["-O"])]),
     layer(
         "Simulation",
         imports: [
@@ -306,7 +314,7 @@ let layers: [Target] = [
         imports: [
             "NodeRuntime", "LoadGeneration", "ShellConsole", "SystemHost", "PasswordHost", "Server", "NodeCore",
             "Driver", "Bench", "Shell", "Nodetool", "DevelopmentCluster", "SSTableTools", "S3Host", "ChangeExport",
-            "KafkaHost", "UringHost", "CQL", "YAML", "Environment", "Primitives", arguments, logging,
+            "KafkaHost", "UringHost", "Storage", "CQL", "YAML", "Environment", "Primitives", arguments, logging,
         ] + (omitsTLS ? [] : ["TLSHost"]), unoptimised + (omitsTLS ? [.define("WITHOUT_TLS")] : [])),
     // Simulates whole clusters from a seed. It is not shipped.
     program("martlet-simulate", imports: ["Simulation", "Differential", "SystemHost", "Environment", arguments]),
@@ -435,32 +443,22 @@ let benchmarks: [Target] =
     Context.environment["MARTLET_BENCHMARKS"] == nil
     ? []
     : [
-        .executableTarget(
-            name: "martlet-floor", dependencies: ["SystemHost", "CQL", "Environment", "DataModel", "Primitives"],
-            path: "Benchmarks/FloorServer", swiftSettings: settings),
-        .executableTarget(
-            name: "martlet-measure",
-            dependencies: [
-                "SystemHost", "Server", "NodeCore", "Storage", "CQL", "Environment", "DataModel", "Primitives",
-            ],
-            path: "Benchmarks/InProcess", swiftSettings: settings),
-        .executableTarget(
-            name: "martlet-stream",
-            dependencies: [
+        benchmark(
+            "floor", in: "FloorServer", imports: ["SystemHost", "CQL", "Environment", "DataModel", "Primitives"]),
+        benchmark(
+            "measure", in: "InProcess",
+            imports: ["SystemHost", "Server", "NodeCore", "Storage", "CQL", "Environment", "DataModel", "Primitives"]),
+        benchmark(
+            "stream", in: "Streaming",
+            imports: [
                 "SystemHost", "AntiEntropy", "Coordination", "Cluster", "Storage", "Environment", "DataModel",
                 "Primitives",
-            ],
-            path: "Benchmarks/Streaming", swiftSettings: settings),
-        .executableTarget(
-            name: "martlet-functions", dependencies: ["JavaInterpreter", "DataModel"], path: "Benchmarks/Functions",
-            swiftSettings: settings),
-        .executableTarget(
-            name: "martlet-files",
-            dependencies: ["SimulatedHost", "Storage", "Environment", "DataModel", "Primitives"],
-            path: "Benchmarks/Files", swiftSettings: settings),
-        .executableTarget(
-            name: "martlet-engine", dependencies: ["SystemHost", "Storage", "Environment", "DataModel", "Primitives"],
-            path: "Benchmarks/Peers/martlet", swiftSettings: settings),
+            ]),
+        benchmark("functions", in: "Functions", imports: ["JavaInterpreter", "DataModel"]),
+        benchmark(
+            "files", in: "Files", imports: ["SimulatedHost", "Storage", "Environment", "DataModel", "Primitives"]),
+        benchmark(
+            "engine", in: "Peers/martlet", imports: ["SystemHost", "Storage", "Environment", "DataModel", "Primitives"]),
     ]
 
 /// The targets in `MARTLET_ONLY`, and their dependencies.

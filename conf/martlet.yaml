@@ -717,6 +717,15 @@ backup_s3_storage_class: ''
 # The KMS key with which S3 encrypts new objects; empty for the bucket's default encryption.
 backup_s3_sse_kms_key_id: ''
 
+# A file of master keys, which turns on encryption at rest. The first key encrypts new data.
+encryption_key_file: ''
+
+# A shell command that prints the master keys at startup, instead of encryption_key_file.
+encryption_key_command: ''
+
+# Which new data is encrypted: all, backups or none; auto is all if there is a master key.
+encryption_at_rest: auto
+
 # The limit on hard links created per second for snapshots, 0 to 1000000; 0 for no limit.
 snapshot_links_per_second: 0
 

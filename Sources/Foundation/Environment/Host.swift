@@ -16,11 +16,15 @@ public final class Host: Sendable {
     public let passwords: (any PasswordHashing)?
     /// The object store service for backups. Nil in a build without S3 support.
     public let objects: (any ObjectService)?
+    /// Nil where nothing is encrypted at rest.
+    public let cryptography: (any Cryptography)?
 
     public init(
         time: any TimeSource, entropy: any Entropy, disk: any Disk, network: any Network, background: any Background,
-        loops: [any Loop], passwords: (any PasswordHashing)? = nil, objects: (any ObjectService)? = nil
+        loops: [any Loop], passwords: (any PasswordHashing)? = nil, objects: (any ObjectService)? = nil,
+        cryptography: (any Cryptography)? = nil
     ) {
+        self.cryptography = cryptography
         self.time = time
         self.entropy = entropy
         self.disk = disk
@@ -30,4 +34,11 @@ public final class Host: Sendable {
         self.passwords = passwords
         self.objects = objects
     }
+
+    package func replacing(disk: (any Disk)? = nil, network: (any Network)? = nil) -> Host {
+        Host(
+            time: time, entropy: entropy, disk: disk ?? self.disk, network: network ?? self.network,
+            background: background, loops: loops, passwords: passwords, objects: objects, cryptography: cryptography)
+    }
+
 }

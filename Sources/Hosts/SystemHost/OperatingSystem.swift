@@ -1,3 +1,4 @@
+import CryptoHost
 package import Environment
 import NIOCore
 import NIOPosix
@@ -41,7 +42,8 @@ package final class OperatingSystem: Sendable {
         self.host = Host(
             time: time, entropy: entropy, disk: disk,
             network: SystemNetwork(group: group, loops: loops, threads: threads, securing: securing),
-            background: SystemBackground(), loops: loops, passwords: passwords, objects: objects?(time, entropy))
+            background: SystemBackground(), loops: loops, passwords: passwords, objects: objects?(time, entropy),
+            cryptography: Libcrypto())
     }
 
     /// Closes all connections, stops all threads and releases all directory locks. The host must not be used afterward.

@@ -90,6 +90,7 @@ public final class EmbeddedNode: Sendable {
         var resourcesToClose: EmbeddedNodeResources?
         do {
             var configuration: NodeConfiguration = try options.configuration()
+            try configuration.fetchKeys { try SecretCommand.output(of: $0) }
             let levels: LogLevels = try configuration.logLevels()
             let resources: EmbeddedNodeResources = try EmbeddedNodeResources(
                 directory: directory, shardCount: configuration[.shards],

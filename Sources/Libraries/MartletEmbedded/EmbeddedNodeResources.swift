@@ -31,10 +31,7 @@ struct EmbeddedNodeResources: Sendable {
         }
         let ports: InProcessPorts = InProcessPorts(privateAddresses)
         func connected(_ host: Host) -> Host {
-            Host(
-                time: host.time, entropy: host.entropy, disk: host.disk,
-                network: InProcessNetwork(ports: ports, sockets: sockets ?? host.network), background: host.background,
-                loops: host.loops, passwords: host.passwords)
+            host.replacing(network: InProcessNetwork(ports: ports, sockets: sockets ?? host.network))
         }
         let system: OperatingSystem = OperatingSystem(
             loopCount: shardCount > 0 ? shardCount : ProcessResources.cpuCount, passwords: passwords)

@@ -65,7 +65,7 @@ final class LiveAdministration: NodeAdministration {
             lifecycle, time: time, links: SnapshotLinker(settings, on: host), operations: operations, logs: logs)
         let groups: [[AdminRoute]] = [
             snapshots.routes, tableRoutes.routes, statistics.routes, hints.routes, repairs.routes, membership.routes,
-            audit.routes,
+            audit.routes, EncryptionRoutes(lifecycle, operations: operations).routes,
             OperationRoutes(operations: operations).routes,
             SSTableRoutes(lifecycle, time: time, operations: operations).routes,
             ImportRoutes(lifecycle, operations: operations, draining: draining).routes,

@@ -31,6 +31,7 @@ extension BackupError {
         case ObjectStoreError.notFound, is MalformedReport: self = .corrupt("\(error)")
         case ObjectStoreError.refused(let reason): self = .invalid(reason)
         case MetadataFailure.tooLarge: self = .invalid("\(error).")
+        case is LockedObject: self = .invalid("\(error)")
         case is CancellationError: self = .unavailable("The work was interrupted.")
         default: self = .unavailable("\(error)")
         }

@@ -3,7 +3,7 @@ import Coordination
 import DataModel
 import Environment
 package import Primitives
-import Storage
+package import Storage
 import Synchronization
 
 /// The entry point for backup and restore on one node, used by statements and admin routes. Safe to use from any loop.
@@ -175,6 +175,10 @@ package final class BackupService: Sendable {
     }
 
     package func totals() throws -> BackupTotals { try context.current().backupTotals() }
+
+    package func keyUsage(in destination: BackupURL) async throws -> KeyUsage {
+        try await context.destinations.open(destination).keyUsage()
+    }
 
     package func list(_ destination: BackupURL) async throws -> BackupListing {
         let repository: BackupRepository = try await context.destinations.open(destination)

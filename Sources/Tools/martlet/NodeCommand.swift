@@ -80,6 +80,7 @@ struct NodeCommand: AsyncParsableCommand {
             let node: Node
             do {
                 try await AutomaticAddress.resolve(&configuration, on: system.host)
+                try configuration.fetchKeys { try SecretCommand.output(of: $0) }
                 node = try await Node.start(
                     configuration, on: system.host, logs: logs, requestRestart: { signalHandler.requestRestart() },
                     memory: { (ProcessResources.residentByteCount, ProcessResources.memoryByteCount) },

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Environment
 import SSTableTools
+import Storage
 import SystemHost
 
 /// `martlet sstable`: inspects SSTables of Martlet and Cassandra offline, and imports them into a cluster.
@@ -30,6 +31,9 @@ struct SSTableCommand: AsyncParsableCommand {
     @Option(help: "A file of CREATE statements to use instead of the schema.cql next to the SSTables.")
     var schema: String?
 
+    @Option(help: "The file of master keys, for encrypted SSTables. The node uses its own keys for an import.")
+    var encryptionKeyFile: String?
+
     @Argument(parsing: .allUnrecognized, help: "SSTable files and directories.")
     var paths: [String] = []
 
@@ -41,7 +45,15 @@ struct SSTableCommand: AsyncParsableCommand {
             tool.arguments = ["import"] + (await absolute(system.host.disk))
             return try await tool.run()
         }
-        let program = SSTableTool(disk: system.host.disk, nowSeconds: system.host.time.wallSeconds) { text in
+        var disk: any Disk = system.host.disk
+        if let encryptionKeyFile {
+            do {
+                let keys: KeyRing = try KeyRing(
+                    await disk.contents(of: encryptionKeyFile, 1 << 20), coverage: .nothing, host: system.host)
+                disk = EncryptedDisk(disk, keys: keys, dataDirectory: "")
+            } catch { throw ValidationError("Cannot use --encryption-key-file. \(error)") }
+        }
+        let program = SSTableTool(disk: disk, nowSeconds: system.host.time.wallSeconds) { text in
             Terminal.write(text, to: .output)
         } writeError: { text in
             Terminal.write(text, to: .error)

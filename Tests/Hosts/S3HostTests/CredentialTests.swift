@@ -110,7 +110,7 @@ import Testing
 
     @Test(arguments: [("exit 3", "status 3"), ("head -c 2000000 /dev/zero", "printed more")])
     func aCommandThatFailsSaysHow(command: String, reason: String) {
-        let failure = #expect(throws: ShellCommand.Failure.self) { try ShellCommand.output(of: command) }
+        let failure = #expect(throws: SecretCommand.Failure.self) { try SecretCommand.output(of: command) }
         #expect(failure?.description.contains(reason) == true)
     }
 

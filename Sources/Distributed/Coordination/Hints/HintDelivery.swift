@@ -1,6 +1,7 @@
 package import Cluster
 package import Environment
 package import Primitives
+import Storage
 
 /// Delivers hints to replicas that are up, oldest file first. While this node is leaving, it also hands the hints for
 /// replicas that are down to its successor.
@@ -241,6 +242,12 @@ package final class HintDelivery: @unchecked Sendable {
         _ file: HintFile, from opened: any DiskFile, of replicaFiles: ReplicaHintFiles
     ) async throws(DiskError) -> Outcome {
         var reader = HintFileReader(salt: file.head.salt, offset: file.deliveredOffset)
+        if let key = file.head.key {
+            guard store.keys?.has(key) == true else {
+                throw MissingKey(key).failure(of: replicaFiles.path(file.name.name))
+            }
+            reader.opener = RecordOpener(store.keys, for: HintRecord.keyPurpose)
+        }
         var sendWindow = HintSendWindow(
             replicaFiles: replicaFiles, file: file.name,
             progressIntervalByteCount: HintDelivery.progressIntervalByteCount)

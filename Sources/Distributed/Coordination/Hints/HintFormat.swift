@@ -1,11 +1,12 @@
 internal import Cluster
 internal import DataModel
 internal import Primitives
+import Storage
 
 /// The header of a hint file (docs/formats/hints.md).
 ///
 ///     file   := head (64) · the same head (64) · record*
-///     head   := magic u32 · version u16 · 0 u16 · target (16) · salt u64 · created i64 · zeros (20) · checksum u32
+///     head   := magic u32 · version u16 · 0 u16 · target (16) · salt u64 · created i64 · key (8) · zeros (12) · checksum u32
 ///     record := marker u32 · length u32 · checksum of the body u32 · checksum of these 12 bytes u32 · body
 ///     body   := created i64 · grace u32 · mutation
 ///
@@ -23,17 +24,20 @@ struct HintFileHeader: Hashable, Sendable {
     let salt: UInt64
     /// The creation time of the file's first hint, in microseconds since 1970.
     let createdMicroseconds: Int64
+    /// The key of the bodies, if they are encrypted. The version is then 2.
+    var key: KeyID?
 
     func write(to writer: inout ByteWriter) {
         for _ in 0..<2 {
             let start: Int = writer.count
             writer.write(HintFileHeader.magic)
-            writer.write(HintFileHeader.version)
+            writer.write(HintFileHeader.version + (key == nil ? 0 : 1))
             writer.write(UInt16(0))
             writer.writeIdentifier(target.uuid)
             writer.write(salt)
             writer.write(createdMicroseconds)
-            writer.writeZeros(20)
+            writer.write(key?.bytes ?? [])
+            writer.writeZeros(key == nil ? 20 : 12)
             let checksum: UInt32 = Checksum.crc32c(writer.span.extracting(start..<writer.count))
             writer.write(checksum)
         }
@@ -67,14 +71,16 @@ struct HintFileHeader: Hashable, Sendable {
         self.target = NodeID(try reader.readIdentifier())
         self.salt = try reader.readUInt64()
         self.createdMicroseconds = try reader.readInt64()
-        try reader.skip(20)
+        self.key = KeyID(try reader.readArray(20))
         let computed: UInt32 = Checksum.crc32c(copy.extracting(first: reader.offset))
         let stored: UInt32 = try reader.readUInt32()
         guard magic == HintFileHeader.magic else { throw .invalid(offset: offset, what: "it is of another kind") }
         guard stored == computed else {
             throw .checksumMismatch(offset: offset, stored: stored, computed: computed)
         }
-        guard version == HintFileHeader.version else { throw .invalid(offset: offset, what: "its version is unknown") }
+        guard version == HintFileHeader.version + (key == nil ? 0 : 1) else {
+            throw .invalid(offset: offset, what: "its version is unknown")
+        }
     }
 }
 
@@ -85,7 +91,8 @@ enum HintRecord {
     static let headByteCount = 16
     /// The size of the creation time and the grace period.
     static let bodyHeadByteCount = 12
-    static let maximumBodyByteCount: Int = bodyHeadByteCount + Hint.maximumMutationByteCount
+    static let maximumBodyByteCount: Int = bodyHeadByteCount + Hint.maximumMutationByteCount + RecordSealer.overhead
+    static let keyPurpose: String = "hint"
 
     /// Returns the checksum seed for the record at `offset`.
     static func seed(salt: UInt64, offset: Int) -> UInt32 {
@@ -127,6 +134,9 @@ struct HintFileReader: Sendable {
     private(set) var corruptCount = 0
     /// Whether the bytes before `offset` could not be read.
     private var isInGap = false
+
+    /// Decrypts the bodies of an encrypted file.
+    var opener: RecordOpener?
 
     init(salt: UInt64, offset: Int) {
         self.salt = salt
@@ -186,7 +196,7 @@ struct HintFileReader: Sendable {
         }
     }
 
-    private func hint(_ window: [UInt8], _ windowOffset: Int, _ length: Int, _ fileOffset: Int) -> Hint? {
+    private mutating func hint(_ window: [UInt8], _ windowOffset: Int, _ length: Int, _ fileOffset: Int) -> Hint? {
         let span = window.span
         let record = span.bytes.extracting(windowOffset..<(windowOffset + HintRecord.headByteCount + length))
         var reader = ByteReader(record)
@@ -196,15 +206,23 @@ struct HintFileReader: Sendable {
             try reader.skip(4)
             let seed: UInt32 = HintRecord.seed(salt: salt, offset: fileOffset)
             guard stored == Checksum.crc32c(reader.rest, seed: seed) else { return nil }
-            let created: Int64 = try reader.readInt64()
-            let grace: UInt32 = try reader.readUInt32()
-            let cutoff: Int64? = try CutoffExemption.read(from: &reader)
-            let mutation: [UInt8] = try reader.readArray(reader.remaining)
-            var hint: Hint = Hint(createdMicroseconds: created, graceSeconds: grace, mutation: mutation)
-            hint.exemptCutoff = cutoff
-            return hint
+            if opener == nil { return try HintFileReader.hint(reader.rest) }
+            let sealed: ArraySlice<UInt8> = window.dropFirst(windowOffset + HintRecord.headByteCount).prefix(length)
+            guard let body = try? opener?.open(sealed, number: UInt64(fileOffset)) else { return nil }
+            return try HintFileReader.hint(body.span.bytes)
         } catch {
             return nil
         }
+    }
+
+    private static func hint(_ body: RawSpan) throws(DecodingError) -> Hint {
+        var reader: ByteReader = ByteReader(body)
+        let created: Int64 = try reader.readInt64()
+        let grace: UInt32 = try reader.readUInt32()
+        let cutoff: Int64? = try CutoffExemption.read(from: &reader)
+        let mutation: [UInt8] = try reader.readArray(reader.remaining)
+        var hint: Hint = Hint(createdMicroseconds: created, graceSeconds: grace, mutation: mutation)
+        hint.exemptCutoff = cutoff
+        return hint
     }
 }

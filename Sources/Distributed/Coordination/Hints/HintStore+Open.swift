@@ -1,8 +1,8 @@
 internal import Cluster
 internal import DataModel
-internal import Environment
+package import Environment
 internal import Primitives
-internal import Storage
+package import Storage
 internal import Synchronization
 
 /// Discovery of hint files at startup.
@@ -158,4 +158,11 @@ extension HintStore {
             report(.failed(path: path, reason: "\(error)"))
         }
     }
+
+    /// Returns the key of a hint file; nil if it is not encrypted, or its header is corrupt.
+    package static func key(ofFile path: String, on disk: any Disk) async throws(DiskError) -> KeyID? {
+        let header: [UInt8] = try await disk.contents(of: path, HintFileHeader.byteCount)
+        return try? HintFileHeader(header).key
+    }
+
 }

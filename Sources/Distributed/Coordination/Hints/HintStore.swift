@@ -1,6 +1,7 @@
 package import Cluster
 package import Environment
 internal import Primitives
+import Storage
 internal import Synchronization
 
 /// Stores the mutations that replicas missed, in a sequence of files per replica, until `HintDelivery` delivers them.
@@ -44,6 +45,7 @@ package final class HintStore: @unchecked Sendable {
 
     let options: HintOptions
     let disk: any Disk
+    let keys: KeyRing?
     let entropy: any Entropy
     private let time: any TimeSource
     private let background: any Background
@@ -90,6 +92,7 @@ package final class HintStore: @unchecked Sendable {
     private init(host: Host, options: HintOptions, report: @escaping @Sendable (HintProblem) -> Void) {
         self.options = options
         self.disk = host.disk
+        self.keys = host.keys
         self.entropy = host.entropy
         self.time = host.time
         self.background = host.background

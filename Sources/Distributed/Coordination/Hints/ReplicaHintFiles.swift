@@ -1,6 +1,7 @@
 internal import Cluster
 internal import Environment
 internal import Primitives
+import Storage
 internal import Synchronization
 
 /// The hint files of one replica: the active file and the sealed files before it.
@@ -83,6 +84,10 @@ final class ReplicaHintFiles: @unchecked Sendable {
         let isNew: Bool = file.byteCount == 0
         var writer = ByteWriter(capacity: min(bytes.count - startOffset, store.options.fileByteCount) + 4_096)
         if isNew { file.head.write(to: &writer) }
+        let sealer: RecordSealer? = store.keys.flatMap {
+            file.head.key == nil ? nil : RecordSealer($0, for: HintRecord.keyPurpose)
+        }
+        var sealed: ByteWriter = ByteWriter()
         var chunk = HintChunk(offset: file.byteCount, end: startOffset)
         var reader = ByteReader(bytes.span.bytes.extracting(startOffset..<bytes.count))
         do throws(DecodingError) {
@@ -93,7 +98,13 @@ final class ReplicaHintFiles: @unchecked Sendable {
                 let isFirstOfFile: Bool = offset == HintFileHeader.byteCount
                 let end: Int = offset + length + HintRecord.headByteCount
                 if end > store.options.fileByteCount && !isFirstOfFile { break }
-                HintRecord.write(body, offset: offset, salt: file.head.salt, to: &writer)
+                if let sealer {
+                    sealed.removeAll()
+                    sealer.seal(body.unsafeBytes, number: UInt64(offset), to: &sealed)
+                    HintRecord.write(sealed.span, offset: offset, salt: file.head.salt, to: &writer)
+                } else {
+                    HintRecord.write(body, offset: offset, salt: file.head.salt, to: &writer)
+                }
                 chunk.hintCount += 1
                 chunk.end = startOffset + reader.offset
                 var head = ByteReader(body)
@@ -119,7 +130,8 @@ final class ReplicaHintFiles: @unchecked Sendable {
         }
         let name = HintFileName(target: target.id, number: store.nextNumber)
         store.nextNumber += 1
-        let head = HintFileHeader(target: target.id, salt: store.entropy.next(), createdMicroseconds: created)
+        var head = HintFileHeader(target: target.id, salt: store.entropy.next(), createdMicroseconds: created)
+        head.key = store.keys?.localKey
         activeFile = try await store.disk.open(path(name.name), .create)
         isDirectoryUnsynced = true
         files.append(HintFile(name: name, head: head, byteCount: 0, hintCount: 0, newestMicroseconds: created))
@@ -131,6 +143,9 @@ final class ReplicaHintFiles: @unchecked Sendable {
         try await activeFile.write(chunk.bytes, at: chunk.offset)
         if files[index].byteCount == 0 {
             target.pendingByteCount.add(HintFileHeader.byteCount, ordering: .relaxed)
+        }
+        if files[index].head.key != nil {
+            target.pendingByteCount.add(chunk.hintCount * RecordSealer.overhead, ordering: .relaxed)
         }
         files[index].byteCount = chunk.offset + chunk.bytes.count
         files[index].hintCount = (files[index].hintCount ?? 0) + chunk.hintCount

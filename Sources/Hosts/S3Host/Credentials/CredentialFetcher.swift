@@ -19,7 +19,7 @@ struct CredentialFetcher {
         case .fixed(let credentials): return (credentials, .max)
         case .process(let command):
             let output: [UInt8]
-            do { output = try ShellCommand.output(of: command) } catch {
+            do { output = try SecretCommand.output(of: command) } catch {
                 throw AttemptFailure(.transient, "The command \(error).")
             }
             let fields: [String: String] = try parse(output)

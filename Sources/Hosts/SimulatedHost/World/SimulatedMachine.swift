@@ -1,3 +1,4 @@
+import CryptoHost
 package import Environment
 import Primitives
 
@@ -156,7 +157,8 @@ package final class SimulatedMachine: @unchecked Sendable {
             background: SimulatedBackground(world: world), loops: loops,
             passwords: SimulatedPasswordHashing(time: time),
             objects: SimulatedObjectService(
-                objects: world.objects, machine: interface.name, process: process, time: time))
+                objects: world.objects, machine: interface.name, process: process, time: time),
+            cryptography: Libcrypto())
     }
 }
 

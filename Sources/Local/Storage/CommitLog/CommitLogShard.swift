@@ -37,6 +37,8 @@ public final class CommitLogShard: @unchecked Sendable {
     /// The buffered records: one at a time in periodic mode, otherwise those of this event loop iteration.
     private var buffered = ByteWriter(capacity: 4_096)
     private var bufferedCount: Int = 0
+    private let sealer: RecordSealer?
+    private let recordOverhead: Int
     private var isPublishing = false
     /// The tables written since the last report to `segments`. `lastTable` indexes the table of the latest record.
     private var tables: [(table: UUID, last: LogPosition)] = []
@@ -57,6 +59,10 @@ public final class CommitLogShard: @unchecked Sendable {
         self.index = index
         self.loop = loop
         self.segments = segments
+        self.sealer = segments.host.keys.flatMap {
+            $0.coverage == .all ? RecordSealer($0, for: LogFormat.keyPurpose) : nil
+        }
+        self.recordOverhead = LogFormat.recordHeaderByteCount + (sealer == nil ? 0 : RecordSealer.overhead)
         self.isPeriodic = segments.options.isPeriodic
         self.mutationLimit = segments.options.mutationLimit
         self.position = start
@@ -114,7 +120,7 @@ public final class CommitLogShard: @unchecked Sendable {
     @inline(__always)
     private func appendRecord(_ mutation: RawSpan, checksumMask: UInt32) throws(StorageError) -> LogPosition {
         let next = LogPosition(position.value &+ 1)
-        let recordByteCount: Int = LogFormat.recordHeaderByteCount &+ mutation.byteCount
+        let recordByteCount: Int = recordOverhead &+ mutation.byteCount
         if isPeriodic {
             // Always leave space after a record for the end-of-chunk marker.
             if chunkEnd &- chunkOffset < recordByteCount &+ LogFormat.recordHeaderByteCount {
@@ -151,6 +157,7 @@ public final class CommitLogShard: @unchecked Sendable {
     /// Encodes a record into the buffer. In periodic mode it is followed by zeros.
     @inline(__always)
     private func writeRecord(_ mutation: RawSpan, _ position: LogPosition, _ checksumMask: UInt32) {
+        if let sealer { return writeSealedRecord(mutation, position, checksumMask, sealer) }
         let checksum: UInt32 = mutation.withUnsafeBytes { LogFormat.checksum($0, position, shard: index) }
         var reserved: ReservedBytes = buffered.room(for: mutation.byteCount &+ 2 &* LogFormat.recordHeaderByteCount)
         reserved.put(UInt32(truncatingIfNeeded: mutation.byteCount))
@@ -158,6 +165,20 @@ public final class CommitLogShard: @unchecked Sendable {
         reserved.put(mutation.unsafeBytes)
         if isPeriodic { reserved.put(UInt64(0)) }
         buffered.take(reserved)
+    }
+
+    @inline(never)
+    private func writeSealedRecord(
+        _ mutation: RawSpan, _ position: LogPosition, _ checksumMask: UInt32, _ sealer: RecordSealer
+    ) {
+        buffered.write(UInt32(truncatingIfNeeded: mutation.byteCount &+ RecordSealer.overhead))
+        buffered.write(UInt32(0))
+        let start: Int = buffered.count
+        sealer.seal(mutation.unsafeBytes, number: position.value, to: &buffered)
+        let checksum: UInt32 = LogFormat.checksum(
+            UnsafeRawBufferPointer(rebasing: buffered.unsafeBytes[start...]), position, shard: index)
+        buffered.overwrite(checksum ^ checksumMask ^ LogFormat.sealedMask, at: start - 4)
+        if isPeriodic { buffered.write(UInt64(0)) }
     }
 
     // MARK: Periodic
@@ -249,7 +270,7 @@ public final class CommitLogShard: @unchecked Sendable {
 
     private func bufferRecord(_ mutation: RawSpan, _ position: LogPosition, _ checksumMask: UInt32) throws(StorageError)
     {
-        let recordByteCount: Int = LogFormat.recordHeaderByteCount &+ mutation.byteCount
+        let recordByteCount: Int = recordOverhead &+ mutation.byteCount
         guard bufferedCount == 0 || buffered.count &+ recordByteCount <= outbox.limit else { throw .overloaded }
         writeRecord(mutation, position, checksumMask)
         bufferedCount &+= 1

@@ -8,6 +8,9 @@ enum LogFormat {
     /// The first chunk follows the page of sync marks.
     static let firstChunkOffset: Int = pageByteCount
     static let recordHeaderByteCount: Int = 8
+    /// XORed into the checksum of an encrypted record.
+    static let sealedMask: UInt32 = 0x5345_414C
+    static let keyPurpose: String = "commit log"
     /// The length field value that terminates an open chunk when its shard moves on to another.
     static let endOfChunk: UInt32 = .max
     /// The chunk size that a shard reserves in periodic mode.

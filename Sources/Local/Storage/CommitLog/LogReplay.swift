@@ -16,9 +16,25 @@ package struct LogReplay: ~Copyable {
 
         /// The index of the shard that wrote them, in the process that wrote them.
         package let shard: Int
-        package let bytes: [UInt8]
+        package fileprivate(set) var bytes: [UInt8]
         /// The locations of the mutations in `bytes`, by ascending position. Mutations of a group share one position.
         package internal(set) var records: [Record]
+
+        /// Returns false if the record is malformed.
+        fileprivate mutating func add(_ payload: Range<Int>, isGroup: Bool, at position: LogPosition) -> Bool {
+            guard payload.upperBound <= bytes.count else { return false }
+            guard isGroup else {
+                records.append(Record(position: position, offset: payload.lowerBound, byteCount: payload.count))
+                return true
+            }
+            guard let members = try? MutationGroup.members(of: bytes.span.bytes.extracting(payload)) else {
+                return false
+            }
+            records += members.map {
+                Record(position: position, offset: payload.lowerBound + $0.lowerBound, byteCount: $0.count)
+            }
+            return true
+        }
 
         /// Calls `body` for each mutation.
         package func visit<Failure: Error>(
@@ -61,6 +77,7 @@ package struct LogReplay: ~Copyable {
 
     private let disk: any Disk
     private let directory: String
+    private var opener: RecordOpener
     private var outcome = Outcome()
     private var evidence = DurabilityEvidence()
     private var unreadableRegions: [UnreadableRegion] = []
@@ -79,8 +96,9 @@ package struct LogReplay: ~Copyable {
         var reason: String
     }
 
-    private init(_ disk: any Disk, _ directory: String) {
-        self.disk = disk
+    private init(_ host: Host, _ directory: String) {
+        self.disk = host.disk
+        self.opener = RecordOpener(host.keys, for: LogFormat.keyPurpose)
         self.directory = directory
     }
 
@@ -95,7 +113,7 @@ package struct LogReplay: ~Copyable {
         _ options: CommitLogOptions, host: Host, known: LogLocation? = nil,
         deliver: (Batch) async throws(StorageError) -> Void
     ) async throws(StorageError) -> Outcome {
-        var replay = LogReplay(host.disk, options.directory)
+        var replay = LogReplay(host, options.directory)
         let segments: [UInt64] = try await replay.segmentIDs()
         if let loss = known?.loss(in: segments, of: options.directory) {
             replay.losses.append(loss)
@@ -178,7 +196,7 @@ package struct LogReplay: ~Copyable {
             isInUnreadableRegion = false
             evidence.add(header)
             try await window.load(header.byteCount, at: offset)
-            var (batch, isIntact): (Batch, Bool) = readRecords(header, at: offset, window)
+            var (batch, isIntact): (Batch, Bool) = try readRecords(header, at: offset, window)
             lengths.add(header, at: offset, isIntact: isIntact)
             // Failed writes are retried, so a record may appear twice.
             let lastDelivered: LogPosition = delivered[header.shard] ?? .start
@@ -198,7 +216,7 @@ package struct LogReplay: ~Copyable {
     /// Reads a chunk's records from the window, up to the first incomplete one, and reports whether it was intact.
     private mutating func readRecords(
         _ header: ChunkHeader, at start: Int, _ window: borrowing SegmentWindow
-    ) -> (Batch, isIntact: Bool) {
+    ) throws(StorageError) -> (Batch, isIntact: Bool) {
         var batch = Batch(shard: header.shard, bytes: window.bytes, records: [])
         let bytes: RawSpan = window.bytes.span.bytes
         let base: Int = start - window.offset
@@ -206,24 +224,21 @@ package struct LogReplay: ~Copyable {
         var offset: Int = base + ChunkHeader.byteCount
         var position: LogPosition = header.firstPosition
         var ending: RecordReadResult = .missing
-        reading: while offset + LogFormat.recordHeaderByteCount <= end {
-            switch LogReplay.record(bytes, at: offset, end: end, position, shard: header.shard) {
-            case .record(let byteCount):
-                let payloadOffset: Int = offset + LogFormat.recordHeaderByteCount
-                batch.records.append(Batch.Record(position: position, offset: payloadOffset, byteCount: byteCount))
-                offset = payloadOffset + byteCount
-                position = LogPosition(position.value &+ 1)
-            case .group(let byteCount, let members):
-                let payloadOffset: Int = offset + LogFormat.recordHeaderByteCount
-                batch.records += members.map {
-                    Batch.Record(position: position, offset: payloadOffset + $0.lowerBound, byteCount: $0.count)
-                }
-                offset = payloadOffset + byteCount
-                position = LogPosition(position.value &+ 1)
-            case let other:
-                ending = other
-                break reading
+        while offset + LogFormat.recordHeaderByteCount <= end {
+            ending = LogReplay.record(bytes, at: offset, end: end, position, shard: header.shard)
+            guard case .record(let payload, let isGroup, let isSealed) = ending else { break }
+            var plain: Range<Int> = payload
+            if isSealed {
+                do throws(MissingKey) {
+                    guard let plaintext = try opener.open(window.bytes[payload], number: position.value) else { break }
+                    // All records of a chunk come from one process.
+                    if batch.records.isEmpty { batch.bytes = [] }
+                    plain = batch.bytes.count..<(batch.bytes.count + plaintext.count)
+                    batch.bytes += plaintext
+                } catch { throw .disk(error.failure(of: directory + "/" + LogFormat.segmentName(header.segment))) }
             }
+            guard batch.add(plain, isGroup: isGroup, at: position) else { break }
+            (offset, position) = (payload.upperBound, LogPosition(position.value &+ 1))
         }
         let location = SegmentOffset(segment: header.segment, offset: start + offset - base)
         switch header.kind {
@@ -242,8 +257,7 @@ package struct LogReplay: ~Copyable {
     }
 
     private enum RecordReadResult {
-        case record(byteCount: Int)
-        case group(byteCount: Int, members: [Range<Int>])
+        case record(payload: Range<Int>, isGroup: Bool, isSealed: Bool)
         /// Zeros: nothing has been written here yet.
         case empty
         case endOfChunk
@@ -265,11 +279,14 @@ package struct LogReplay: ~Copyable {
         let computed: UInt32 = bytes.extracting(start..<(start + Int(length))).withUnsafeBytes {
             LogFormat.checksum($0, position, shard: shard)
         }
-        if stored == computed { return .record(byteCount: Int(length)) }
-        guard stored == computed ^ MutationGroup.checksumMask,
-            let members = try? MutationGroup.members(of: bytes.extracting(start..<(start + Int(length))))
-        else { return .broken }
-        return .group(byteCount: Int(length), members: members)
+        let (mask, group, sealed): (UInt32, UInt32, UInt32) = (
+            stored ^ computed, MutationGroup.checksumMask, LogFormat.sealedMask
+        )
+        let (isGroup, isSealed): (Bool, Bool) = (
+            mask == group || mask == group ^ sealed, mask == sealed || mask == group ^ sealed
+        )
+        return mask == 0 || isGroup || isSealed
+            ? .record(payload: start..<(start + Int(length)), isGroup: isGroup, isSealed: isSealed) : .broken
     }
 
     private mutating func recordUnreadable(_ location: SegmentOffset, _ reason: String) {

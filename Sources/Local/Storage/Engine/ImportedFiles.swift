@@ -4,7 +4,8 @@ import Environment
 /// The SSTables of an import, at paths from which they can be hard-linked.
 ///
 /// A hard link is free and leaves the source in place, but cannot cross file systems. A file on another file system
-/// (such as a mounted backup) or owned by another user is first copied into the data directory, once for all shards.
+/// (such as a mounted backup), owned by another user or encrypted differently is first copied into the data directory,
+/// once for all shards.
 struct ImportedFiles {
     static let folderName: String = "/import"
     private static let partByteCount = 1 << 20
@@ -65,10 +66,16 @@ struct ImportedFiles {
     }
 
     private func linkable(_ path: String, as copy: String) async throws(DiskError) -> String {
+        let (keys, key): (KeyRing?, KeyID?) = (
+            (disk as? EncryptedDisk)?.keys, try await EncryptedDisk.key(of: path, on: disk)
+        )
+        if keys == nil, let key { throw MissingKey(key).failure(of: path) }
         do throws(DiskError) {
-            try await disk.link(path, to: copy)
-            try await disk.remove(copy)
-            return path
+            if key == keys?.localKey {
+                try await disk.link(path, to: copy)
+                try await disk.remove(copy)
+                return path
+            }
         } catch {
             guard case .failed = error else { throw error }
         }

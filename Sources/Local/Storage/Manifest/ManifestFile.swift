@@ -156,7 +156,7 @@ package struct ManifestFile: Sendable {
 
 extension Disk {
     /// Reads the first `byteCount` bytes of a file.
-    func contents(of path: String, _ byteCount: Int) async throws(DiskError) -> [UInt8] {
+    package func contents(of path: String, _ byteCount: Int) async throws(DiskError) -> [UInt8] {
         let file: any DiskFile = try await open(path, .read)
         do throws(DiskError) {
             let bytes: [UInt8] = try await file.read(byteCount, at: 0)

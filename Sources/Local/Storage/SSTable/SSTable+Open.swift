@@ -26,6 +26,11 @@ extension SSTable {
             return try await open(path: path, file: file, clip: clip, of: table)
         } catch {
             await file.close()
+            if case .damaged = error, !(disk is EncryptedDisk),
+                let id = try? await EncryptedDisk.key(of: path, on: disk)
+            {
+                throw .disk(MissingKey(id).failure(of: path))
+            }
             throw error
         }
     }

@@ -32,6 +32,8 @@ struct ArchiveIndex {
                 logs["\(keys.cluster)/\(keys.archive)", default: []].append(log)
             } catch let error as BackupError where error.kind == .corrupt {
                 unreadable.append((object.key, error.description))
+            } catch is LockedObject where path.isEmpty && keys.cluster != repository.clusterID {
+                // The listing of its backups names the key.
             }
         }
         for (_, archiveLogs) in logs.sorted(by: { $0.key < $1.key }) {

@@ -15,7 +15,8 @@ struct BackupLayout: Sendable {
     var data: String { "data/\(cluster)/" }
 
     /// Tells an archiving node that it sees the shared directory, and not an empty mount point.
-    var marker: String { "archive/markers/\(cluster)" }
+    var marker: String { "\(BackupLayout.markers)\(cluster)" }
+    static let markers: String = "archive/markers/"
 
     func manifest(_ backup: UUID) -> String { "\(manifests)\(backup).json" }
 

@@ -7,6 +7,8 @@ package struct BackupListing: Sendable {
     package var backups: [BackupManifest] = []
     /// The manifests and archive logs that are corrupt.
     package var unreadable: [(key: String, reason: String)] = []
+    /// Why manifests of other clusters cannot be decrypted.
+    package var locked: [String] = []
     /// What the continuous archives can restore.
     package var spans: [ArchiveSpan] = []
 }
@@ -27,6 +29,9 @@ extension BackupRepository {
                 if let manifest { listing.backups.append(manifest) }
             } catch let error as BackupError where error.kind == .corrupt {
                 listing.unreadable.append((object.key, error.description))
+            } catch let error as LockedObject where folder == BackupLayout.allManifests {
+                if let clusterID, object.key.hasPrefix(BackupLayout(cluster: clusterID).manifests) { throw error }
+                listing.locked.append(error.description)
             }
         }
         listing.backups.sort { $0.startedMicroseconds < $1.startedMicroseconds }
@@ -62,6 +67,7 @@ extension BackupRepository {
         {
             return own
         }
+        if let reason = listing.locked.first { throw BackupError.invalid(reason) }
         if groups.count > 1, let scope, case let holding = groups.filter({ $0.value.contains { $0.holds(scope) } }),
             !holding.isEmpty
         {

@@ -3,11 +3,12 @@ import Archiving
 import DataModel
 import Environment
 import Primitives
+import Storage
 
 /// An open destination: checked reads and writes of objects, by keys relative to it.
 struct BackupRepository: Sendable {
     let url: BackupURL
-    private let store: any ObjectStore
+    private let store: EncryptedStore
     private let prefix: String
     let host: Host
     /// The cluster of this node.
@@ -22,7 +23,7 @@ struct BackupRepository: Sendable {
     init(url: BackupURL, store: any ObjectStore, prefix: String, host: Host, clusterID: UUID? = nil) {
         self.clusterID = clusterID
         self.url = url
-        self.store = store
+        self.store = EncryptedStore(store, prefix: prefix, keys: host.keys)
         self.prefix = prefix
         self.host = host
     }
@@ -51,11 +52,36 @@ struct BackupRepository: Sendable {
 
     // MARK: Objects
 
-    func list(_ folder: String) async throws -> [StoredObject] {
-        try await retrying { try await store.list(path(folder)) }.map {
-            StoredObject(
-                key: String(decoding: $0.key.utf8.dropFirst(prefix.utf8.count), as: UTF8.self), byteCount: $0.byteCount)
+    func list(_ folder: String) async throws -> [StoredObject] { try await entries(folder).map(\.object) }
+
+    /// Also says whether each object is encrypted, or not, as a new one would be.
+    func entries(_ folder: String) async throws -> [(object: StoredObject, hasCurrentForm: Bool)] {
+        try await retrying { try await store.list(path(folder)) }.map { object, isEncrypted in
+            let key: String = String(decoding: object.key.utf8.dropFirst(prefix.utf8.count), as: UTF8.self)
+            return (StoredObject(key: key, byteCount: object.byteCount), isEncrypted == store.encrypts)
         }
+    }
+
+    /// Reads the key of every object.
+    func keyUsage() async throws -> KeyUsage {
+        var usage: KeyUsage = KeyUsage()
+        for folder in [BackupLayout.allManifests, "parts/", "data/", ArchiveKeys.logs, "archive/data/"] {
+            let listed: [(object: StoredObject, isEncrypted: Bool)] = try await retrying {
+                try await store.list(path(folder))
+            }
+            let keys: [KeyID??] = try await host.map(listed, width: 16) { object, isEncrypted in
+                guard isEncrypted else { return .some(nil) }
+                do { return .some(try await retrying { try await store.keyID(of: object.key) }) } catch ObjectStoreError
+                    .notFound
+                { return nil }
+            }
+            for case (let entry, let key?) in zip(listed, keys) {
+                usage.add(
+                    entry.object.key, of: folder.hasPrefix("archive") ? "archive" : "backups", key: key,
+                    byteCount: entry.object.byteCount)
+            }
+        }
+        return usage
     }
 
     /// The size of an object according to the listing of its folder; nil if it is not listed.

@@ -122,7 +122,7 @@ struct BackupExpiry {
         sweep.unexplained += unexplained.map { ($0, layout.manifest($0)) }
         if unexplained.isEmpty { sweep.unused += archive.unused(by: remaining.backups, schedules) }
         if repository.url.bucket == nil, !schedules.contains(where: { $0.destination == repository.url }) {
-            sweep.unused += try await repository.list("archive/markers/").filter { $0.key == layout.marker }
+            sweep.unused += try await repository.list(BackupLayout.markers).filter { $0.key == layout.marker }
         }
     }
 }

@@ -15,7 +15,8 @@ struct SSTableUploader: Sendable {
     private let generation: UUID
     /// The sizes of this node's objects that are not known to be corrupt.
     private var stored: [String: Int] = [:]
-    private var corrupt: Set<String> = []
+    /// The objects that are corrupt, or from before encryption was switched on or off.
+    private var unusable: Set<String> = []
     /// The stored objects that an existing backup uses, by fingerprint.
     private var shared: [UUID: BackupObject] = [:]
 
@@ -31,10 +32,10 @@ struct SSTableUploader: Sendable {
         self.generation = isIncremental ? try metadata.backupTotals().generation : task.job.id
         let folder: String = layout.data(of: task.context.local)
         for mark in try await task.repository.list(BackupLayout.corruptMarks + folder) {
-            corrupt.insert(String(mark.key.dropFirst(BackupLayout.corruptMarks.count)))
+            unusable.insert(String(mark.key.dropFirst(BackupLayout.corruptMarks.count)))
         }
-        for object in try await task.repository.list(folder) where !corrupt.contains(object.key) {
-            stored[object.key] = object.byteCount
+        for (object, hasCurrentForm) in try await task.repository.entries(folder) where !unusable.contains(object.key) {
+            if hasCurrentForm { stored[object.key] = object.byteCount } else { unusable.insert(object.key) }
         }
         for object in earlier.reversed() where isIncremental {
             do {
@@ -63,7 +64,7 @@ struct SSTableUploader: Sendable {
         }
         if let object = shared[fingerprint] { return Upload(file: entry(object), sentByteCount: 0) }
         var key: String = layout.file(of: task.context.local, generation: generation, fingerprint: fingerprint)
-        if corrupt.contains(key) {
+        if unusable.contains(key) {
             key = layout.file(of: task.context.local, generation: task.job.id, fingerprint: fingerprint)
         }
         // An unfinished backup may have uploaded it already; then only its checksum must be computed.

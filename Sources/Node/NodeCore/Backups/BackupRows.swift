@@ -67,6 +67,7 @@ package struct BackupRows: Sendable {
                 "message": .text(span.gap ?? ""),
             ])
         }
+        for reason in listing.locked { rows.append(["kind": .text("locked"), "message": .text(reason)]) }
         for (_, reason) in listing.unreadable { rows.append(["kind": .text("corrupt"), "message": .text(reason)]) }
     }
 

@@ -15,6 +15,8 @@ package struct NodeConfiguration: Sendable {
     package var machine: (memoryByteCount: Int, cpuCount: Int) = (2 << 30, 1)
     /// The free space on the commit log's disk when the node started.
     package var commitLogFreeByteCount: Int = .max
+    /// What `encryption_key_command` has printed.
+    package var fetchedKeys: [UInt8]?
 
     package init() {
         for setting in Settings.all { values[setting.name] = setting.defaultValue }

@@ -2,14 +2,15 @@ import Primitives
 
 /// All configuration keys. `conf/martlet.yaml` documents each, and a test checks that the two agree.
 package enum Settings {
-    package static let all: [Setting] = node + s3 + access + audit + guardrails
+    package static let all: [Setting] = node + s3 + encryption + access + audit + guardrails
 
     package static func named(_ name: String) -> Setting? { all.first { $0.name == name } }
 
     /// Whether a value must not appear in errors, virtual tables or admin responses.
     static func isSecret(_ name: String, value: String) -> Bool {
         switch name {
-        case "initial_password", "backup_s3_access_key_id", "backup_s3_secret_access_key", "backup_s3_session_token":
+        case "initial_password", "encryption_key_command", "backup_s3_access_key_id", "backup_s3_secret_access_key",
+            "backup_s3_session_token":
             !value.isEmpty
         case "backup_s3_endpoint": value.contains("@") || value.contains("?")
         default: false

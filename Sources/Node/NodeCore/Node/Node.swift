@@ -79,6 +79,7 @@ package final class Node: Sendable {
     ) async throws -> Node {
         // Contradictory guardrails must stop a node before it joins a cluster.
         _ = try configuration.guardrails()
+        let host: Host = try await NodeEncryption(configuration, on: host).hostWithKeys()
         return try await NodeStart(configuration, host, logs, requestRestart: requestRestart, die: die).run(
             admin, transport)
     }

@@ -159,6 +159,7 @@ struct NodeStart {
         try await host.disk.lockDirectory(folder)
         shutdownSequence.add(.dataDirectory) { [host] in await host.disk.unlockDirectory(folder) }
         await SpaceReserve(in: folder, disk: host.disk).release()
+        try await NodeEncryption(configuration, on: host).prepare(log)
         if configuration[.timestampsWithoutZone] == "local" {
             LocalZone.use { [time = host.time] in time.secondsAheadOfUTC(whenShowing: $0) }
         }

@@ -16,6 +16,7 @@ final class RecoveryCluster: @unchecked Sendable {
         let cluster: SimulatedCluster = try SimulatedCluster(
             seed: seed, shape: plan.otherShape, shardCount: plan.otherShardCount,
             settings: BackupRun.settings(seed, options))
+        for node in cluster.nodes { node.rotation = KeyRotation(keepsKeys: true) }
         var generator: SeededGenerator = cluster.world.makeGenerator()
         let clock: HistoryClock = HistoryClock(cluster.world, keepsLines: options.keepsLines)
         let driver: FaultDriver = FaultDriver(cluster, SimulatedNodeSupervisor(cluster, clock), clock)

@@ -38,6 +38,7 @@ package final class BackupRun: @unchecked Sendable {
         self.plan = BackupRunPlan(&generator, options)
         self.cluster = try SimulatedCluster(
             seed: seed, shape: plan.shape, shardCount: plan.shardCount, settings: BackupRun.settings(seed, options))
+        for node in cluster.nodes { node.rotation = .drawn(from: seed, keepsKeys: true) }
         self.clock = HistoryClock(cluster.world, keepsLines: options.keepsLines)
         self.supervisor = SimulatedNodeSupervisor(cluster, clock)
         self.driver = FaultDriver(cluster, supervisor, clock)

@@ -26,6 +26,7 @@ package final class OperatorRun: @unchecked Sendable {
         let cluster = try SimulatedCluster(
             seed: seed, nodeCount: plan.machineCount, shardCount: plan.shardCount, hasMixedNodes: plan.hasMixedNodes,
             settings: settings)
+        for node in cluster.nodes { node.rotation = .drawn(from: seed, keepsKeys: true) }
         let clock = HistoryClock(cluster.world, keepsLines: options.keepsLines)
         let supervisor = SimulatedNodeSupervisor(cluster, clock)
         let driver = FaultDriver(cluster, supervisor, clock)

@@ -91,6 +91,7 @@ package final class SimulationRun: @unchecked Sendable {
         let cluster = try SimulatedCluster(
             seed: seed, shape: shape, shardCount: 1 + generator.below(2), settings: settings)
         if kinds.contains(.access) { cluster.clients.credentials = AccessWorkload.administrator }
+        for node in cluster.nodes { node.rotation = .drawn(from: seed, keepsKeys: false) }
         self.cluster = cluster
         let clock = HistoryClock(cluster.world, keepsLines: options.keepsLines)
         self.clock = clock

@@ -22,6 +22,7 @@ package final class SimulatedNode: @unchecked Sendable {
     }
     /// The configuration for the next start.
     package var configuration: NodeConfiguration
+    package var rotation: KeyRotation?
     /// Whether clients can connect.
     package private(set) var isUp = false
     /// Whether the process is starting or stopping.
@@ -61,13 +62,12 @@ package final class SimulatedNode: @unchecked Sendable {
 
     /// Starts the node and returns when clients can connect.
     package func start() async throws {
+        try rotation?.begin(&self.configuration)
         let configuration: NodeConfiguration = self.configuration
         let plain: Host = machine.host
         let network = UnreliableNetwork(
             plain.network, internodePort: UInt16(clamping: configuration[.storagePort]), unreliability)
-        let host = Host(
-            time: plain.time, entropy: plain.entropy, disk: plain.disk, network: network,
-            background: plain.background, loops: plain.loops, passwords: plain.passwords, objects: plain.objects)
+        let host: Host = plain.replacing(network: network)
         let process: Int = beginProcess()
         let logs = NodeLog(levels: try configuration.logLevels(), time: host.time) { [weak self] line in
             self?.logLines.append(line)
@@ -83,6 +83,7 @@ package final class SimulatedNode: @unchecked Sendable {
         isChanging = false
         node = try outcome.result?.get()
         isUp = node != nil
+        if isUp { rotation?.complete() }
     }
 
     /// Stops the node cleanly, flushing its memtables.

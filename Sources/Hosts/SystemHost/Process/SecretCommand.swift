@@ -1,7 +1,7 @@
 import Glibc
 
 /// Runs a command of the operator's that prints a secret. Its standard error is discarded, since it may have the secret too.
-package enum ShellCommand {
+package enum SecretCommand {
     package struct Failure: Error, CustomStringConvertible {
         package let description: String
     }
