@@ -72,7 +72,8 @@ package struct NodeEncryption: Sendable {
         log.info(
             "Encryption at rest",
             metadata: ["key.id": "\(disk.keys.current)", "encrypts": "\(disk.keys.coverage.rawValue)"])
-        do { try await disk.convertMetadata() } catch .outOfSpace {
+        do { try await disk.convertMetadata() } catch {
+            guard case .outOfSpace = error else { throw error }
             log.warning("The disk is full, so some metadata keeps its former encryption until the next start")
         }
     }
