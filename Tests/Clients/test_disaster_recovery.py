@@ -18,7 +18,6 @@ SECURED = {
     "authenticator": "PasswordAuthenticator",
     "authorizer": "CassandraAuthorizer",
     "network_authorizer": "CassandraNetworkAuthorizer",
-    "dynamic_data_masking_enabled": "true",
 }
 
 

@@ -105,7 +105,7 @@ def test_markers_are_in_no_file_if_there_is_a_key(cluster, tmp_path, encrypted):
 
 
 def states(cluster, *destination):
-    groups = json.loads(nodetool(cluster, "encryptionstatus", "--json", *destination))["groups"]
+    groups = json.loads(nodetool(cluster, "encryptionstatus", "-F", "json", *destination))["groups"]
     return {group["state"] for group in groups}
 
 
@@ -114,7 +114,7 @@ def test_encryption_is_switched_on_rotated_and_switched_off(cluster, tmp_path):
     cluster.up("--nodes", 1, f"--set=backup_destinations={url}")
 
     def restart(*settings, check=True):
-        cluster.run("stop", 1)
+        cluster.run("stop", 1, check=False)
         plan = json.loads((cluster.folder / "cluster.json").read_text())
         plan["settings"] = [f"backup_destinations={url}", *settings]
         (cluster.folder / "cluster.json").write_text(json.dumps(plan))
@@ -131,7 +131,7 @@ def test_encryption_is_switched_on_rotated_and_switched_off(cluster, tmp_path):
     old_id = re.search(r"Current key: (\w+)", nodetool(cluster, "encryptionstatus"))[1]
 
     cluster.run("stop", 1)
-    before = {path: content for path, content in files(data).items() if path.name != "reserve"}
+    before = files(data)
     keys.write_text(NEW)
     restart(f"encryption_key_file={keys}", check=False)
     restart(check=False)

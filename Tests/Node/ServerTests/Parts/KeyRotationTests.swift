@@ -1,6 +1,7 @@
 import Driver
 import Environment
 import Glibc
+import NodeRuntime
 import SimulatedHost
 import Simulation
 import Testing
