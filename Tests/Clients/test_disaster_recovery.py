@@ -86,6 +86,7 @@ def test_the_runbook_leads_from_an_empty_cluster_to_a_serving_one(tmp_path):
             assert session.execute(verify).one().backup == new
 
             with login(cluster, "cassandra", "former") as owner:
+                assert owner.execute(restore).one().backup == former
                 owner.execute(f"DROP BACKUP '{former}' IN 's3://bucket/prefix'")
                 assert owner.execute("SHOW BACKUP SCHEDULES").one().time_of_day == "02:30"
 
@@ -106,4 +107,7 @@ def test_a_restore_brings_back_grants_and_keeps_masks(tmp_path):
             with pytest.raises(InvalidRequest, match="mask of shop.orders.v"):
                 application.execute(restore)
             assert application.execute("SELECT v FROM shop.orders").one().v == "****"
+            application.execute("DROP TABLE shop.orders")
+            with pytest.raises(InvalidRequest, match="mask of shop.orders.v"):
+                application.execute(restore)
         assert "masks of shop.orders.v" in session.execute(restore).one().message

@@ -164,3 +164,19 @@ def test_encryption_is_switched_on_rotated_and_switched_off(cluster, tmp_path):
     cluster.up("--nodes", 1, *(f"--set={setting}" for setting in settings))
     assert MARKER in cluster.cql(1, f"RESTORE KEYSPACE k FROM '{url}'; SELECT k FROM k.t")
     assert states(cluster) == {"unencrypted"}
+
+
+def test_a_successor_with_a_new_key_does_not_need_the_former_one_after_a_backup(cluster, tmp_path):
+    keys, url = tmp_path / "keys", f"file://{tmp_path}/destination"
+    options = ["--nodes", 1, f"--set=backup_destinations={url}", f"--set=encryption_key_file={keys}"]
+    with cluster.up(*options).session(1, **PROFILE) as session:
+        create(session, 1)
+        session.execute(insert(""))
+        first = session.execute(f"BACKUP CLUSTER TO '{url}'").one().id
+    cluster.destroy()
+    keys.write_text(f"{NEW}\n{OLD}")
+    cluster.up(*options).cql(1, f"RESTORE CLUSTER FROM '{url}' WITH successor = true; BACKUP CLUSTER TO '{url}'")
+    cluster.run("stop", 1)
+    keys.write_text(NEW)
+    cluster.run("start", 1)
+    assert "intact" in cluster.cql(1, f"VERIFY BACKUP '{first}' IN '{url}'")

@@ -49,8 +49,11 @@ package final class NodeChanges: Sendable {
                     guard let self else { throw StorageError.closed }
                     try await ChangeRecovery(node: node, shard: node.shards[index], log: log).recover(mutations)
                 } publish: {
-                    [weak self] record, log in
+                    [weak self] record, log, origin in
                     guard let self else { return nil }
+                    if origin == .hint {
+                        await ChangeRecovery(node: node, shard: node.shards[index], log: log).shareRows(of: record)
+                    }
                     return await ChangePublisher(node: node, shard: node.shards[index], clock: ledger.clock)
                         .publish(record, to: log)
                 }

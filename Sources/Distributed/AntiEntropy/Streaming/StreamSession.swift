@@ -85,7 +85,7 @@ final class StreamSession: @unchecked Sendable {
         let offset = Int(request.offset)
         let count: Int = min(Int(request.byteCount), byteCountLimit, table.byteCount - offset)
         guard count > 0 else { throw Refusal(code: StreamRefusal.malformed, reason: "an empty request") }
-        let bytes: [UInt8] = try await table.readBytes(count, at: offset)
+        let bytes: [UInt8] = try await read(count, at: offset, of: table, for: table)
         guard bytes.count == count else {
             throw Refusal(code: StreamRefusal.failed, reason: "\(table.path) is shorter than it was")
         }
@@ -106,10 +106,18 @@ final class StreamSession: @unchecked Sendable {
             unacceptedPath = file.table.path
             return []
         }
-        let bytes: [UInt8] = try await table.readBytes(
-            min(Int(request.byteCount), byteCountLimit), at: Int(request.offset))
+        let bytes: [UInt8] = try await read(
+            min(Int(request.byteCount), byteCountLimit), at: Int(request.offset), of: table, for: file.table)
         progress.byteCount += bytes.count
         return bytes
+    }
+
+    /// An unreadable SSTable is verified like one that the receiver has rejected, so that it is not offered again.
+    private func read(_ count: Int, at offset: Int, of file: SSTable, for table: SSTable) async throws -> [UInt8] {
+        do { return try await file.readBytes(count, at: offset) } catch {
+            if case .disk(let cause) = error, cause.isUnreadable { unacceptedPath = table.path }
+            throw error
+        }
     }
 
     func lane(_ request: StreamMessages.Rows) throws(Refusal) -> StreamLane {

@@ -317,11 +317,9 @@ package struct FeedReader {
         guard case .after = request.start else {
             position.datacenter = datacenter
             if quorum.shard.view.messages.formats >= .changeGaps {
-
                 // A snapshot lacks the rows of a pending gap. Other readers do not want changes from before their start.
                 if position.snapshot == nil { position.verified = position.time }
                 position.verify(through: position.time, status.gaps)
-
             }
             return
         }

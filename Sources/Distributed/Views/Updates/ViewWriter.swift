@@ -328,6 +328,13 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
             // The sender may only have missed these values.
             suspects.add(Suspect(update, view))
             guard case .stale(let tombstones) = finding else { return [] }
+            // A pending base replica may not have streamed the row yet.
+            if let base = try view.baseKey(of: update.row, at: key),
+                let replication = delivery.sender.node.tables.find(table.id),
+                try !shard.view.plan(for: replication, base.token).set.pending.isEmpty
+            {
+                return []
+            }
             return [(tombstones.mutation, table)]
         } catch {
             suspects.add(Suspect(table: table.id, key))

@@ -44,6 +44,9 @@ struct S3Configuration: Sendable {
     }
 
     func credentialSource(region: String) throws(ObjectStoreError) -> CredentialSource {
+        if settings["only_instance_profile"] != nil {
+            return try instanceSource(metadataURL: variables["AWS_EC2_METADATA_SERVICE_ENDPOINT"])
+        }
         if let found = try S3Credentials(in: "the backup_s3_* settings", { settings[$0] }) { return .fixed(found) }
         if settings["profile"] == nil, settings["credentials_file"] == nil,
             let found = try S3Credentials(
@@ -101,6 +104,10 @@ struct S3Configuration: Sendable {
                 url: url, tokenFile: variables["AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"],
                 token: variables["AWS_CONTAINER_AUTHORIZATION_TOKEN"])
         }
+        return try instanceSource(metadataURL: metadataURL)
+    }
+
+    private func instanceSource(metadataURL: String?) throws(ObjectStoreError) -> CredentialSource {
         if settings["instance_profile"]?.lowercased() == "true",
             variables["AWS_EC2_METADATA_DISABLED"]?.lowercased() != "true"
         {

@@ -52,7 +52,8 @@ final class CredentialCache: Sendable {
     }
 
     private func renew(_ slot: Slot, _ source: CredentialSource, _ fetcher: CredentialFetcher) {
-        guard fetcher.time.wallSeconds >= slot.entry.withLock(\.renewalSeconds) else { return }
+        let start: Int64 = fetcher.time.wallSeconds
+        guard start >= slot.entry.withLock(\.renewalSeconds) else { return }
         let result: Result<CredentialFetcher.Lease, AttemptFailure> = Result { () throws(AttemptFailure) in
             try fetcher.fetch(source)
         }
@@ -65,8 +66,10 @@ final class CredentialCache: Sendable {
                     renewalSeconds: max(
                         now + 1, lease.endSeconds - min(CredentialCache.leadSeconds, (lease.endSeconds - now) / 2)))
             case .failure(let failure):
+                // A source that hangs holds up one request, so it is asked less often.
+                let pause: Int64 = max(CredentialCache.retrySeconds, 4 * (now - start))
                 (entry.failure, entry.renewalSeconds) = (
-                    failure, max(now + 1, min(now + CredentialCache.retrySeconds, entry.lease?.endSeconds ?? now))
+                    failure, max(now + 1, min(now + pause, entry.lease?.endSeconds ?? now))
                 )
             }
         }

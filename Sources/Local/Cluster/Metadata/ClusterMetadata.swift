@@ -129,6 +129,7 @@ package struct ClusterMetadata: Hashable, Sendable {
     package mutating func set(_ schema: Schema) {
         let shared: [String: KeyspaceDefinition] = ClusterMetadata.shared(schema)
         guard shared != self.schema.keyspaces else { return }
+        if formats >= .disasterRecovery { recordMasks(droppedBy: shared) }
         for (name, keyspace) in self.schema.keyspaces {
             guard let altered = shared[name] else {
                 forget(keyspace: name)

@@ -45,15 +45,33 @@ package final class EncryptedDisk: Disk {
                 ? EncryptedFile(creating: file, path: path, keys: keys) : file
         }
         do {
-            // Without its header an encrypted file is lost, but a plain one is not.
             let header: [UInt8] = try await file.readZeroingUnreadable(EncryptedFile.headerByteCount, at: 0)
-            guard let id = EncryptedFile.keyID(inHeader: header) else { return file }
+            guard let id = EncryptedFile.keyID(inHeader: header) else {
+                return await openBySecondPage(file, path) ?? file
+            }
             await findKey(id, above: path)
             return try EncryptedFile(file, path: path, header: header, id: id, keys: keys)
         } catch {
             await file.close()
             throw error
         }
+    }
+
+    /// For a corrupt first page. A plain file can have any bytes here, so the page must also pass authentication.
+    private func openBySecondPage(_ file: any DiskFile, _ path: String) async -> EncryptedFile? {
+        guard file.byteCount > EncryptedFile.pageByteCount,
+            let header = try? await file.read(EncryptedFile.headerByteCount, at: EncryptedFile.pageByteCount),
+            let id = EncryptedFile.keyID(inHeader: header),
+            let opened = try? EncryptedFile(file, path: path, header: header, id: id, keys: keys),
+            (try? await opened.read(1, at: EncryptedFile.byteCount(ofStored: EncryptedFile.pageByteCount)))?.count == 1
+        else { return nil }
+        return opened
+    }
+
+    /// Whether a file with this key may become a live SSTable as it is. Only keys that the node has used survive a rotation.
+    func adopts(_ key: KeyID?) async throws(DiskError) -> Bool {
+        guard let key, keys.coverage == .all else { return key == keys.localKey }
+        return try await KeyFolder(in: directory, on: plain).load(into: nil).contains(key)
     }
 
     /// A file from another data directory may need one of that directory's wrapped keys.

@@ -4,16 +4,16 @@ import Synchronization
 
 /// A file that is encrypted page by page. A page that fails authentication is unreadable, like a bad sector.
 ///
-///     file := magic (8) · key ID (8) · salt (16) · page*     every page ends at a multiple of 4,096, or with the file
-///     page := nonce u64 · ciphertext · tag (16)
+///     page   := header · nonce u64 · ciphertext · tag (16)     4,096 bytes, but the last one may be shorter
+///     header := magic (4) · key ID (8) · salt (16) · CRC-32C u32     the same in all pages
 ///
 /// A write replaces the pages that it touches, so a crash can tear bytes that were synced. This suits files that are complete before
 /// they are used, and no logs.
 final class EncryptedFile: DiskFile {
     static let headerByteCount: Int = 32
-    private static let magic: [UInt8] = [0x89] + "MLENC".utf8 + [0, 1]
-    private static let pageByteCount: Int = 4_096
-    private static let overhead: Int = 24
+    private static let magic: [UInt8] = [0x89] + "ME1".utf8
+    static let pageByteCount: Int = 4_096
+    private static let overhead: Int = headerByteCount + 24
     private static let purpose: String = "file"
 
     private let file: any DiskFile
@@ -27,17 +27,21 @@ final class EncryptedFile: DiskFile {
 
     /// Returns nil unless a file with these first bytes is encrypted.
     static func keyID(inHeader header: [UInt8]) -> KeyID? {
-        header.starts(with: magic) ? KeyID(header.dropFirst(8)) : nil
+        header == Self.header(Array(header.dropFirst(4).prefix(24))) ? KeyID(header.dropFirst(4)) : nil
+    }
+
+    private static func header(_ name: [UInt8]) -> [UInt8] {
+        magic + name + withUnsafeBytes(of: Checksum.crc32c(name.span.bytes).bigEndian) { [UInt8]($0) }
     }
 
     init(creating file: any DiskFile, path: String, keys: KeyRing) {
         let (name, key): ([UInt8], SecretKey) = keys.newKey(for: Self.purpose)
-        (self.file, self.path, self.keys, self.key, header) = (file, path, keys, key, Self.magic + name)
+        (self.file, self.path, self.keys, self.key, header) = (file, path, keys, key, Self.header(name))
         size = Atomic(0)
     }
 
     init(_ file: any DiskFile, path: String, header: [UInt8], id: KeyID, keys: KeyRing) throws(DiskError) {
-        guard let key = keys.key(id, salt: Array(header.dropFirst(16)), for: Self.purpose) else {
+        guard let key = keys.key(id, salt: Array(header.dropFirst(12).prefix(16)), for: Self.purpose) else {
             throw MissingKey(id).failure(of: path)
         }
         (self.file, self.path, self.keys, self.key, self.header) = (file, path, keys, key, header)
@@ -51,9 +55,9 @@ final class EncryptedFile: DiskFile {
         return start(of: page) + max(0, stored - storedStart(of: page) - overhead)
     }
 
-    private static func page(at offset: Int) -> Int { (offset + headerByteCount) / (pageByteCount - overhead) }
-    private static func start(of page: Int) -> Int { max(0, page * (pageByteCount - overhead) - headerByteCount) }
-    private static func storedStart(of page: Int) -> Int { max(headerByteCount, page * pageByteCount) }
+    private static func page(at offset: Int) -> Int { offset / (pageByteCount - overhead) }
+    private static func start(of page: Int) -> Int { page * (pageByteCount - overhead) }
+    private static func storedStart(of page: Int) -> Int { page * pageByteCount }
 
     /// The part of a read that is within the file, and the stored pages that have it; nil if there is none.
     private func ranges(_ count: Int, at offset: Int) -> (wanted: Range<Int>, stored: Range<Int>)? {
@@ -75,8 +79,10 @@ final class EncryptedFile: DiskFile {
             var (page, offset): (Int, Int) = (first, 0)
             while let start = target.baseAddress, stored.count - offset > Self.overhead {
                 let end: Int = min(stored.count, Self.storedStart(of: page + 1) - Self.storedStart(of: first))
-                let nonce: UInt64 = UInt64(bigEndian: stored.loadUnaligned(fromByteOffset: offset, as: UInt64.self))
-                let sealed: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: stored[(offset + 8)..<end])
+                let nonce: UInt64 = UInt64(
+                    bigEndian: stored.loadUnaligned(fromByteOffset: offset + Self.headerByteCount, as: UInt64.self))
+                let sealed: UnsafeRawBufferPointer = UnsafeRawBufferPointer(
+                    rebasing: stored[(offset + Self.headerByteCount + 8)..<end])
                 guard
                     keys.cryptography.decrypt(
                         sealed, key, nonce: (nonce, UInt32(truncatingIfNeeded: page)), to: start + count)
@@ -139,11 +145,12 @@ final class EncryptedFile: DiskFile {
     }
 
     private func encrypt(_ plaintext: [UInt8], from first: Int) -> [UInt8] {
-        var writer: ByteWriter = ByteWriter(capacity: plaintext.count + plaintext.count / 128 + 128)
-        if first == 0 { writer.write(header) }
+        var writer: ByteWriter = ByteWriter(capacity: plaintext.count + plaintext.count / 64 + 128)
+
         let nonce: UInt64 = keys.entropy.next()
         var (rest, page): (ArraySlice<UInt8>, Int) = (plaintext[...], first)
         while case let part = rest.prefix(Self.start(of: page + 1) - Self.start(of: page)), !part.isEmpty {
+            writer.write(header)
             writer.write(nonce)
             writer.writeDirectly(upTo: part.count + 16) { target in
                 guard let start = target.baseAddress else { return 0 }

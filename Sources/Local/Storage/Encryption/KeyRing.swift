@@ -53,7 +53,7 @@ package final class KeyRing: Sendable {
     }
 
     /// Wraps a key under the current one. Returns nil if the key is missing.
-    func wrap(_ id: KeyID) -> (name: String, bytes: [UInt8])? {
+    package func wrap(_ id: KeyID) -> (name: String, bytes: [UInt8])? {
         let name: String = "\(id)_\(current)"
         return state.withLock { $0.roots[id] }.map {
             (name, RecordSealer(self, for: "key " + name).seal($0.bytes[...], number: 0))

@@ -66,12 +66,10 @@ struct ImportedFiles {
     }
 
     private func linkable(_ path: String, as copy: String) async throws(DiskError) -> String {
-        let (keys, key): (KeyRing?, KeyID?) = (
-            (disk as? EncryptedDisk)?.keys, try await EncryptedDisk.key(of: path, on: disk)
-        )
-        if keys == nil, let key { throw MissingKey(key).failure(of: path) }
+        let key: KeyID? = try await EncryptedDisk.key(of: path, on: disk)
+        if !(disk is EncryptedDisk), let key { throw MissingKey(key).failure(of: path) }
         do throws(DiskError) {
-            if key == keys?.localKey {
+            if try await (disk as? EncryptedDisk)?.adopts(key) ?? true {
                 try await disk.link(path, to: copy)
                 try await disk.remove(copy)
                 return path

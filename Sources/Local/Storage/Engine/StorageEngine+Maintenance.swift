@@ -196,7 +196,7 @@ extension StorageEngine {
     @discardableResult
     package func importFiles(
         _ paths: [String], tokens: [ClosedRange<Token>]? = nil, stripes: [TokenStripe]? = nil, into id: UUID,
-        verifies: Bool
+        verifies: Bool, mayCommit: () -> Bool = { true }
     ) async throws(StorageError) -> TableIngest.Outcome {
         let ingest: TableIngest? = try await TableIngest.begin(id, in: self, origin: .import)
         for path in paths { try await check(path, of: id, verifies) }
@@ -210,6 +210,7 @@ extension StorageEngine {
                     ImportedFiles.File(
                         path: file.path, tokens: tokens?[index] ?? file.tokens, stripe: stripes?[index] ?? file.stripe))
             }
+            guard mayCommit() else { throw .cancelled }
             let outcome: TableIngest.Outcome = try await ingest.commit()
             await files.remove()
             return outcome

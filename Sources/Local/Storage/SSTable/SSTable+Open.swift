@@ -111,10 +111,11 @@ private struct SSTableMetadataReader {
             tail = try await file.read(size - offset, at: offset)
         } catch {
             // The unreadable sector may be in a part that opening does not need.
-            guard error.isUnreadable, size - offset > SSTableFooter.largestByteCount else { throw StorageError(error) }
-            offset = size - SSTableFooter.largestByteCount
+            guard error.isUnreadable else { throw StorageError(error) }
+            offset = max(0, size - SSTableFooter.largestByteCount)
             do throws(DiskError) { tail = try await file.read(size - offset, at: offset) } catch {
-                throw StorageError(error)
+                guard error.isUnreadable else { throw StorageError(error) }
+                throw .damaged(file: path, offset: offset, reason: "the disk cannot read it (\(error))")
             }
         }
         tailOffset = offset

@@ -51,8 +51,7 @@ struct ImportRoutes: Sendable {
             let isLocal: Bool =
                 targetTable.map { !services.hasFeed($0.id) } == true && folders.allSatisfy(\.cassandra.isEmpty)
             if let targetTable, isLocal, stale == nil,
-                services.metadata.current?.schema.keyspace(targetTable.keyspace)?.views(of: targetTable).isEmpty
-                    == true,
+                !ImportRoutes.hasViews(targetTable, services),
                 let replicas = services.settledReplicas(of: targetTable)
             {
                 for folder in folders {
@@ -104,6 +103,10 @@ struct ImportRoutes: Sendable {
             + "changed since the snapshot, import the snapshots of all nodes here, or run 'nodetool import DIRECTORY'."
     }
 
+    private static func hasViews(_ table: TableDefinition, _ services: any ImportServices) -> Bool {
+        services.metadata.current?.schema.keyspace(table.keyspace)?.views(of: table).isEmpty == false
+    }
+
     /// Adds SSTables to this node as they are.
     private static func link(
         _ files: [SSTableFolder.MartletFile], into table: TableDefinition, verifies: Bool,
@@ -114,13 +117,21 @@ struct ImportRoutes: Sendable {
         do {
             try await services.engine.importFiles(
                 files.map(\.path), tokens: files.map(\.tokens), stripes: files.map(\.stripe), into: table.id,
-                verifies: verifies
+                verifies: verifies, mayCommit: { !hasViews(table, services) }
             ).requireLive()
         } catch {
             await ImportHold.end([hold])
+            if error as? StorageError == .cancelled, hasViews(table, services) {
+                throw AdminFailure.unavailable(
+                    "A view was created during the import, so nothing was imported. Import again.")
+            }
             throw error
         }
         await ImportHold.end([hold])
+        if hasViews(table, services) {
+            throw AdminFailure.unavailable(
+                "A view was created during the import, and may lack its rows. Run nodetool checkviews.")
+        }
         if services.hasFeed(table.id) {
             throw AdminFailure.unavailable("A change feed began during the import, and lacks its rows. Import again.")
         }

@@ -257,7 +257,12 @@ final class ArchiveWriter: @unchecked Sendable {
     private func retryUntilUploaded(_ body: (BackupRepository) async throws -> Void) async throws(CancellationError) {
         while true {
             do {
-                if repository == nil { repository = try await context.destinations.open(schedule.destination) }
+                if repository == nil {
+                    let opened: BackupRepository = try await context.destinations.open(schedule.destination)
+                    // A node that has joined without the key would archive plaintext, or what no other node can read.
+                    try await opened.requireKeys(of: cluster)
+                    repository = opened
+                }
                 if let repository {
                     try await requireMarker(in: repository)
                     return try await body(repository)

@@ -45,10 +45,11 @@ package struct BackupDestinations: Sendable {
     }
 
     private func settings(of url: BackupURL) -> [String: String] {
-        let own: [String: String] =
+        var own: [String: String] =
             options.filter { $0.key.contains(url) }.max { $0.key.path.count < $1.key.path.count }?.value ?? [:]
         let hasOwnKeys: Bool =
             own["profile"] != nil || own["credentials_file"] != nil || own["instance_profile"] == "true"
+        if own["instance_profile"] == "true" { own["only_instance_profile"] = "true" }
         return s3Settings.filter { !hasOwnKeys || !BackupDestinations.keySettings.contains($0.key) }.merging(own) { $1 }
     }
 }

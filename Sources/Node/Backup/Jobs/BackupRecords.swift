@@ -166,8 +166,7 @@ extension ClusterMetadata {
         guard var schedule = try schedules().first(where: { $0.owns(job.request) }) else { return }
         schedule.lastFailure = job.outcome.failure?.description
         let kind: BackupRequest.Kind = job.request.kind
-        if kind == .verify, job.outcome.failure?.kind == .corrupt { schedule.corruptBackup = job.request.backup }
-        if kind == .backup && job.state == .failed || kind == .verify && job.outcome.failure?.kind == .corrupt {
+        if kind == .backup, job.state == .failed {
             schedule.nextMicroseconds = min(schedule.nextMicroseconds, now + BackupSchedule.retryMicroseconds)
         }
         if kind == .backup, job.state == .succeeded { schedule.lastSuccessMicroseconds = job.createdMicroseconds }

@@ -46,7 +46,8 @@ extension BackupRepository {
     ///   - scope: nil for any.
     ///   - isLater: whether the scope may have been created after the backup.
     func candidates(_ id: UUID?, holding scope: BackupScope?, isLater: Bool = false) async throws -> [BackupManifest] {
-        let listing: BackupListing = try await listing(in: BackupLayout.allManifests, of: id)
+        var listing: BackupListing = try await listing(in: BackupLayout.allManifests, of: id)
+        if skipsOwnBackups, id == nil { listing.backups.removeAll { $0.clusterID == clusterID } }
         let advice: String = "SHOW BACKUPS lists the backups; name one by its ID."
         // The unreadable backup may be the newest.
         if let corrupt = listing.unreadable.first { throw BackupError.corrupt("\(corrupt.reason) \(advice)") }
@@ -67,7 +68,7 @@ extension BackupRepository {
         {
             return own
         }
-        if let reason = listing.locked.first { throw BackupError.invalid(reason) }
+        if let reason = listing.locked.first { throw BackupError.invalid("\(reason) \(advice)") }
         if groups.count > 1, let scope, case let holding = groups.filter({ $0.value.contains { $0.holds(scope) } }),
             !holding.isEmpty
         {

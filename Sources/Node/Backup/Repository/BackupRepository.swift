@@ -13,6 +13,8 @@ struct BackupRepository: Sendable {
     let host: Host
     /// The cluster of this node.
     let clusterID: UUID?
+    /// Whether a restore passes over the backups of this cluster.
+    var skipsOwnBackups: Bool = false
 
     private static let version: Int = 1
     private static let attemptCount: Int = 3
@@ -59,6 +61,24 @@ struct BackupRepository: Sendable {
         try await retrying { try await store.list(path(folder)) }.map { object, isEncrypted in
             let key: String = String(decoding: object.key.utf8.dropFirst(prefix.utf8.count), as: UTF8.self)
             return (StoredObject(key: key, byteCount: object.byteCount), isEncrypted == store.encrypts)
+        }
+    }
+
+    /// Makes the current master key suffice for the backups of these clusters.
+    func wrapKeys(of clusters: [UUID]) async throws {
+        try await retrying {
+            try await store.wrapKeys(in: clusters.map { prefix + BackupLayout(cluster: $0).manifests })
+        }
+    }
+
+    /// Throws `LockedObject` if this node lacks a key of a cluster's backups.
+    func requireKeys(of cluster: UUID) async throws {
+        for (object, isEncrypted) in try await retrying({
+            try await store.list(prefix + BackupLayout(cluster: cluster).manifests)
+        }) where isEncrypted {
+            do { _ = try await retrying { try await store.get(object.key, 1, at: 0) } } catch
+                where BackupError(error).kind == .corrupt
+            { continue }
         }
     }
 

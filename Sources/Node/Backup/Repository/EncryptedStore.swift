@@ -82,6 +82,23 @@ final class EncryptedStore: Sendable {
         return RecordSealer(keys, for: purpose(key))
     }
 
+    /// Stores the keys of these objects under the current one, even if this node has never written with them.
+    func wrapKeys(in folders: [String]) async throws {
+        guard let keys, encrypts else { return }
+        var names: [Substring] = try await store.list(keyFolder).map { $0.key.suffix(33) }
+        // During a rotation, this node may still have the former key as its current one.
+        if names.contains(where: { $0.hasPrefix("\(keys.current)") }) { return }
+        for folder in folders {
+            for (object, isEncrypted) in try await list(folder) where isEncrypted {
+                guard let id = try await keyID(of: object.key), id != keys.current, let (name, bytes) = keys.wrap(id),
+                    !names.contains(name[...])
+                else { continue }
+                try await store.put(keyFolder + name, bytes)
+                names.append(name[...])
+            }
+        }
+    }
+
     fileprivate static func seal(_ bytes: [UInt8], at offset: Int, _ sealer: RecordSealer) async -> [UInt8] {
         var sealed: [UInt8] = []
         sealed.reserveCapacity(bytes.count + (bytes.count / pageByteCount + 1) * RecordSealer.overhead)
@@ -106,7 +123,11 @@ final class EncryptedStore: Sendable {
     }
 
     /// Returns nil if the encrypted object is corrupt.
-    func keyID(of key: String) async throws -> KeyID? { KeyID(try await store.get(key + Self.suffix, 8, at: 0)) }
+    func keyID(of key: String) async throws -> KeyID? {
+        let bytes: [UInt8] = try await store.get(key + Self.suffix, 8, at: 0)
+        if bytes.count < 8 { try await requireEnd(of: key + Self.suffix, at: bytes.count) }
+        return KeyID(bytes)
+    }
 
     private func decrypt(_ key: String, _ count: Int, at offset: Int) async throws -> [UInt8] {
         let pages: ClosedRange<Int> =

@@ -41,6 +41,9 @@ struct RestoreDriver {
         let request: BackupRequest = run.request
         let (job, metadata): (BackupJob, ClusterMetadata) = try await run.change()
         let backup: UUID? = UUID(text: job.checkpoint.plainText) ?? request.backup
+        let backups: [BackupManifest] = try await repository.listing().backups
+        var repository: BackupRepository = repository
+        repository.skipsOwnBackups = request.isForLostCluster(among: backups, metadata)
         // Late uploads can change a plan, and the staging tables keep what earlier attempts have loaded.
         var archive: ArchivePlan? = try metadata.archivePlan(of: run.id)
         if archive == nil, job.checkpoint == .null || !request.isLatest,
@@ -50,10 +53,9 @@ struct RestoreDriver {
             archive = try await ArchivePlan.make(
                 repository, scope: request.scope, asOfMicroseconds: time, backup: backup, salvages: request.salvages)
         }
-        let source: RestoreSource = try await RestoreSource(request, backup: backup, archive: archive, in: repository)
-        let (base, backups): (BackupManifest, [BackupManifest]) = (
-            source.contents.manifest, try await repository.listing().backups
-        )
+        var source: RestoreSource = try await RestoreSource(request, backup: backup, archive: archive, in: repository)
+        sourceWarnings = try await source.reviewLaterWrites(among: backups, isLatest: request.isLatest, repository)
+        let base: BackupManifest = source.contents.manifest
         let newest: BackupManifest =
             backups.filter { $0.clusterID == base.clusterID && $0.scope.contains(request.scope) }.max(
                 by: BackupManifest.precedes) ?? base
@@ -61,9 +63,6 @@ struct RestoreDriver {
         merge = RestoreMerge(
             request: request, source: source, succession: Succession(newest: newest, request: request),
             context: run.context)
-        if let warning = try await source.laterWarning(among: backups, isLatest: request.isLatest, repository) {
-            sourceWarnings.append(warning)
-        }
         let line: [UUID] = newest.predecessors + [base.clusterID]
         if request.backup == nil,
             let other = backups.last(where: {
@@ -117,6 +116,7 @@ struct RestoreDriver {
         }
         guard run.request.isDryRun else {
             if let refusal { throw BackupError.invalid(refusal) }
+            for (name, space) in estimates ?? [] where space.mayNotFit { run.warn("Node \(name) \(space.text)") }
             return
         }
         let manifest: BackupManifest = source.contents.manifest

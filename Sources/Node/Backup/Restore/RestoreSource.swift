@@ -1,6 +1,7 @@
 import Cluster
 import Coordination
 import DataModel
+import Environment
 import Primitives
 
 /// What a restore reads: a backup and, for AS OF, the archive that continues it.
@@ -63,28 +64,59 @@ struct RestoreSource: Sendable {
             + "(\(omitted.prefix(3).joined(separator: ", "))\(omitted.count > 3 ? ", …" : "")) are restored in part."
     }
 
-    /// Nil unless the destination may have later writes.
+    /// Warns if the destination may have later writes.
     ///
     /// - Parameter backups: all that the destination has.
-    func laterWarning(among backups: [BackupManifest], isLatest: Bool, _ repository: BackupRepository) async throws
+    /// - Throws: if a corrupt log hides the latest ones.
+    mutating func reviewLaterWrites(among backups: [BackupManifest], isLatest: Bool, _ repository: BackupRepository)
+        async throws -> [String]
+    {
+        let index: ArchiveIndex = try await ArchiveIndex(
+            repository, below: [contents.manifest.clusterID], since: microseconds)
+        var warnings: [String] =
+            laterWarning(among: backups, index, isLatest: isLatest, own: repository.clusterID).map { [$0] } ?? []
+        for (key, reason) in index.unreadable {
+            guard let folder = ArchiveKeys(key)?.folder,
+                let end = try await repository.list(folder).compactMap({
+                    ArchiveKeys.span(ofSegment: $0.key)?.upperBound
+                }).max(), end - 1 > microseconds
+            else { continue }
+            let problem: String = "writes to any token up to \(ArchiveLog.text(end)). \(reason)"
+            if isLatest, !salvages {
+                throw BackupError.corrupt("The restore would lack \(problem) \(RestoreSource.salvageAdvice)")
+            }
+            if isLatest {
+                losses.append("\(RestoreSource.lossPrefix) \(problem)")
+            } else {
+                warnings.append("The archive has later \(problem)")
+            }
+        }
+        return warnings
+    }
+
+    private func laterWarning(among backups: [BackupManifest], _ index: ArchiveIndex, isLatest: Bool, own: UUID?)
         -> String?
     {
         let base: BackupManifest = contents.manifest
-        let newer: [BackupManifest] = backups.filter {
-            $0.holds(scope) && ($0.predecessors + [$0.clusterID]).contains(base.clusterID)
-        }
-        let index: ArchiveIndex = try await ArchiveIndex(repository, below: [base.clusterID], since: microseconds)
+        let newer: [BackupManifest] = backups.filter { $0.holds(scope) && $0.clusterID == base.clusterID }
         let histories: [ArchiveHistory] = index.histories.filter {
             $0.scope.contains(scope) || scope.contains($0.scope)
         }
         guard let last = (histories.map(\.lastWrite) + newer.map(\.startedMicroseconds)).max(), last > microseconds
-        else { return nil }
+        else {
+            return backups.last { $0.holds(scope) && $0.predecessors.contains(base.clusterID) }.map {
+                "The destination may have later writes, in backup \($0.id) of the cluster's successor."
+            }
+        }
         let narrower: ArchiveHistory? = histories.first { $0.lastWrite == last && !$0.scope.contains(scope) }
-        let advice: String =
+        var advice: String =
             narrower.map { "Restore the \($0.scope) AS OF 'latest' to include them." }
             ?? (isLatest
                 ? "Too few replicas have archived them, or they follow a gap; salvage = true includes them."
                 : "AS OF 'latest' includes them.")
+        if base.clusterID != own {
+            advice += " Once this cluster has its own backups, that also takes backup = '\((newer.last ?? base).id)'."
+        }
         return "The destination may have later writes, up to \(ArchiveLog.text(last)). \(advice)"
     }
 

@@ -30,7 +30,7 @@ struct RestoreSpace: Sendable {
 
 /// The disk space that a restore takes on one node.
 struct SpaceEstimate {
-    /// For the SSTables of the backup.
+    /// For the SSTables of the backup, and the views that copy all of them.
     private var needed: Int = 0
     /// For archived writes, views and indexes. Overwritten rows and other tables make this too high, so it is no ground for a refusal.
     private var further: Int = 0
@@ -68,9 +68,13 @@ struct SpaceEstimate {
                 }
                 await Task.yield()
             }
-            let viewCount: Int = source.catalog.schema.keyspace(table.keyspace)?.views(of: table).count ?? 0
+            let views: [TableDefinition] = source.catalog.schema.keyspace(table.keyspace)?.views(of: table) ?? []
+            let wholeCount: Int = views.count {
+                $0.columns.count >= table.columns.count && $0.view?.restrictions.isEmpty == true
+            }
             (needed, further) = (
-                needed &+ byteCount, further &+ byteCount &* viewCount &+ byteCount / 2 &* table.indexes.count
+                needed &+ byteCount &* (1 + wholeCount),
+                further &+ byteCount &* (views.count - wholeCount) &+ byteCount / 2 &* table.indexes.count
             )
             archivedShare = max(archivedShare, (try? JSONRecord(task.input["tokens"]).tokens(name).share) ?? 0)
         }

@@ -53,6 +53,11 @@ struct RestoreChanges {
             }
             for table in keyspace.backedUpTables where old?.tables[table.name]?.id != table.id && !table.isChangeLog {
                 compare(old?.tables[table.name], table)
+                let masked: Set<String> = live.droppedMasks(of: table)
+                let names: [String] = table.columns.filter { $0.mask == nil && masked.contains($0.name) }.map {
+                    "\(table.keyspace).\(table.name).\($0.name)"
+                }
+                unmasked += names.filter { !unmasked.contains($0) }
             }
         }
         compare("role", "role ", live.access.roles, next.access.roles)

@@ -78,3 +78,16 @@ extension ClusterMetadata {
     /// When this cluster last succeeded another.
     var successionTime: Int64 { backupRecords["succeeded"].flatMap { Int64(String(decoding: $0, as: UTF8.self)) } ?? 0 }
 }
+
+extension BackupRequest {
+    /// Whether the backups that this cluster has taken during its recovery cannot be what a restore asks for.
+    func isForLostCluster(among backups: [BackupManifest], _ metadata: ClusterMetadata) -> Bool {
+        guard backups.contains(where: { $0.clusterID != metadata.clusterID && $0.holds(scope) }) else { return false }
+        if isSuccessor { return true }
+        let own: [BackupManifest] = backups.filter { $0.clusterID == metadata.clusterID }
+        // In a shared destination, a time before the first backup must not restore another cluster's rows.
+        if own.contains(where: { $0.holds(scope) }) { return false }
+        if let time = asOfMicroseconds { return own.allSatisfy { $0.capturedMicroseconds > time } }
+        return !BackupCatalog(of: metadata, scope: scope).contents.contains(scope)
+    }
+}

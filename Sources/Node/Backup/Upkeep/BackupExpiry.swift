@@ -28,6 +28,10 @@ struct BackupExpiry {
         let (job, metadata): (BackupJob, ClusterMetadata) = try await run.change()
         var (layouts, warnings): ([BackupLayout], [String]) = ([BackupLayout(cluster: metadata.clusterID)], [])
         for cluster in metadata.predecessors {
+            do { try await repository.requireKeys(of: cluster) } catch let error as LockedObject {
+                warnings.append("The backups of the cluster \(cluster) were kept. \(error)")
+                continue
+            }
             guard try await Succession.isActive(cluster, after: metadata.successionTime, repository) else {
                 layouts.append(BackupLayout(cluster: cluster))
                 continue

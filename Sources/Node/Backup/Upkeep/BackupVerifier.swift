@@ -10,6 +10,22 @@ struct BackupVerifier {
 
     func drive() async throws {
         let manifest: BackupManifest = try await repository.manifest(run.request.backup)
+        do { try await verify(manifest) } catch  where BackupError(error).kind == .corrupt {
+            let retry: Int64 = run.context.now + BackupSchedule.retryMicroseconds
+            try await run.change { _, metadata in
+                for var schedule in try metadata.schedules()
+                where schedule.owns(manifest) && manifest.endedMicroseconds >= schedule.lastSuccessMicroseconds ?? 0 {
+                    (schedule.corruptBackup, schedule.nextMicroseconds) = (
+                        manifest.id, min(schedule.nextMicroseconds, retry)
+                    )
+                    metadata.store(schedule)
+                }
+            }
+            throw error
+        }
+    }
+
+    private func verify(_ manifest: BackupManifest) async throws {
         let contents: BackupContents = try await BackupContents(of: manifest, in: repository)
         let nodes: [NodeID] = run.context.liveMembers(in: try run.context.current())
         guard !nodes.isEmpty else { throw BackupError.unavailable("No node is up.") }

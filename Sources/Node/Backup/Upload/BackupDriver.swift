@@ -53,6 +53,7 @@ struct BackupDriver {
         try plan.requireCoverage(despite: failures) { table in live.map { plan.tokens(of: $0, in: table.keyspace) } }
         run.note("uploading")
         let earlier: [BackupManifest] = try await repository.listing(of: metadata.clusterID).backups
+        try await repository.wrapKeys(of: metadata.predecessors + [metadata.clusterID])
         let catalogs: [BackupObject] = [try await putCatalog(of: plan), try await putCatalog(of: plan)]
         let results: [(NodeID, Result<JSONValue, BackupError>)] = try await runStages(
             on: live + recorders(besides: live, metadata), plan

@@ -21,7 +21,9 @@ struct ExportSession: Sendable {
     }
 
     @discardableResult
-    func send(_ text: String, _ values: Values, adjust: (inout QueryOptions) -> Void = { _ in }) async throws
+    func send(
+        _ text: String, _ values: Values, canNarrow: Bool = false, adjust: (inout QueryOptions) -> Void = { _ in }
+    ) async throws
         -> QueryResult
     {
         var query: QueryOptions = QueryOptions(consistency: options.feed.consistency)
@@ -31,7 +33,9 @@ struct ExportSession: Sendable {
             var request: SessionRequest = SessionRequest(
                 .prepared(try await session.prepared(text), values: values), options: query)
             request.isIdempotent = true
-            return try await session.send(request)
+            do { return try await session.send(request) } catch CQLError.readFailure(_, _, _, _, let failures, _)
+                where canNarrow && failures.contains(where: { $0.reason == .readTooManyTombstones })
+            { throw TooManyTombstones() }
         }
     }
 
@@ -78,3 +82,6 @@ struct SerializedValue: CQLEncodable {
 
     func boundValue(as type: CQLType?) -> BoundValue { .bytes(bytes) }
 }
+
+/// Thrown instead of a retry, for a read that can be narrowed.
+struct TooManyTombstones: Error {}

@@ -42,7 +42,19 @@ struct ExportedKeys: Sendable {
         try await session.send("DELETE FROM \(name) \(ExportedKeys.row)", values(key)) { $0.timestamp = timestamp }
     }
 
+    /// A key can be passed more than once.
     func forEach(in scope: Scope, _ body: ([JSONValue]) async throws -> Void) async throws {
+        guard case .tokens(let tokens) = scope, tokens.lowerBound < tokens.upperBound else {
+            return try await scan(scope, canNarrow: false, body)
+        }
+        do { try await scan(scope, canNarrow: true, body) } catch is TooManyTombstones {
+            let middle: Int64 = max(tokens.lowerBound, tokens.lowerBound >> 1 + tokens.upperBound >> 1)
+            try await forEach(in: .tokens(tokens.lowerBound...middle), body)
+            try await forEach(in: .tokens((middle + 1)...tokens.upperBound), body)
+        }
+    }
+
+    private func scan(_ scope: Scope, canNarrow: Bool, _ body: ([JSONValue]) async throws -> Void) async throws {
         let (condition, bound): (String, ExportSession.Values) =
             switch scope {
             case .partition(let key, let bounds):
@@ -56,7 +68,8 @@ struct ExportedKeys: Sendable {
         var state: [UInt8]?
         repeat {
             let page: QueryResult = try await session.send(
-                "SELECT key FROM \(name) WHERE consumer = ? AND \(condition)", [session.options.consumer] + bound
+                "SELECT key FROM \(name) WHERE consumer = ? AND \(condition)", [session.options.consumer] + bound,
+                canNarrow: canNarrow
             ) {
                 ($0.pageSize, $0.pagingState) = (Int32(ExportedKeys.pageSize), state)
             }

@@ -19,7 +19,7 @@ final class RangeExport: @unchecked Sendable {
     private var table: ExportedTable
     private var pending: [(key: ExportKey, cause: FeedRow?)] = []
     /// How many rows are read at once. It follows their size.
-    private var batchSize: Int = 8
+    private var readCount: Int = 8
     /// The rows that changes of partitions in this page have sent.
     private var expanded: Set<ExportKey> = []
 
@@ -102,20 +102,26 @@ final class RangeExport: @unchecked Sendable {
 
     private func add(_ key: ExportKey, cause: FeedRow?) async throws {
         pending.append((key, cause))
-        if pending.count >= batchSize { try await flush() }
+        if pending.count >= ExportedKeys.pageSize { try await flush() }
     }
 
     private func flush() async throws {
-        let batch: [(key: ExportKey, cause: FeedRow?)] = exchange(&pending, with: [])
-        if batch.isEmpty { return }
+        while !pending.isEmpty { try await sendBatch() }
+    }
+
+    private func sendBatch() async throws {
         try await range.requireOwnership()
-        var distinct: Set<ExportKey> = []
-        var states: [RowState] = try await read(batch.map(\.key).filter { distinct.insert($0).inserted })
-        if let largest = states.compactMap({ $0.values?.reduce(1) { $0 + ($1?.count ?? 0) } }).max() {
-            batchSize = max(1, min(2 * batchSize, ExportedKeys.pageSize, RangeExport.batchByteLimit / largest))
-        } else {
-            batchSize = max(batchSize, min(2 * batchSize, 32))
+        var (states, distinct, count, byteCount): ([RowState], Set<ExportKey>, Int, Int) = ([], [], 0, 0)
+        while count < pending.count, byteCount < RangeExport.batchByteLimit {
+            let wanted: [ExportKey] = pending[count...].prefix(readCount).map(\.key)
+            let found: [RowState] = try await read(wanted.filter { distinct.insert($0).inserted })
+            let sizes: [Int] = found.compactMap { $0.values?.reduce(1) { $0 + ($1?.count ?? 0) } }
+            readCount = max(1, min(2 * readCount, 32, RangeExport.batchByteLimit / (sizes.max() ?? 1)))
+            states += found
+            (count, byteCount) = (count + wanted.count, sizes.reduce(byteCount, +))
         }
+        let batch: [(key: ExportKey, cause: FeedRow?)] = Array(pending.prefix(count))
+        pending.removeFirst(count)
         try await send(states, for: batch)
         if range.isValid {
             let timestamp: Int64 = range.nextTimestamp()

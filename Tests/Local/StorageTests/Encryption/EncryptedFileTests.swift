@@ -38,7 +38,7 @@ struct EncryptedFileTests {
         try run { disk, _ in
             var (generator, model) = (SeededGenerator(seed: 1), [UInt8]())
             let written = try await disk.open("/data/1.sst", .create)
-            for (round, count) in ([4_039, 1, 1, 4_071, 4_072] + (0..<60).map { _ in generator.below(9_000) })
+            for (round, count) in ([4_039, 1, 1, 4_039, 4_040] + (0..<60).map { _ in generator.below(9_000) })
                 .enumerated()
             {
                 let offset = round < 5 || generator.chance(0.5) ? model.count : generator.below(model.count)
@@ -66,7 +66,8 @@ struct EncryptedFileTests {
             try await stored.write(page, at: 8_192)
             let error = await #expect(throws: DiskError.self) { try await file.read(1, at: 9_000) }
             #expect(error?.isUnreadable == true)
-            #expect(try await file.read(1, at: 13_000) == [1])
+            try await stored.write([UInt8](repeating: 0, count: 4_096), at: 0)
+            #expect(try await disk.open("/data/1.sst", .read).read(1, at: 13_000) == [1])
         }
     }
 

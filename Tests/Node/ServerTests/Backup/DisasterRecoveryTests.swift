@@ -32,9 +32,11 @@ struct DisasterRecoveryTests {
 
     @Test func `A restore that cannot fit is refused before any download`() throws {
         try RestoringCluster.run(1, factor: 1) { test in
-            try await test.nodes.query("CREATE TABLE k.large (id int PRIMARY KEY, v text) WITH compression = {'enabled': false}")
+            try await test.nodes.query(
+                "CREATE TABLE k.large (id int PRIMARY KEY, v text) WITH compression = {'enabled': false}")
             for id in 0..<20 {
-                try await test.write("INSERT INTO k.large (id, v) VALUES (\(id), '\(String(repeating: "x", count: 50_000))')")
+                try await test.write(
+                    "INSERT INTO k.large (id, v) VALUES (\(id), '\(String(repeating: "x", count: 50_000))')")
             }
             try await test.backUp()
             let disk = test.nodes[0].machine.disk
@@ -89,11 +91,15 @@ struct DisasterRecoveryTests {
                 try await test.nodes.cluster.clients.sleep(for: .milliseconds(600))
             }
             #expect(try test.keys(of: 0, ".segment").count == (remain ? 71 : 11))
-            for index in [0, 30, 59, 69] { #expect(try await test.values(asOf: marks[index]) == Array(0...(10 + index))) }
+            for index in [0, 30, 59, 69] {
+                #expect(try await test.values(asOf: marks[index]) == Array(0...(10 + index)))
+            }
         }
     }
 
-    @Test func `An archive of 5,000 segments takes a tenth of the round trips, and a retry does not begin again`() throws {
+    @Test func `An archive of 5,000 segments takes a tenth of the round trips, and a retry does not begin again`()
+        throws
+    {
         try ArchivedCluster.run { test in
             try await test.insert(10..<11)
             try await test.waitUntilArchived()
@@ -135,7 +141,10 @@ struct DisasterRecoveryTests {
                 try await test.nodes.cluster.clients.sleep(for: .seconds(100))
                 var times: [Int64] = []
                 for node in test.nodes.cluster.nodes {
-                    times.append(try await node.perform { $0.services.backups.restorable.newest(of: try $0.services.backups.schedules()[0]) })
+                    times.append(
+                        try await node.perform {
+                            $0.services.backups.restorable.newest(of: try $0.services.backups.schedules()[0])
+                        })
                 }
                 return times
             }
@@ -164,7 +173,8 @@ struct DisasterRecoveryTests {
             let object = try await test.backups()[0].parts[0].object
             let counts = try await test.nodes[0].perform { node in
                 let host = node.services.host
-                let repository = try await BackupDestinations(allowed: [test.url], s3Settings: [:], host: host).open(test.url)
+                let repository = try await BackupDestinations(allowed: [test.url], s3Settings: [:], host: host).open(
+                    test.url)
                 var (part, serial) = (try await repository.part(object), 0)
                 part.tables[0].files = Array(repeating: part.tables[0].files[0], count: 4_500)
                 let stored = try await repository.storingFileLists(of: part) {
@@ -177,4 +187,17 @@ struct DisasterRecoveryTests {
             #expect(counts == [3, 4_500])
         }
     }
+
+    @Test func `A corrupt log does not silently shorten the latest time`() throws {
+        try ArchivedCluster.run { test in
+            try await test.insert(10..<11)
+            try await test.nodes.query("DROP BACKUP SCHEDULE s")
+            try await test.waitUntilArchivingHasStopped()
+            try await test.nodes.cluster.clients.sleep(for: .seconds(10))
+            for key in try test.keys(of: 0, ".json") { test.bucket[key] = [0] }
+            await #expect(throws: BackupError.self) { try await test.perform(latest(test)) }
+            #expect(try await test.perform(latest(test, salvages: true)).outcome.message.hasPrefix("Restored part of"))
+        }
+    }
+
 }
