@@ -70,7 +70,9 @@ def outage(nodes: Cluster, rows: int) -> None:
     nodes.processes[-1].kill()
     nodes.processes[-1].wait()
     write(OUTAGE_SECONDS)
-    nodes.processes[-1] = subprocess.Popen(nodes.processes[-1].args, stdout=subprocess.DEVNULL, stderr=subprocess.STDOUT)
+    nodes.processes[-1] = subprocess.Popen(
+        nodes.processes[-1].args, stdout=subprocess.DEVNULL, stderr=subprocess.STDOUT
+    )
     cpu, elapsed = measure(nodes, lambda: write(10), lambda: max(statuses(nodes, "lag_ms")) < 1_000)
     cpu -= steady / period * elapsed
     report(recovery_cpu=cpu, seconds=elapsed, ratio=cpu / build, fixed_rows=statuses(nodes, "fixed_rows")[0])

@@ -37,7 +37,9 @@ def main() -> None:
     """Prints the medians of five alternating runs."""
     runs: dict[str, list[tuple[float, float]]] = {"": [], f"echo {os.urandom(32).hex()}": []}
     for command in list(runs) * 5:
-        with cluster(sys.argv[1], 1, ["shards=1", "file_cache_size=2MiB", f"encryption_key_command={command}"]) as nodes:
+        with cluster(
+            sys.argv[1], 1, ["shards=1", "file_cache_size=2MiB", f"encryption_key_command={command}"]
+        ) as nodes:
             runs[command].append(measure(nodes))
     for index, name in enumerate(["write", "uncached read"]):
         plain, encrypted = (statistics.median(run[index] for run in results) for results in runs.values())

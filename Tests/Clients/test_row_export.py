@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from martlet_node import ROOT, binary
+from martlet_node import ROOT, MartletNode, binary
 
 FLINK = next(ROOT.glob(".venv-flink/lib/*/site-packages/pyflink"), None)
 
@@ -186,3 +186,25 @@ def test_flink_builds_a_table_equal_to_the_source(session, table, kafka, command
     export(table)
     expected = [", ".join(map(str, row)).replace("None", "null") for row in session.execute(f"SELECT * FROM {table}")]
     assert flink_table([value for _, _, value in kafka.messages() if value], tmp_path) == sorted(expected)
+
+
+def test_removed_keys_do_not_stop_a_later_scan(tmp_path):
+    node = MartletNode(tmp_path, tombstone_failure_threshold=20).start()
+    address = f"127.0.0.1:{node.port}"
+
+    def export_after(statements):
+        subprocess.run([binary(), "cql", address, "-e", statements], check=True)
+        export = [binary(), "changes", "k.t", "--host", address, "--consumer", "c", "--mode", "rows", "--no-follow"]
+        return subprocess.run(export, capture_output=True, text=True, timeout=60, check=True).stdout
+
+    try:
+        export_after(
+            "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1};"
+            "CREATE TABLE k.t (k int PRIMARY KEY, v int) WITH cdc = true;"
+            f"UPDATE k.t SET v = 1 WHERE k IN {tuple(range(500))}"
+        )
+        export_after("TRUNCATE k.t")
+        export_after("INSERT INTO k.t (k) VALUES (7654321)")
+        assert "7654321" in export_after("TRUNCATE k.t")
+    finally:
+        node.kill()

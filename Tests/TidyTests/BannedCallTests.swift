@@ -104,6 +104,7 @@ struct BannedCall: Sendable, CustomTestStringConvertible {
             // The client's users have Foundation's dates and decimals.
             allowed: [
                 "Sources/Hosts/SystemHost/", "Sources/Hosts/TLSHost/", "Sources/Hosts/UringHost/",
+                "Sources/Hosts/CryptoHost/",
                 "Sources/Libraries/MartletClient/Values/Foundation.swift",
             ]),
         // Tests may ask the C library for an environment variable, and Foundation for files of this tree.

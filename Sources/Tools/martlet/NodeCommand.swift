@@ -59,9 +59,8 @@ struct NodeCommand: AsyncParsableCommand {
         ProcessResources.raiseOpenFileLimit()
         ProcessResources.retainPageBuffers()
         ProcessResources.lockCodeInMemory()
-        let configuredShardCount: Int = configuration[.shards]
         let system = OperatingSystem(
-            loopCount: configuredShardCount > 0 ? configuredShardCount : ProcessResources.cpuCount,
+            loopCount: configuration[.shards] > 0 ? configuration[.shards] : ProcessResources.cpuCount,
             securing: TLSSupport.securing,
             passwords: SystemPasswordHashing(threadCount: max(1, ProcessResources.cpuCount / 4)),
             ring: Uring.self, objects: { S3Service(variables: EnvironmentVariables.all, time: $0, entropy: $1) })
@@ -73,8 +72,9 @@ struct NodeCommand: AsyncParsableCommand {
         }
         configuration.commitLogFreeByteCount = await freeLogSpace(configuration, on: system.host.disk)
         ProcessSignals.onTermination(catchesHangUp: true) { signalHandler.react(to: $0) }
-        let budget: Int = configuration.memoryBudget.byteCount
-        Task.detached { await MemoryTrimmer.run(budgetByteCount: budget) }
+        Task.detached { [budget = configuration.memoryBudget.byteCount] in
+            await MemoryTrimmer.run(budgetByteCount: budget)
+        }
         var reason: StopSignal.Reason
         repeat {
             let node: Node

@@ -24,7 +24,8 @@ struct S3Configuration: Sendable {
             caFile: try value("ca_file", ["AWS_CA_BUNDLE"], "ca_bundle"))
     }
 
-    /// The headers of requests that create an object. Only SSTables get the storage class, because the other objects are small or short-lived.
+    /// The headers of requests that create an object. Only SSTables get the storage class, because
+    /// the other objects are small or short-lived.
     func creationHeaders(isLarge: Bool) -> [String: String] {
         var headers: [String: String] = [:]
         headers["x-amz-storage-class"] = isLarge ? settings["storage_class"] : nil

@@ -98,7 +98,8 @@ extension ClusterMetadata {
     func requireRecoveryFormats() throws(BackupError) {
         if formats >= .disasterRecovery { return }
         throw .invalid(
-            "This statement or option needs formats \(FormatVersion.disasterRecovery), and the cluster writes \(formats). See nodetool upgrade."
+            "This statement or option needs formats \(FormatVersion.disasterRecovery), and the cluster "
+                + "writes \(formats). See nodetool upgrade."
         )
     }
 

@@ -274,7 +274,8 @@ struct RestoreDriver {
         let name: String = run.request.target.map { " as \($0.names.joined(separator: "."))" } ?? ""
         let outcome: BackupJob.Outcome = BackupJob.Outcome(
             message:
-                "Restored \(losses.isEmpty ? "" : "part of ")the \(run.request.scope)\(name). Its data is as of \(ArchiveLog.text(source.microseconds)).",
+                "Restored \(losses.isEmpty ? "" : "part of ")the \(run.request.scope)\(name). "
+                + "Its data is as of \(ArchiveLog.text(source.microseconds)).",
             backup: source.contents.manifest.id,
             byteCount: files.reduce(0) { $0 &+ $1.object.byteCount },
             transferredByteCount: loads.byteCounts.values.reduce(0, &+), warnings: warnings)

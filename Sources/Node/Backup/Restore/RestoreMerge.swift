@@ -54,7 +54,8 @@ struct RestoreMerge: Sendable {
         let changes: RestoreChanges = try RestoreChanges(from: before, to: metadata)
         if !request.mayRemoveMasks, let column = changes.unmasked.first {
             throw BackupError.invalid(
-                "The restore would remove or change the mask of \(column), which needs the permission ALTER on the \(request.target ?? request.scope)."
+                "The restore would remove or change the mask of \(column), "
+                    + "which needs the permission ALTER on the \(request.target ?? request.scope)."
             )
         }
         return (changes.steps, warnings + changes.warnings)

@@ -23,7 +23,8 @@ struct RestoreSpace: Sendable {
     func require(_ byteCount: Int) async throws {
         guard case let available = try await available(), available < byteCount else { return }
         throw BackupError.invalid(
-            "The data directory has \(available + reserve) bytes free, and \(reserve) are kept for the writes of clients. Free disk space, and run the restore again."
+            "The data directory has \(available + reserve) bytes free, and \(reserve) are kept for the writes of clients. "
+                + "Free disk space, and run the restore again."
         )
     }
 }
@@ -44,7 +45,8 @@ struct SpaceEstimate {
         "needs \(NumberText.byteCount(needed))"
             + (further > 0
                 ? ", and up to about \(NumberText.byteCount(further)) for archived writes, views and indexes" : "")
-            + ". It has \(NumberText.byteCount(available &+ reserve)) free, and keeps \(NumberText.byteCount(reserve)) for the writes of clients."
+            + ". It has \(NumberText.byteCount(available &+ reserve)) free, "
+            + "and keeps \(NumberText.byteCount(reserve)) for the writes of clients."
     }
 
     /// Performs a task with the input of a `NodeRestore`, before any table is staged.

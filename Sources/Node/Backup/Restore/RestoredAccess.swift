@@ -43,7 +43,8 @@ struct RestoredAccess {
             if existing?.canLogin == true, live.isSuperuser(name), !role.canLogin || !saved.isSuperuser(name) {
                 let others: [String] = saved.roles.filter { $1.canLogin && saved.isSuperuser($0) }.keys.sorted()
                 warnings.append(
-                    "After the restore, \(name) cannot log in as a superuser. These restored roles can: \(others.prefix(20).joined(separator: ", "))."
+                    "After the restore, \(name) cannot log in as a superuser. "
+                        + "These restored roles can: \(others.prefix(20).joined(separator: ", "))."
                 )
             }
             rules.set(role)

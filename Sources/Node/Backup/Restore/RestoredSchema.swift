@@ -117,7 +117,8 @@ struct RestoredSchema: Sendable, Equatable {
                         ? "Replace it with overwrite = true"
                         : "It is used by \(users.prefix(5).joined(separator: ", ")), which stay. Drop those"
                     throw BackupError.invalid(
-                        "The type \(live.name).\(name) differs from the one in the backup. \(advice), or restore into another keyspace with AS."
+                        "The type \(live.name).\(name) differs from the one in the backup. \(advice), "
+                            + "or restore into another keyspace with AS."
                     )
                 }
                 live.functions = changed.functions

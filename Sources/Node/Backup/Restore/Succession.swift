@@ -36,7 +36,8 @@ struct Succession: Sendable {
                 ).contains(where: { $0.end > end })
             else { continue }
             throw BackupError.invalid(
-                "The cluster \(newest.clusterName) (\(newest.clusterID)) is still archiving. Stop all its nodes, or leave out successor = true."
+                "The cluster \(newest.clusterName) (\(newest.clusterID)) is still archiving. "
+                    + "Stop all its nodes, or leave out successor = true."
             )
         }
     }

@@ -57,7 +57,8 @@ package struct NodeEncryption: Sendable {
             guard let id = group.key else { continue }
             guard keys?.has(id) == true else {
                 throw ConfigurationError(
-                    "Cannot read \(group.example): \(MissingKey(id)). \(keys.map { "The first configured key is \($0.current)." } ?? "No key is configured.") Nothing was changed."
+                    "Cannot read \(group.example): \(MissingKey(id)). "
+                        + "\(keys.map { "The first configured key is \($0.current)." } ?? "No key is configured.") Nothing was changed."
                 )
             }
             if !used.contains(id) { used.append(id) }

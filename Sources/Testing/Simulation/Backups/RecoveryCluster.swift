@@ -66,11 +66,14 @@ final class RecoveryCluster: @unchecked Sendable {
         // Treat warnings as failures, because other replicas would mask an object that expiry should have kept.
         if trial.hasSucceeded, let message = trial.job?.message,
             ![
-                " as \(name).", "are restored in part.", "was truncated during the capture.",
+                "are restored in part.", "was truncated during the capture.",
                 "before they stopped avoids that.",
             ].contains(
                 where: message.hasSuffix), !trial.mayBeTorn,
-            message.split(separator: ". ").last?.contains("it lacks the records of") != true
+            let last = message.split(separator: ". ").last,
+            !["it lacks the records of", "Its data is as of", "Once this cluster has its own backups"].contains(where: {
+                last.contains($0)
+            })
         {
             throw session.failure(.listedBackupIsIntact, name, "the restore has warnings: \(message)")
         }

@@ -120,7 +120,6 @@ struct DisasterRecoveryTests {
             let start = world.nowNanoseconds
             #expect(try await test.values(asOf: time) == Array(0..<11))
             #expect(world.nowNanoseconds - start < 15_000_000_000)
-            print("FIGURE", world.nowNanoseconds - start)
 
             var (fetches, outageEnd) = (0, start)
             test.objects.intercept = { request in

@@ -111,7 +111,9 @@ import Testing
         try ArchivedCluster.run(nodeCount: 3) { cluster in
             try await cluster.nodes.query("DELETE FROM k.t WHERE id = 0", at: 0, .all)
             try await cluster.insert(10..<12)
-            cluster.objects.faults.unreachableFrom = ["node3"]
+            cluster.objects.intercept = {
+                $0.machine == "node3" && ($0.operation == .put || $0.key.hasSuffix(".sst")) ? .beforeEffect : nil
+            }
             try await cluster.nodes[0].perform { [spared = try cluster.nodes.id(2)] node in
                 let metadata = try #require(node.services.metadata.current)
                 try await node.services.coordination.truncation.truncate(
@@ -123,7 +125,7 @@ import Testing
             let id = try await cluster.service { try await $0.submit(request) }
             // Until the restore has stopped waiting for the third log, and has made its plan.
             try await cluster.nodes.letTimePass(.seconds(27))
-            cluster.objects.faults.unreachableFrom = []
+            cluster.objects.intercept = nil
             if restartsDriver { try await cluster.nodes.restart(0) }
             let job = try await cluster.service { try await $0.wait(for: id) }
 

@@ -157,6 +157,7 @@ import Testing
         try RestoringCluster.run(1, factor: 1) { test in
             try await test.backUp()
             try await test.write("ALTER TYPE k.u RENAME a TO z")
+            try await test.write("CREATE TABLE k.later (id int PRIMARY KEY, u frozen<u>)")
             let cases: [(String, [String: String]?, String)] = [
                 ("system", nil, "system keyspace"), ("a/b", nil, "letters, digits"), ("k", nil, "type k.u differs"),
                 ("k", ["class": "EverywhereStrategy"], "another replication"),
@@ -194,7 +195,7 @@ import Testing
             try await test.write("DROP KEYSPACE k")
             #expect(try await test.restore(.cluster).message.contains("role root differs"))
             #expect(try await test.restore(.keyspace("k")).failure == nil)
-            #expect(try await change { _ in }.grants.isEmpty)
+            #expect(try await change { _ in }.permissions(of: ["app"], on: .keyspace("k")) == [.select])
             try await test.write("DROP KEYSPACE k")
             _ = try await change { $0.removeRole("app") }
             #expect(try await test.restore(.cluster).warnings.count == 1)

@@ -140,4 +140,28 @@ import Views
             }
         }
     }
+
+    @Test func aJoiningNodeDeletesNoValuesOfReturningRows() throws {
+        try OperatedCluster.run(["a", "a", "a"], running: 2, replication: "3") { nodes in
+            try await nodes.query(
+                "CREATE TABLE k.b (id int PRIMARY KEY, v int, x int) WITH gc_grace_seconds = 5",
+                "CREATE MATERIALIZED VIEW k.w AS SELECT * FROM k.b WHERE id IS NOT NULL AND v IS NOT NULL PRIMARY KEY (v, id)"
+            )
+            for id in 0..<60 {
+                try await nodes.query(
+                    "INSERT INTO k.b (id, v, x) VALUES (\(id), 1, 7)", "UPDATE k.b SET v = 2 WHERE id = \(id)", at: 0,
+                    .quorum)
+            }
+            try await nodes.letTimePass(.seconds(10))
+            try await nodes.throttle(to: 10)
+            let host = nodes.cluster.clients.host
+            host.background.run("join", on: host.loops[0]) { try? await nodes[2].start() }
+            try await nodes.waitUntilStreaming("bootstrap", to: 2)
+            for id in 0..<60 { try await nodes.query("UPDATE k.b SET v = 1 WHERE id = \(id)", at: 0, .quorum) }
+            #expect(
+                try await nodes.cluster.execute("SELECT x FROM k.w", at: 0, .quorum) == Array(repeating: "7", count: 60)
+            )
+        }
+    }
+
 }
