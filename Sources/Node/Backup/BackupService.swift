@@ -187,6 +187,7 @@ package final class BackupService: Sendable {
         let index: ArchiveIndex = try await ArchiveIndex(repository)
         listing.spans = index.spans(among: listing.backups, now: now)
         listing.unreadable += index.unreadable
+        listing.locked += index.locked.values.sorted()
         return listing
     }
 

@@ -45,17 +45,16 @@ struct ChangeRecovery: Sendable {
         }
     }
 
-    /// Brings the rows of a late hint to a local quorum before its change is published. After an outage of the datacenter, its other
+    /// Brings the rows of a late hint to all replicas before its change is published. After an outage of a datacenter, some
     /// replicas may get no hint, and a repair does not repeat a change that is published.
     func shareRows(of record: ChangeRecord) async {
         guard let base = shard.replica.store.table(log)?.definition.changeFeed?.baseID,
             let table = shard.replica.store.table(base),
             let replication = node.tables.find(log), let plan = try? shard.view.plan(for: replication, record.token)
         else { return }
-        let local: UInt64 = plan.readGroup(.localQuorum).members
-        guard local != plan.readGroup(.quorum).members, local.nonzeroBitCount > 2 else { return }
+        guard plan.readGroup(.localQuorum).members != plan.readGroup(.quorum).members else { return }
         // Refusing the hint would delay those of other tables.
-        try? await repairRows(of: record, in: table.definition, replication, among: plan.nodes(at: local))
+        try? await repairRows(of: record, in: table.definition, replication)
     }
 
     private static func rows(of mutation: [UInt8]) throws -> [Row] {
@@ -117,13 +116,13 @@ struct ChangeRecovery: Sendable {
 
     /// A consumer may read the rows that a change names, and the repair of the table itself may come later.
     private func repairRows(
-        of record: ChangeRecord, in base: TableDefinition, _ replication: TableReplication, among nodes: [NodeID]? = nil
+        of record: ChangeRecord, in base: TableDefinition, _ replication: TableReplication
     )
         async throws
     {
         let set: ReplicaSet = try shard.view.plan(for: replication, record.token).set
         let plan: ReplicaPlan = shard.view.plan(
-            forAll: (nodes ?? set.natural).filter(shard.view.isResponsive), strategy: set.strategy)
+            forAll: set.natural.filter(shard.view.isResponsive), strategy: set.strategy)
         let (change, now): ([UInt8], Int64) = (record.change, shard.replica.trustedSeconds)
         let rows: ReadCommand = try base.imageCommand(for: change)
         let ranges: [ReadCommand] = try StoredPartition(change.span.bytes).ranges.map {

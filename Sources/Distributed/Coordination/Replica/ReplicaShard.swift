@@ -246,22 +246,21 @@ public final class ReplicaShard: @unchecked Sendable {
         // A missing table is known to be dropped only once this shard has the sender's schema.
         if let epoch = ticket.schemaEpoch { try await waitForSchema(epoch) }
         guard let table = store.table(id) else { throw .unknownTable(id) }
-        var mutation: [UInt8] = mutation
+        var rest: [UInt8]? = mutation
         // The batch log's own rows have no schema epoch.
         if ticket.origin == .hint || ticket.origin == .batchLog && ticket.schemaEpoch != nil {
-            let rest: [UInt8]? = await unshadowedPart(of: mutation, in: table)
+            rest = await unshadowedPart(of: mutation, in: table)
             try admission.check(mutation.span.bytes, table, ticket)
-            if table.writeStages.contains(.feed), rest != mutation {
-                try await changes?.record(mutation, of: table, ticket)
-            }
-            guard let rest else { return }
-            mutation = rest
         }
-        let position: LogPosition = try await applyWhenAdmitted(mutation, to: table, ticket)
-        trace?.addWrite(to: table)
-        do throws(StorageError) {
-            try await waitUntilDurable(position)
-        } catch { throw .storage(error) }
+        if let rest {
+            let position: LogPosition = try await applyWhenAdmitted(rest, to: table, ticket)
+            trace?.addWrite(to: table)
+            do throws(StorageError) { try await waitUntilDurable(position) } catch { throw .storage(error) }
+        }
+        // Last, because a consumer may read the rows as soon as it has the change.
+        guard table.writeStages.contains(.feed), rest != mutation else { return }
+        try admission.check(mutation.span.bytes, table, ticket)
+        try await changes?.record(mutation, of: table, ticket)
     }
 
     /// Returns the part of a hint or replayed batch that must be stored, or nil if there is none.

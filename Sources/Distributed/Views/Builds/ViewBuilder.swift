@@ -13,12 +13,15 @@ final class ViewBuilder: @unchecked Sendable {
     let throttle: ByteThrottle
     private let registry: ViewRegistry
     private let records: BuildRecords
+    /// Any folder on the data disk.
+    private let directory: String
     private var tasks: [(entry: ViewRegistry.Entry, work: any BackgroundWork)] = []
 
     private static let smallRowCount: Int = 1_000
     private static let retryDelay: Duration = .seconds(5)
 
-    init(_ registry: ViewRegistry, _ records: BuildRecords) {
+    init(_ registry: ViewRegistry, _ records: BuildRecords, directory: String) {
+        self.directory = directory
         (self.registry, self.records) = (registry, records)
         throttle = ByteThrottle(bytesPerSecond: 0, pacing: .bursty, time: registry.host.time)
     }
@@ -39,9 +42,10 @@ final class ViewBuilder: @unchecked Sendable {
     func cancel(_ entry: ViewRegistry.Entry) { tasks.first { $0.entry === entry }?.work.cancel() }
 
     private func build(_ entry: ViewRegistry.Entry) async {
+        var reserve: Int?
         while entry.build.position != nil {
             do {
-                try await scan(entry)
+                try await scan(entry, &reserve)
             } catch {
                 if Task.isCancelled { return }
                 if entry.buildFailure != "\(error)" {
@@ -68,7 +72,7 @@ final class ViewBuilder: @unchecked Sendable {
     }
 
     /// Continues until the build is complete or the ring changes.
-    private func scan(_ entry: ViewRegistry.Entry) async throws {
+    private func scan(_ entry: ViewRegistry.Entry, _ reserve: inout Int?) async throws {
         let (node, scope): (NodeCoordination, ViewScope) = (registry.node, try registry.scope(of: entry.id))
         let ranges: TokenRanges = scope.tokens(of: node.services.local)
         // Ranges and paired replicas have changed, at a different point of each node's scan.
@@ -76,6 +80,7 @@ final class ViewBuilder: @unchecked Sendable {
         entry.build.placementEpoch = scope.epoch
         while let step = entry.build.position?.step(in: ranges, node.replica.slices) {
             try Task.checkCancellation()
+            if entry.build.rowCount > ViewBuilder.smallRowCount { try await requireSpace(&reserve) }
             let (writer, projection): (ViewWriter, ViewProjection) = (registry.writers[step.shard], entry.projection)
             let (page, isSent): (LocalPage, Bool) = try await node.replica.run(on: step.shard) { replica in
                 try await ViewBuilder.send(step.command, projection, from: replica, writer, entry.oversizedKeys)
@@ -92,6 +97,14 @@ final class ViewBuilder: @unchecked Sendable {
             if !isSent { entry.build.needsCheck = true }
         }
         entry.build.position = nil
+    }
+
+    /// Leaves a quarter of the free space that the build has found, up to 2 GiB, to the writes of clients.
+    private func requireSpace(_ reserve: inout Int?) async throws {
+        let free: Int = try await registry.host.disk.freeByteCount(
+            directory)
+        reserve = reserve ?? min(2 << 30, free / 4)
+        if free < reserve ?? 0 { throw ViewFailure("the disk is nearly full; free space, or drop the view") }
     }
 
     /// Returns the page, and whether all its view rows were acknowledged. Called on the shard's loop.

@@ -230,7 +230,12 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
                 if InjectedBug.isEnabled(.loseViewUpdate), row.key.token.value % 3 == 0 { continue }
                 #endif
                 do {
-                    let derived: [ViewRow] = try projection.updates(from: row.old, to: row.new, at: row.key, now: now)
+                    var derived: [ViewRow] = try projection.updates(from: row.old, to: row.new, at: row.key, now: now)
+                    if let column = projection.definition.keyColumnID, !derived.isEmpty,
+                        try DecodedRow(row.written).cell(of: column) != nil
+                    {
+                        derived.removeAll { withholds($0, of: row.key, projection, now: now) }
+                    }
                     if projection.mayBeShadowed(from: row.old, to: row.new) {
                         for update in derived { suspects.add(Suspect(update, projection)) }
                     }
@@ -242,6 +247,20 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
             }
         }
         return updates
+    }
+
+    /// A view replica deletes the values that a returning row lacks, so only a replica with the whole base row may send such a row.
+    private func withholds(_ update: ViewRow, of key: RowKey, _ view: ViewProjection, now: Int64) -> Bool {
+        guard StaleValues.isPartial(update, view, now: now) else { return false }
+        // The natural replicas update all view replicas during a ring change, and gained ranges are checked.
+        if let replication = delivery.sender.node.tables.find(view.base.id),
+            let plan = try? shard.view.plan(for: replication, key.token), plan.localBit != 0, !plan.isLocalReader
+        {
+            return true
+        }
+        guard replica.store.table(view.base.id)?.isIncomplete(key.token) == true else { return false }
+        suspects.add(Suspect(table: view.base.id, key))
+        return true
     }
 
     /// Returns what to log with the base mutation, and leaves in `batch` what has to be sent.
@@ -328,13 +347,6 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
             // The sender may only have missed these values.
             suspects.add(Suspect(update, view))
             guard case .stale(let tombstones) = finding else { return [] }
-            // A pending base replica may not have streamed the row yet.
-            if let base = try view.baseKey(of: update.row, at: key),
-                let replication = delivery.sender.node.tables.find(table.id),
-                try !shard.view.plan(for: replication, base.token).set.pending.isEmpty
-            {
-                return []
-            }
             return [(tombstones.mutation, table)]
         } catch {
             suspects.add(Suspect(table: table.id, key))

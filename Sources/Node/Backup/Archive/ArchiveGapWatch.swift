@@ -85,10 +85,9 @@ struct ArchiveGapWatch {
         }
         if !isListed || newest[id]?.success != schedule.lastSuccessMicroseconds || newest[id]?.expiry != expiry {
             let all: [BackupManifest] = try await repository.listing(of: metadata.clusterID).backups
-            let scheduleBackups: [BackupManifest] = all.filter {
-                schedule.owns($0) && $0.id != schedule.corruptBackup
-            }
-            newest[id] = (schedule.lastSuccessMicroseconds, expiry, scheduleBackups.max { $0.epoch < $1.epoch })
+            let last: BackupManifest? = all.filter(schedule.owns).max { $0.epoch < $1.epoch }
+            // Earlier backups may share the corrupt objects.
+            newest[id] = (schedule.lastSuccessMicroseconds, expiry, last?.id == schedule.corruptBackup ? nil : last)
         }
         let base: BackupManifest? = newest[id]?.base
         guard schedule.isContinuous else {

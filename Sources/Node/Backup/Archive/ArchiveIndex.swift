@@ -4,6 +4,8 @@ import Primitives
 /// The archive logs of a destination. Reading them takes one request per node and day, however many segments exist.
 struct ArchiveIndex {
     private(set) var histories: [ArchiveHistory] = []
+    /// Why the logs of other clusters cannot be decrypted.
+    private(set) var locked: [UUID: String] = [:]
     /// The corrupt logs, which count as gaps.
     private(set) var unreadable: [(key: String, reason: String)] = []
 
@@ -32,8 +34,8 @@ struct ArchiveIndex {
                 logs["\(keys.cluster)/\(keys.archive)", default: []].append(log)
             } catch let error as BackupError where error.kind == .corrupt {
                 unreadable.append((object.key, error.description))
-            } catch is LockedObject where path.isEmpty && keys.cluster != repository.clusterID {
-                // The listing of its backups names the key.
+            } catch let error as LockedObject where path.isEmpty && keys.cluster != repository.clusterID {
+                locked[keys.cluster] = error.description
             }
         }
         for (_, archiveLogs) in logs.sorted(by: { $0.key < $1.key }) {

@@ -67,7 +67,11 @@ struct BackupRepository: Sendable {
     /// Makes the current master key suffice for the backups of these clusters.
     func wrapKeys(of clusters: [UUID]) async throws {
         try await retrying {
-            try await store.wrapKeys(in: clusters.map { prefix + BackupLayout(cluster: $0).manifests })
+            try await store.wrapKeys(
+                in: clusters.flatMap {
+                    [prefix + BackupLayout(cluster: $0).manifests]
+                        + ($0 == clusterID ? [] : ["\(prefix + ArchiveKeys.logs)\($0)/"])
+                })
         }
     }
 

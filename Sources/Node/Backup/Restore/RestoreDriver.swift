@@ -56,6 +56,17 @@ struct RestoreDriver {
         var source: RestoreSource = try await RestoreSource(request, backup: backup, archive: archive, in: repository)
         sourceWarnings = try await source.reviewLaterWrites(among: backups, isLatest: request.isLatest, repository)
         let base: BackupManifest = source.contents.manifest
+        if request.isLatest, backup == nil, archive == nil, !repository.skipsOwnBackups,
+            base.clusterID != metadata.clusterID,
+            backups.contains(where: {
+                $0.clusterID == metadata.clusterID && $0.scope.contains(request.scope)
+                    && $0.contents.contains { $0.names.count == 2 }
+            })
+        {
+            throw BackupError.invalid(
+                "No backup of this cluster has the \(request.scope). For the latest state in the cluster \(base.clusterID), "
+                    + "add backup = '\(base.id)'.")
+        }
         let newest: BackupManifest =
             backups.filter { $0.clusterID == base.clusterID && $0.scope.contains(request.scope) }.max(
                 by: BackupManifest.precedes) ?? base

@@ -74,7 +74,10 @@ struct RestoreSource: Sendable {
         let index: ArchiveIndex = try await ArchiveIndex(
             repository, below: [contents.manifest.clusterID], since: microseconds)
         var warnings: [String] =
-            laterWarning(among: backups, index, isLatest: isLatest, own: repository.clusterID).map { [$0] } ?? []
+            narrowerWarnings(among: backups, index)
+        if let warning = laterWarning(among: backups, index, isLatest: isLatest, own: repository.clusterID) {
+            warnings.append(warning)
+        }
         for (key, reason) in index.unreadable {
             guard let folder = ArchiveKeys(key)?.folder,
                 let end = try await repository.list(folder).compactMap({
@@ -94,26 +97,38 @@ struct RestoreSource: Sendable {
         return warnings
     }
 
+    /// Names the keyspaces and tables whose own backups or archives are later.
+    private func narrowerWarnings(among backups: [BackupManifest], _ index: ArchiveIndex) -> [String] {
+        var seen: [BackupScope] = [scope]
+        return backups.reversed().compactMap { backup in
+            guard backup.clusterID == contents.manifest.clusterID, scope.contains(backup.scope),
+                !seen.contains(backup.scope)
+            else { return nil }
+            seen.append(backup.scope)
+            let last: Int64 = index.histories.filter { $0.scope == backup.scope }.map(\.lastWrite).reduce(
+                backup.startedMicroseconds, max)
+            guard last > microseconds else { return nil }
+            return "The destination may have later writes to the \(backup.scope), up to \(ArchiveLog.text(last)). "
+                + "Before they expire, restore it AS OF 'latest' WITH backup = '\(backup.id)' AND overwrite = true."
+        }
+    }
+
     private func laterWarning(among backups: [BackupManifest], _ index: ArchiveIndex, isLatest: Bool, own: UUID?)
         -> String?
     {
         let base: BackupManifest = contents.manifest
         let newer: [BackupManifest] = backups.filter { $0.holds(scope) && $0.clusterID == base.clusterID }
-        let histories: [ArchiveHistory] = index.histories.filter {
-            $0.scope.contains(scope) || scope.contains($0.scope)
-        }
+        let histories: [ArchiveHistory] = index.histories.filter { $0.scope.contains(scope) }
         guard let last = (histories.map(\.lastWrite) + newer.map(\.startedMicroseconds)).max(), last > microseconds
         else {
             return backups.last { $0.holds(scope) && $0.predecessors.contains(base.clusterID) }.map {
                 "The destination may have later writes, in backup \($0.id) of the cluster's successor."
             }
         }
-        let narrower: ArchiveHistory? = histories.first { $0.lastWrite == last && !$0.scope.contains(scope) }
         var advice: String =
-            narrower.map { "Restore the \($0.scope) AS OF 'latest' to include them." }
-            ?? (isLatest
-                ? "Too few replicas have archived them, or they follow a gap; salvage = true includes them."
-                : "AS OF 'latest' includes them.")
+            isLatest
+            ? "Too few replicas have archived them, or they follow a gap; salvage = true includes them."
+            : "AS OF 'latest' includes them."
         if base.clusterID != own {
             advice += " Once this cluster has its own backups, that also takes backup = '\((newer.last ?? base).id)'."
         }

@@ -73,6 +73,7 @@ struct SpaceEstimate {
             let views: [TableDefinition] = source.catalog.schema.keyspace(table.keyspace)?.views(of: table) ?? []
             let wholeCount: Int = views.count {
                 $0.columns.count >= table.columns.count && $0.view?.restrictions.isEmpty == true
+                    && $0.view?.keyColumnID == nil
             }
             (needed, further) = (
                 needed &+ byteCount &* (1 + wholeCount),

@@ -89,6 +89,7 @@ extension BackupRequest {
         // In a shared destination, a time before the first backup must not restore another cluster's rows.
         if own.contains(where: { $0.holds(scope) }) { return false }
         if let time = asOfMicroseconds { return own.allSatisfy { $0.capturedMicroseconds > time } }
-        return !BackupCatalog(of: metadata, scope: scope).contents.contains(scope)
+        return backups.contains { metadata.predecessors.contains($0.clusterID) && $0.holds(scope) }
+            && !BackupCatalog(of: metadata, scope: scope).contents.contains(scope)
     }
 }

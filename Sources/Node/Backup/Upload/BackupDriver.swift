@@ -189,6 +189,8 @@ struct BackupDriver {
 
     /// Any problem with a part is retryable, because the next attempt writes a new one.
     private func readBack(_ object: BackupObject) async throws -> BackupPart {
-        do { return try await repository.part(object) } catch { throw BackupError.unavailable("\(error)") }
+        do { return try await repository.part(object) } catch  where !(error is LockedObject) {
+            throw BackupError.unavailable("\(error)")
+        }
     }
 }

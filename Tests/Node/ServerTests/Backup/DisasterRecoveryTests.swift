@@ -199,4 +199,13 @@ struct DisasterRecoveryTests {
         }
     }
 
+    @Test func `A restore of the cluster names a later backup of a table`() throws {
+        try RestoringCluster.run(1, factor: 1) { test in
+            try await test.backUp()
+            let later = try #require(try await test.outcome(test.submit(.backup, RestoringCluster.table)).backup)
+            let outcome = try await test.restore(.cluster) { ($0.isLatest, $0.overwrites) = (true, true) }
+            #expect(outcome.warnings.joined().contains("backup = '\(later)'"))
+        }
+    }
+
 }

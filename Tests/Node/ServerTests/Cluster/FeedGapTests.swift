@@ -151,21 +151,22 @@ import Testing
         }
     }
 
-    @Test func aHintForOneReplicaBringsItsRowToTheLocalQuorum() throws {
+    @Test(arguments: ["", "USING TIMESTAMP 1"]) func aHintForOneReplicaBringsItsRowToTheLocalQuorum(age: String) throws
+    {
         try run(replicas: 3) { nodes, consumer in
             try await nodes.cluster.waitUntilNoHintsAreLeft()
             try await nodes.kill(2, 3, 4)
-            try await nodes.query("INSERT INTO k.t (id, v) VALUES (1000, 1)", at: 0, .localQuorum)
+            try await nodes.query("INSERT INTO k.t (id, v) VALUES (1000, 1) \(age)", at: 0, .localQuorum)
             try await nodes.letTimePass(.seconds(15))
-            try await nodes[0].command(.change, "/hints/pause", [], from: nodes.cluster.clients)
+            try await nodes[0].command(.post, "/hints/pause", [], from: nodes.cluster.clients)
             for index in [3, 4] {
                 try await nodes[0].command(
-                    .change, "/hints/truncate", [("node", nodes[index].address.hostText)],
+                    .post, "/hints/truncate", [("node", nodes[index].address.hostText)],
                     from: nodes.cluster.clients)
             }
             try await nodes.restart(2, 3, 4)
             _ = try await consumer.read()
-            try await nodes[0].command(.change, "/hints/resume", [], from: nodes.cluster.clients)
+            try await nodes[0].command(.post, "/hints/resume", [], from: nodes.cluster.clients)
             try await nodes.cluster.waitUntilNoHintsAreLeft()
             try await nodes.kill(2)
             #expect(try await nodes.count(at: 3, .localQuorum) == all + 1)
