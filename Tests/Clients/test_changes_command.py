@@ -65,7 +65,10 @@ def test_lines_resume_from_a_position_and_split_by_token(node, session, table):
     insert(session, table, 1, 2, 3)
     lines = changes(node, table)
     assert [(line["operation"], line["data"]) for line in lines] == [("insert", {"v": "é\n"})] * 3
-    assert changes(node, table, "--from", lines[0]["position"]) == lines[1:]
+    # A position also records how far its reader has checked for gaps.
+    resumed = changes(node, table, "--from", lines[0]["position"])
+    assert [{**line, "position": None} for line in resumed] == [{**line, "position": None} for line in lines[1:]]
+    assert keys(changes(node, table, "--from", resumed[0]["position"])) == [3]
     assert changes(node, table, "--from", "now") == []
     token = session.execute(f"SELECT token(k) FROM {table} WHERE k = 1").one()[0]
     assert keys(changes(node, table, "--end-token", token)) == [1]
