@@ -49,13 +49,12 @@ package final class NodeChanges: Sendable {
                     guard let self else { throw StorageError.closed }
                     try await ChangeRecovery(node: node, shard: node.shards[index], log: log).recover(mutations)
                 } publish: {
-                    [weak self] record, log, origin in
+                    [weak self] record, log, ticket in
                     guard let self else { return nil }
-                    if origin == .hint {
-                        await ChangeRecovery(node: node, shard: node.shards[index], log: log).shareRows(of: record)
-                    }
-                    return await ChangePublisher(node: node, shard: node.shards[index], clock: ledger.clock)
-                        .publish(record, to: log)
+                    let publisher: ChangePublisher = ChangePublisher(
+                        node: node, shard: node.shards[index], clock: ledger.clock)
+                    if ticket.origin == .hint { await publisher.forwardValues(of: record, ticket) }
+                    return await publisher.publish(record, to: log)
                 }
                 replica.bind(changes, schema)
             }

@@ -72,9 +72,8 @@ struct NodeCommand: AsyncParsableCommand {
         }
         configuration.commitLogFreeByteCount = await freeLogSpace(configuration, on: system.host.disk)
         ProcessSignals.onTermination(catchesHangUp: true) { signalHandler.react(to: $0) }
-        Task.detached { [budget = configuration.memoryBudget.byteCount] in
-            await MemoryTrimmer.run(budgetByteCount: budget)
-        }
+        let budget: Int = configuration.memoryBudget.byteCount
+        Task.detached { await MemoryTrimmer.run(budgetByteCount: budget) }
         var reason: StopSignal.Reason
         repeat {
             let node: Node

@@ -17,6 +17,30 @@ struct ChangePublisher {
     private static let leadMicroseconds: Int64 = 200_000
     private static let retryDelay: Duration = .milliseconds(50)
 
+    /// Sends a late hint's values to the other replicas before they get its change. After an outage of a datacenter, some may get
+    /// no hint of their own, and a repair does not repeat a change that is published.
+    func forwardValues(of record: ChangeRecord, _ ticket: WriteTicket) async {
+        let values: [UInt8] = Array(record.change[record.layout.mutation])
+        guard let base = UUID(values.span.bytes), let table = node.tables.find(base),
+            let plan = try? shard.view.plan(for: table, record.token),
+            plan.readGroup(.localQuorum).members != plan.readGroup(.quorum).members
+        else { return }
+        await withUnsafeContinuation { (waiter: UnsafeContinuation<Void, Never>) in
+            WriteFanOut.run([record.token], on: node.replica) { [node] _, index, observer in
+                let shard: ShardCoordination = node.shards[index]
+                let plan: ReplicaPlan = try shard.view.plan(for: table, record.token)
+                let others: UInt64 = plan.positions(where: shard.view.isResponsive) & ~plan.localBit
+                guard others != 0 else { return observer.coordinatedWriteEnded(0, nil) }
+                shard.writes.write(
+                    values.span.bytes, to: shard.replica.store.table(base), plan, positions: others, ticket: ticket,
+                    timeoutMilliseconds: 2_000, observer: observer, tag: 0)
+            } completion: { _ in
+                // Refusing the hint would delay those of other tables.
+                waiter.resume()
+            }
+        }
+    }
+
     /// The caller holds the record's time, which keeps readers behind the later ones too.
     func publish(_ record: ChangeRecord, to log: UUID) async -> Consistency? {
         var record: ChangeRecord = record

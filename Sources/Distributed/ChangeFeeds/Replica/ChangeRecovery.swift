@@ -45,18 +45,6 @@ struct ChangeRecovery: Sendable {
         }
     }
 
-    /// Brings the rows of a late hint to all replicas before its change is published. After an outage of a datacenter, some
-    /// replicas may get no hint, and a repair does not repeat a change that is published.
-    func shareRows(of record: ChangeRecord) async {
-        guard let base = shard.replica.store.table(log)?.definition.changeFeed?.baseID,
-            let table = shard.replica.store.table(base),
-            let replication = node.tables.find(log), let plan = try? shard.view.plan(for: replication, record.token)
-        else { return }
-        guard plan.readGroup(.localQuorum).members != plan.readGroup(.quorum).members else { return }
-        // Refusing the hint would delay those of other tables.
-        try? await repairRows(of: record, in: table.definition, replication)
-    }
-
     private static func rows(of mutation: [UInt8]) throws -> [Row] {
         try StoredPartition(mutation.span.bytes).sortedRows.map { clustering, row in
             let record: ChangeRecord = try record(in: row)

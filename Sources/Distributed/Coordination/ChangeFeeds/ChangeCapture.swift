@@ -14,7 +14,7 @@ package final class ChangeCapture: @unchecked Sendable {
     typealias Write = (mutation: [UInt8], table: TableStore)
     /// Stores a record on a quorum of a change log's replicas, and returns the level that it has met: QUORUM,
     /// LOCAL_QUORUM if too few replicas in other datacenters are reachable, or nil.
-    package typealias Publisher = @Sendable (ChangeRecord, _ log: UUID, WriteOrigin) async -> Consistency?
+    package typealias Publisher = @Sendable (ChangeRecord, _ log: UUID, WriteTicket) async -> Consistency?
     /// Called when the image of a late change cannot be renewed.
     package typealias StaleImageReporter = @Sendable (TableDefinition, _ reason: String) -> Void
 
@@ -211,7 +211,7 @@ package final class ChangeCapture: @unchecked Sendable {
         }
         decisions.recent.remove(record.stamp.id)
         decisions.older.remove(record.stamp.id)
-        let level: Consistency? = await publish(record, feed.log, ticket.origin)
+        let level: Consistency? = await publish(record, feed.log, ticket)
         guard suffices(level, for: ticket) else { throw .lateChange }
         if ticket.origin == .paxos, level == .quorum { remember(record.stamp.id) }
     }

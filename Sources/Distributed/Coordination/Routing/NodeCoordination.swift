@@ -41,6 +41,7 @@ public final class ShardCoordination: @unchecked Sendable {
 ///     statements ─▶ ShardCoordination ─┬─▶ ReplicaShard of this node
 ///                                      └─▶ messages ─▶ ReplicaVerbs of other nodes
 package final class NodeCoordination: Sendable {
+    package let incomplete: IncompleteNodes = IncompleteNodes()
     /// The services that coordination depends on.
     package struct Services: Sendable {
         package var host: Host

@@ -1,3 +1,4 @@
+import Cluster
 import Coordination
 import DataModel
 import Environment
@@ -40,6 +41,10 @@ struct ViewSender: Sendable {
         let plan: ReplicaPlan = try shard.view.plan(for: replication, token)
         let targets: ViewPairing.Targets? = ViewPairing.targets(
             of: shard.view.local, base: base.set, view: plan.set, live: base.writable(shard.view.liveness))
+        // An incomplete base replica cannot derive all updates of its partner.
+        if let partners = targets?.partners, node.incomplete.includesAny(of: base.set.natural) {
+            return (plan, ViewPairing.Targets(partners: partners, backups: plan.allPositions & ~partners))
+        }
         return (plan, targets ?? ViewPairing.Targets(partners: plan.allPositions))
     }
 

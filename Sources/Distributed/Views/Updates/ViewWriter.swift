@@ -231,9 +231,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
                 #endif
                 do {
                     var derived: [ViewRow] = try projection.updates(from: row.old, to: row.new, at: row.key, now: now)
-                    if let column = projection.definition.keyColumnID, !derived.isEmpty,
-                        try DecodedRow(row.written).cell(of: column) != nil
-                    {
+                    if projection.definition.keyColumnID != nil {
                         derived.removeAll { withholds($0, of: row.key, projection, now: now) }
                     }
                     if projection.mayBeShadowed(from: row.old, to: row.new) {

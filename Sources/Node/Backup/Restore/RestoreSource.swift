@@ -14,6 +14,8 @@ struct RestoreSource: Sendable {
     private let tables: [UUID: TableDefinition]
 
     private let salvages: Bool
+    /// Whether the request is for the newest data, under its own name.
+    private let wantsNewest: Bool
     /// What a salvage is known to lack before it reads any rows.
     private(set) var losses: [String] = []
 
@@ -27,6 +29,7 @@ struct RestoreSource: Sendable {
     init(_ request: BackupRequest, backup: UUID?, archive: ArchivePlan?, in repository: BackupRepository) async throws {
         let scope: BackupScope = request.scope
         self.salvages = request.salvages
+        self.wantsNewest = request.asOfMicroseconds == nil && request.target == nil
         self.losses = archive?.gapWarning.map { [$0] } ?? []
         let manifest: BackupManifest = try await repository.manifest(
             archive?.base ?? backup, holding: archive == nil ? scope : nil)
@@ -97,19 +100,23 @@ struct RestoreSource: Sendable {
         return warnings
     }
 
-    /// Names the keyspaces and tables whose own backups or archives are later.
+    /// Names the keyspaces and tables whose own backups or archives are later, in the order in which to restore them.
     private func narrowerWarnings(among backups: [BackupManifest], _ index: ArchiveIndex) -> [String] {
         var seen: [BackupScope] = [scope]
-        return backups.reversed().compactMap { backup in
+        let later: [(backup: BackupManifest, last: Int64)] = backups.reversed().compactMap { backup in
             guard backup.clusterID == contents.manifest.clusterID, scope.contains(backup.scope),
                 !seen.contains(backup.scope)
             else { return nil }
             seen.append(backup.scope)
             let last: Int64 = index.histories.filter { $0.scope == backup.scope }.map(\.lastWrite).reduce(
                 backup.startedMicroseconds, max)
-            guard last > microseconds else { return nil }
-            return "The destination may have later writes to the \(backup.scope), up to \(ArchiveLog.text(last)). "
-                + "Before they expire, restore it AS OF 'latest' WITH backup = '\(backup.id)' AND overwrite = true."
+            return last > microseconds ? (backup, last) : nil
+        }
+        return later.sorted { $0.last < $1.last }.map { backup, last in
+            let advice: String =
+                " Before they expire, restore it AS OF 'latest' WITH backup = '\(backup.id)' AND overwrite = true."
+            return "The destination may have later writes to the \(backup.scope), up to \(ArchiveLog.text(last))."
+                + (wantsNewest ? advice : "")
         }
     }
 

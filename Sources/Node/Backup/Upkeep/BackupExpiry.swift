@@ -86,7 +86,12 @@ struct BackupExpiry {
         guard let schedule = try metadata.schedules().first(where: { $0.owns(run.request) }) else { return [] }
         var backups: [BackupManifest] = []
         for layout in layouts { backups += try await repository.listing(of: layout.cluster).backups }
-        return schedule.expired(among: backups, now: run.context.now).map(\.key)
+        // A predecessor's last backup can be later than what was restored, so it ages only from the succession on.
+        let inherited: BackupManifest? = backups.filter { $0.clusterID != metadata.clusterID && schedule.owns($0) }.max(
+            by: BackupManifest.precedes)
+        let isKept: Bool = run.context.now - metadata.successionTime < schedule.retentionMicroseconds ?? 0
+        return schedule.expired(among: backups, now: run.context.now).filter { !isKept || $0.id != inherited?.id }.map(
+            \.key)
     }
 
     private func plan(_ sweep: inout Sweep, _ layout: BackupLayout) async throws {

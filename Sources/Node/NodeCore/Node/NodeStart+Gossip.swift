@@ -16,11 +16,12 @@ extension NodeStart {
         shutdownSequence.add(.hintDelivery) { await data.delivery.stop() }
         shutdownSequence.add(.batchLog) { await data.coordination.stopReplays() }
         membership.messages.listen(gossip)
-        gossip.listen { node, key, value in
+        gossip.listen { [incomplete = data.coordination.incomplete] node, key, value in
             watch.gossipReceived(node, key, value)
             guard key == .condition else { return }
             let condition: NodeHealth = NodeHealth(value)
             gossip.liveness.set(node, acceptsWrites: condition[.writes] == nil)
+            incomplete.set(node, isIncomplete: condition[.data] != nil)
             if !condition.isServing {
                 clusterLog.warning(
                     "A node is degraded", metadata: ["host.id": "\(node)", "reason": "\(condition)"])

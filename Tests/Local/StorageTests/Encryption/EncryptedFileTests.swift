@@ -62,7 +62,7 @@ struct EncryptedFileTests {
             let stored = try await host.disk.open("/data/1.sst", .update)
             let page = try await stored.read(4_096, at: 4_096)
             try await file.write(ones, at: 0)
-            #expect(try await stored.read(8, at: 4_096) != Array(page.prefix(8)))
+            #expect(try await stored.read(8, at: 4_096 + 32) != Array(page[32..<40]))
             try await stored.write(page, at: 8_192)
             let error = await #expect(throws: DiskError.self) { try await file.read(1, at: 9_000) }
             #expect(error?.isUnreadable == true)

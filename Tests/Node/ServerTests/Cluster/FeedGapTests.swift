@@ -153,7 +153,7 @@ import Testing
 
     @Test(arguments: ["", "USING TIMESTAMP 1"]) func aHintForOneReplicaBringsItsRowToTheLocalQuorum(age: String) throws
     {
-        try run(replicas: 3) { nodes, consumer in
+        try run(replicas: 3, settings: ["hinted_handoff_enabled": "true"]) { nodes, consumer in
             try await nodes.cluster.waitUntilNoHintsAreLeft()
             try await nodes.kill(2, 3, 4)
             try await nodes.query("INSERT INTO k.t (id, v) VALUES (1000, 1) \(age)", at: 0, .localQuorum)

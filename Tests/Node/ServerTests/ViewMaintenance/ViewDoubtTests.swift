@@ -11,6 +11,8 @@ import Simulation
 import Testing
 import Views
 
+@testable import Storage
+
 /// Checks cover what is in doubt, and nothing else.
 @Suite struct ViewDoubtTests {
     @Test(arguments: [3, 5], ["true", "false"]) func anOutageCostsOnlyTheRowsThatWereWritten(
@@ -156,11 +158,33 @@ import Views
             try await nodes.throttle(to: 10)
             let host = nodes.cluster.clients.host
             host.background.run("join", on: host.loops[0]) { try? await nodes[2].start() }
-            try await nodes.waitUntilStreaming("bootstrap", to: 2)
+            try await nodes.letTimePass(.seconds(5))
+            try #require(!nodes[2].isUp)
             for id in 0..<60 { try await nodes.query("UPDATE k.b SET v = 1 WHERE id = \(id)", at: 0, .quorum) }
             #expect(
                 try await nodes.cluster.execute("SELECT x FROM k.w", at: 0, .quorum) == Array(repeating: "7", count: 60)
             )
+        }
+    }
+
+    @Test func aHealingNodeGetsItsViewRowsFromTheOthers() throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
+            try await nodes.createView()
+            try await nodes.spread(10, offset: 500, .all)
+            try await nodes.waitUntilViewsAreIdle()
+            try await nodes.throttle(to: 1)
+            let paths = try await nodes[2].perform { [id = try nodes.tableID(named: "t")] node in
+                try await node.engine.flush()
+                return node.engine.shards[0].table(id)?.sstables.map(\.table.path) ?? []
+            }
+            await nodes[2].stop()
+            for path in paths { nodes[2].machine.disk.deleteFile(path) }
+            try await nodes.restart(2)
+            try await nodes.letTimePass(.seconds(5))
+            try await nodes.spread(10)
+            try await nodes.letTimePass(.seconds(2))
+            try #require(try nodes.isIncomplete(2))
+            #expect(try await nodes.lines("id, v", of: "by_v", at: 2, .one) == nodes.lines("id, v", of: "t", .quorum))
         }
     }
 
