@@ -49,11 +49,11 @@ package final class NodeChanges: Sendable {
                     guard let self else { throw StorageError.closed }
                     try await ChangeRecovery(node: node, shard: node.shards[index], log: log).recover(mutations)
                 } publish: {
-                    [weak self] record, log, ticket in
+                    [weak self] record, log, ticket, stored in
                     guard let self else { return nil }
                     let publisher: ChangePublisher = ChangePublisher(
                         node: node, shard: node.shards[index], clock: ledger.clock)
-                    if ticket.origin == .hint { await publisher.forwardValues(of: record, ticket) }
+                    if ticket.origin == .hint, let stored { await publisher.forward(stored, at: record.token, ticket) }
                     return await publisher.publish(record, to: log)
                 }
                 replica.bind(changes, schema)

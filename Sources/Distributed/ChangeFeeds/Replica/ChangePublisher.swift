@@ -19,16 +19,20 @@ struct ChangePublisher {
 
     /// Sends a late hint's values to the other replicas before they get its change. After an outage of a datacenter, some may get
     /// no hint of their own, and a repair does not repeat a change that is published.
-    func forwardValues(of record: ChangeRecord, _ ticket: WriteTicket) async {
-        let values: [UInt8] = Array(record.change[record.layout.mutation])
+    func forward(_ stored: [UInt8], at token: Token, _ hint: WriteTicket) async {
+        guard let layout = try? ChangeLayout(stored.span.bytes) else { return }
+        let values: [UInt8] = Array(stored[layout.mutation])
+        // The hint's creation time is not sent, so the replicas check its truncation stamp.
+        let ticket: WriteTicket = WriteTicket(
+            .readRepair, schemaEpoch: hint.schemaEpoch, truncation: hint.truncation, madeAt: hint.madeAt)
         guard let base = UUID(values.span.bytes), let table = node.tables.find(base),
-            let plan = try? shard.view.plan(for: table, record.token),
+            let plan = try? shard.view.plan(for: table, token),
             plan.readGroup(.localQuorum).members != plan.readGroup(.quorum).members
         else { return }
         await withUnsafeContinuation { (waiter: UnsafeContinuation<Void, Never>) in
-            WriteFanOut.run([record.token], on: node.replica) { [node] _, index, observer in
+            WriteFanOut.run([token], on: node.replica) { [node] _, index, observer in
                 let shard: ShardCoordination = node.shards[index]
-                let plan: ReplicaPlan = try shard.view.plan(for: table, record.token)
+                let plan: ReplicaPlan = try shard.view.plan(for: table, token)
                 let others: UInt64 = plan.positions(where: shard.view.isResponsive) & ~plan.localBit
                 guard others != 0 else { return observer.coordinatedWriteEnded(0, nil) }
                 shard.writes.write(

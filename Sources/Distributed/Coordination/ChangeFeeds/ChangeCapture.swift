@@ -14,7 +14,8 @@ package final class ChangeCapture: @unchecked Sendable {
     typealias Write = (mutation: [UInt8], table: TableStore)
     /// Stores a record on a quorum of a change log's replicas, and returns the level that it has met: QUORUM,
     /// LOCAL_QUORUM if too few replicas in other datacenters are reachable, or nil.
-    package typealias Publisher = @Sendable (ChangeRecord, _ log: UUID, WriteTicket) async -> Consistency?
+    package typealias Publisher =
+        @Sendable (ChangeRecord, _ log: UUID, WriteTicket, _ stored: [UInt8]?) async -> Consistency?
     /// Called when the image of a late change cannot be renewed.
     package typealias StaleImageReporter = @Sendable (TableDefinition, _ reason: String) -> Void
 
@@ -137,14 +138,16 @@ package final class ChangeCapture: @unchecked Sendable {
                 continue
             }
             guard let position else { continue }
-            if let pending { try await publish(pending.bytes, of: table, ticket) }
+            if let pending { try await publish(pending.bytes, of: table, ticket, stored: change) }
             return position
         }
         throw .storage(.overloaded)
     }
 
     /// Adds only the change log row, for a hint, a replayed batch or a repair whose values are applied separately.
-    package func record(_ change: [UInt8], of table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError) {
+    package func record(_ change: [UInt8], of table: TableStore, _ ticket: WriteTicket, stored: [UInt8]? = nil)
+        async throws(ReplicaError)
+    {
         guard let feed = feeds[table.id],
             let record = try? ChangeRecord(change, history: { history(of: table.id, at: $0) })
         else { return }
@@ -156,7 +159,7 @@ package final class ChangeCapture: @unchecked Sendable {
             do { pending = try await restamp(change, of: table, ticket) } catch { throw .storage(error) }
             defer { pending.end() }
             try replica.admission.check(change.span.bytes, table, ticket)
-            try await publish(pending.bytes, of: table, ticket)
+            try await publish(pending.bytes, of: table, ticket, stored: stored)
         }
     }
 
@@ -203,7 +206,10 @@ package final class ChangeCapture: @unchecked Sendable {
         return try ChangeStamper.layout(of: attached.span.bytes).bytes(of: attached.span.bytes, stamped: stamp)
     }
 
-    private func publish(_ change: [UInt8], of table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError) {
+    /// - Parameter stored: the part of the change that this replica has applied to the table.
+    private func publish(_ change: [UInt8], of table: TableStore, _ ticket: WriteTicket, stored: [UInt8]?)
+        async throws(ReplicaError)
+    {
         guard let feed = feeds[table.id] else { return }
         let record: ChangeRecord
         do { record = try ChangeRecord(change, history: { history(of: table.id, at: $0) }) } catch {
@@ -211,7 +217,7 @@ package final class ChangeCapture: @unchecked Sendable {
         }
         decisions.recent.remove(record.stamp.id)
         decisions.older.remove(record.stamp.id)
-        let level: Consistency? = await publish(record, feed.log, ticket)
+        let level: Consistency? = await publish(record, feed.log, ticket, stored)
         guard suffices(level, for: ticket) else { throw .lateChange }
         if ticket.origin == .paxos, level == .quorum { remember(record.stamp.id) }
     }

@@ -260,7 +260,7 @@ public final class ReplicaShard: @unchecked Sendable {
         // Last, because a consumer may read the rows as soon as it has the change.
         guard table.writeStages.contains(.feed), rest != mutation else { return }
         try admission.check(mutation.span.bytes, table, ticket)
-        try await changes?.record(mutation, of: table, ticket)
+        try await changes?.record(mutation, of: table, ticket, stored: rest)
     }
 
     /// Returns the part of a hint or replayed batch that must be stored, or nil if there is none.

@@ -27,20 +27,16 @@ struct StaleValues {
         cutoff = options.purgesImmediately ? now + 1 : options.gracePeriod.flooredStart(at: now, roundingFloorUp: true)
     }
 
-    /// Whether an update has a live row that does not replace every stored value.
-    static func isPartial(_ update: ViewRow, _ projection: ViewProjection, now: Int64) -> Bool {
+    /// Whether an update is known, without a disk read, to reveal no such values.
+    func areRuledOut(for update: ViewRow) throws -> Bool {
         guard let liveness = update.row.cell(of: HiddenColumn.viewLiveness), liveness.isLive(at: now) else {
-            return false
+            return true
         }
-        return !projection.view.regulars.allSatisfy { column in
+        let replacesAll: Bool = projection.view.regulars.allSatisfy { column in
             guard let cell = update.row.cell(of: column.id) else { return false }
             return cell.path == nil && cell.kind != .columnDeletion && cell.timestamp >= liveness.timestamp
         }
-    }
-
-    /// Whether an update is known, without a disk read, to reveal no such values.
-    func areRuledOut(for update: ViewRow) throws -> Bool {
-        guard StaleValues.isPartial(update, projection, now: now) else { return true }
+        if replacesAll { return true }
         let command: ReadCommand = ReadCommand(
             partitions: .one(token: update.key.token, key: update.key.partition), slices: [.row(update.key.clustering)])
         let cursor: ReadCursor = table.cursor(command, where: { _ in true })

@@ -42,8 +42,8 @@ struct ViewSender: Sendable {
         let targets: ViewPairing.Targets? = ViewPairing.targets(
             of: shard.view.local, base: base.set, view: plan.set, live: base.writable(shard.view.liveness))
         // An incomplete base replica cannot derive all updates of its partner.
-        if let partners = targets?.partners, node.incomplete.includesAny(of: base.set.natural) {
-            return (plan, ViewPairing.Targets(partners: partners, backups: plan.allPositions & ~partners))
+        if node.incomplete.includesAny(of: base.set.natural) {
+            return (plan, ViewPairing.Targets(partners: plan.allPositions))
         }
         return (plan, targets ?? ViewPairing.Targets(partners: plan.allPositions))
     }

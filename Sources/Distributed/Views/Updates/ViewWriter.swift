@@ -231,9 +231,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
                 #endif
                 do {
                     var derived: [ViewRow] = try projection.updates(from: row.old, to: row.new, at: row.key, now: now)
-                    if projection.definition.keyColumnID != nil {
-                        derived.removeAll { withholds($0, of: row.key, projection, now: now) }
-                    }
+                    derived.removeAll { $0.row.hasValues && withholdsValues(of: row.key, projection) }
                     if projection.mayBeShadowed(from: row.old, to: row.new) {
                         for update in derived { suspects.add(Suspect(update, projection)) }
                     }
@@ -247,9 +245,8 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         return updates
     }
 
-    /// A view replica deletes the values that a returning row lacks, so only a replica with the whole base row may send such a row.
-    private func withholds(_ update: ViewRow, of key: RowKey, _ view: ViewProjection, now: Int64) -> Bool {
-        guard StaleValues.isPartial(update, view, now: now) else { return false }
+    /// A replica that has a base row only in part would bring deleted values back, or have the values deleted that it lacks.
+    private func withholdsValues(of key: RowKey, _ view: ViewProjection) -> Bool {
         // The natural replicas update all view replicas during a ring change, and gained ranges are checked.
         if let replication = delivery.sender.node.tables.find(view.base.id),
             let plan = try? shard.view.plan(for: replication, key.token), plan.localBit != 0, !plan.isLocalReader
