@@ -78,14 +78,16 @@ final class ViewBuilder: @unchecked Sendable {
         // Ranges and paired replicas have changed, at a different point of each node's scan.
         if let epoch = entry.build.placementEpoch, epoch != scope.epoch { entry.build.needsCheck = true }
         entry.build.placementEpoch = scope.epoch
+        var byteCount: Int = 0
         while let step = entry.build.position?.step(in: ranges, node.replica.slices) {
             try Task.checkCancellation()
-            if entry.build.rowCount > ViewBuilder.smallRowCount { try await requireSpace(&reserve) }
+            if reserve != nil || byteCount > 256 << 10 { try await requireSpace(&reserve) }
             let (writer, projection): (ViewWriter, ViewProjection) = (registry.writers[step.shard], entry.projection)
             let (page, isSent): (LocalPage, Bool) = try await node.replica.run(on: step.shard) { replica in
                 try await ViewBuilder.send(step.command, projection, from: replica, writer, entry.oversizedKeys)
             }
             throttle.charge(page.cost)
+            byteCount += page.cost
             // A small table does not queue behind the builds of large ones.
             if page.cost > 0, page.covered != nil || entry.build.rowCount > ViewBuilder.smallRowCount {
                 try await throttle.settle()
@@ -99,11 +101,11 @@ final class ViewBuilder: @unchecked Sendable {
         entry.build.position = nil
     }
 
-    /// Leaves a quarter of the free space that the build has found, up to 2 GiB, to the writes of clients.
+    /// Leaves part of the free space that the build has found, up to 2 GiB, to the writes of clients.
     private func requireSpace(_ reserve: inout Int?) async throws {
         let free: Int = try await registry.host.disk.freeByteCount(
             directory)
-        reserve = reserve ?? min(2 << 30, free / 4)
+        reserve = reserve ?? min(2 << 30, max(free / 4, min(free / 2, 64 << 20)))
         if free < reserve ?? 0 { throw ViewFailure("the disk is nearly full; free space, or drop the view") }
     }
 

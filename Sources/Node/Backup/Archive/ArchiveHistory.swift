@@ -37,8 +37,11 @@ struct ArchiveHistory {
     var schedule: String { logs[0].schedule }
     var scope: BackupScope { logs[0].scope }
 
-    /// No archived write is later than this.
-    var lastWrite: Int64 { logs.filter { $0.segmentsEnd > $0.keys.start }.map(\.segmentsEnd).max() ?? .min }
+    /// No archived write, truncation or import is later than this.
+    var lastChange: Int64 {
+        (logs.filter { $0.segmentsEnd > $0.keys.start }.map(\.segmentsEnd) + logs.flatMap(\.events).map(\.microseconds))
+            .max() ?? .min
+    }
 
     /// The maximum lag of a node that is uploading normally.
     var maximumLagMicroseconds: Int64 {

@@ -110,7 +110,7 @@ struct ArchivePlan: Sendable {
         {
             for base in history.bases(for: scope, among: backups) {
                 var time: Int64 = history.firstGap(after: base, in: scope).from - 1
-                if request.salvages { time = max(time, history.lastWrite) }
+                if request.salvages { time = max(time, history.lastChange) }
                 if time >= base.capturedMicroseconds { latest = max(time, latest ?? time) }
             }
         }

@@ -74,8 +74,7 @@ struct RestoreSource: Sendable {
     mutating func reviewLaterWrites(among backups: [BackupManifest], isLatest: Bool, _ repository: BackupRepository)
         async throws -> [String]
     {
-        let index: ArchiveIndex = try await ArchiveIndex(
-            repository, below: [contents.manifest.clusterID], since: microseconds)
+        let index: ArchiveIndex = try await ArchiveIndex(repository, below: [contents.manifest.clusterID])
         var warnings: [String] =
             narrowerWarnings(among: backups, index)
         if let warning = laterWarning(among: backups, index, isLatest: isLatest, own: repository.clusterID) {
@@ -108,8 +107,10 @@ struct RestoreSource: Sendable {
                 !seen.contains(backup.scope)
             else { return nil }
             seen.append(backup.scope)
-            let last: Int64 = index.histories.filter { $0.scope == backup.scope }.map(\.lastWrite).reduce(
-                backup.startedMicroseconds, max)
+            // The time that a restore would reach.
+            let last: Int64 = index.histories.filter { $0.scope == backup.scope }.map {
+                $0.firstGap(after: backup, in: backup.scope).from - 1
+            }.reduce(backup.startedMicroseconds, max)
             return last > microseconds ? (backup, last) : nil
         }
         return later.sorted { $0.last < $1.last }.map { backup, last in
@@ -126,7 +127,7 @@ struct RestoreSource: Sendable {
         let base: BackupManifest = contents.manifest
         let newer: [BackupManifest] = backups.filter { $0.holds(scope) && $0.clusterID == base.clusterID }
         let histories: [ArchiveHistory] = index.histories.filter { $0.scope.contains(scope) }
-        guard let last = (histories.map(\.lastWrite) + newer.map(\.startedMicroseconds)).max(), last > microseconds
+        guard let last = (histories.map(\.lastChange) + newer.map(\.startedMicroseconds)).max(), last > microseconds
         else {
             return backups.last { $0.holds(scope) && $0.predecessors.contains(base.clusterID) }.map {
                 "The destination may have later writes, in backup \($0.id) of the cluster's successor."

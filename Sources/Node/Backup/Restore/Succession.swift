@@ -46,6 +46,14 @@ struct Succession: Sendable {
     func apply(to metadata: inout ClusterMetadata, _ context: BackupContext) throws -> [String] {
         let isForeign: Bool =
             newest.clusterID != metadata.clusterID && !metadata.predecessors.contains(newest.clusterID)
+        // The backups since the succession lack what is restored now.
+        for var schedule in try metadata.schedules()
+        where metadata.predecessors.contains(newest.clusterID) && request.target == nil
+            && (schedule.scope.contains(request.scope) || request.scope.contains(schedule.scope))
+        {
+            schedule.nextMicroseconds = context.now
+            metadata.store(schedule)
+        }
         guard request.isSuccessor else {
             guard isForeign, request.scope == .cluster, !schedules.isEmpty || newest.schedule != nil else { return [] }
             return [
@@ -60,6 +68,10 @@ struct Succession: Sendable {
         }
         var warnings: [String] =
             schedules.isEmpty ? ["The backup has no schedule of the \(request.scope). Create one."] : []
+        warnings += schedules.filter { $0.destination != request.destination }.map {
+            "\($0.destination) may have later writes to the \($0.scope). Check SHOW BACKUPS there, and restore them "
+                + "AS OF 'latest' with the option backup of the lost cluster."
+        }
         for var schedule in schedules where try metadata.schedule(schedule.name)?.archiveID != schedule.archiveID {
             do {
                 guard try metadata.schedule(schedule.name) == nil else {
