@@ -1,9 +1,12 @@
 """docs/operating/disaster-recovery.md word for word, and what restores do to grants and masks."""
 
 import contextlib
+import os
 import pathlib
 import re
+import shutil
 import signal
+import subprocess
 import time
 
 import pytest
@@ -11,7 +14,7 @@ from cassandra import ConsistencyLevel, InvalidRequest
 from cassandra.auth import PlainTextAuthProvider
 
 import s3_server
-from martlet_cluster import MartletCluster
+from martlet_cluster import MartletCluster, nodetool
 
 RUNBOOK = pathlib.Path(__file__).parents[2] / "docs/operating/disaster-recovery.md"
 SECURED = {
@@ -87,6 +90,12 @@ def test_the_runbook_leads_from_an_empty_cluster_to_a_serving_one(tmp_path):
 
             with login(cluster, "cassandra", "former") as owner:
                 assert owner.execute(restore).one().backup == former
+                for is_same_role in (True, False):
+                    owner.execute("DROP TABLE shop.orders")
+                    owner.execute(f"RESTORE TABLE shop.orders FROM 's3://bucket/prefix' WITH backup = '{former}'")
+                    assert bool(list(owner.execute("LIST ALL PERMISSIONS OF app"))) == is_same_role
+                    owner.execute("DROP ROLE app")
+                    owner.execute("CREATE ROLE app")
                 owner.execute(f"DROP BACKUP '{former}' IN 's3://bucket/prefix'")
                 assert owner.execute("SHOW BACKUP SCHEDULES").one().time_of_day == "02:30"
 
@@ -111,3 +120,44 @@ def test_a_restore_brings_back_grants_and_keeps_masks(tmp_path):
             with pytest.raises(InvalidRequest, match="mask of shop.orders.v"):
                 application.execute(restore)
         assert "masks of shop.orders.v" in session.execute(restore).one().message
+
+
+def test_the_advice_of_a_restore_leads_to_the_later_writes_of_a_keyspace(tmp_path):
+    url, settings = f"'file://{tmp_path}/backups'", {"backup_destinations": f"file://{tmp_path}"}
+    with started(tmp_path / "lost", "east:1", "first", settings) as (_, session):
+        create_shop(session, 1)
+        session.execute(f"BACKUP KEYSPACE shop TO {url}")
+        session.execute(f"BACKUP CLUSTER TO {url}")
+        restore = f"RESTORE CLUSTER FROM {url} AS OF 'latest' WITH overwrite = true"
+        assert "restore it" not in str(list(session.execute(restore + " AND dry_run = true")))
+        session.execute("INSERT INTO shop.orders (k) VALUES (1)")
+        session.execute(f"BACKUP KEYSPACE shop TO {url}")
+    with started(tmp_path / "new", "east:1", "first", settings) as (_, session):
+        (advice,) = re.findall(r"restore it (.*?true)", session.execute(restore).one().message)
+        session.execute(f"RESTORE KEYSPACE shop FROM {url} {advice}")
+        assert {row.k for row in session.execute("SELECT k FROM shop.orders")} == {0, 1}
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk needs root")
+def test_view_builds_leave_disk_space_for_their_memtables_and_for_clients(tmp_path):
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=600m", "disk", tmp_path], check=True)
+    try:
+        with started(tmp_path / "cluster", "east:1", "first", {"shards": 1}) as (cluster, session):
+            create_shop(session, 1)
+            session.execute("CREATE TABLE shop.scans (k int PRIMARY KEY, a int, v blob)")
+            insert = session.prepare("INSERT INTO shop.scans (k, a, v) VALUES (?, ?, ?)")
+            for key in range(1500):
+                session.execute(insert, (key, key, os.urandom(50_000)))
+            nodetool(cluster, "flush")
+            (tmp_path / "ballast").write_bytes(b"1" * (shutil.disk_usage(tmp_path).free - (70 << 20)))
+            session.execute(
+                "CREATE MATERIALIZED VIEW shop.by_a AS SELECT * FROM shop.scans "
+                "WHERE a IS NOT NULL AND k IS NOT NULL PRIMARY KEY (a, k)"
+            )
+            until(lambda: any("or drop the view" in log.read_text() for log in cluster.folder.glob("node1/*.log")))
+            nodetool(cluster, "flush")
+            session.execute(insert, (0, 0, b""))
+            (tmp_path / "ballast").unlink()
+            until(lambda: session.execute("SELECT count(*) FROM shop.by_a").one()[0] == 1500)
+    finally:
+        subprocess.run(["umount", "--lazy", tmp_path], check=True)

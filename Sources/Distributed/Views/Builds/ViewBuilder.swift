@@ -42,10 +42,10 @@ final class ViewBuilder: @unchecked Sendable {
     func cancel(_ entry: ViewRegistry.Entry) { tasks.first { $0.entry === entry }?.work.cancel() }
 
     private func build(_ entry: ViewRegistry.Entry) async {
-        var reserve: Int?
+        var space: DiskAllowance?
         while entry.build.position != nil {
             do {
-                try await scan(entry, &reserve)
+                try await scan(entry, &space)
             } catch {
                 if Task.isCancelled { return }
                 if entry.buildFailure != "\(error)" {
@@ -72,7 +72,7 @@ final class ViewBuilder: @unchecked Sendable {
     }
 
     /// Continues until the build is complete or the ring changes.
-    private func scan(_ entry: ViewRegistry.Entry, _ reserve: inout Int?) async throws {
+    private func scan(_ entry: ViewRegistry.Entry, _ space: inout DiskAllowance?) async throws {
         let (node, scope): (NodeCoordination, ViewScope) = (registry.node, try registry.scope(of: entry.id))
         let ranges: TokenRanges = scope.tokens(of: node.services.local)
         // Ranges and paired replicas have changed, at a different point of each node's scan.
@@ -81,7 +81,10 @@ final class ViewBuilder: @unchecked Sendable {
         var byteCount: Int = 0
         while let step = entry.build.position?.step(in: ranges, node.replica.slices) {
             try Task.checkCancellation()
-            if reserve != nil || byteCount > 256 << 10 { try await requireSpace(&reserve) }
+            if space == nil, byteCount > 256 << 10 {
+                space = try await DiskAllowance(registry.host.disk, directory: directory)
+            }
+            if let space { try await requireRoom(in: space) }
             let (writer, projection): (ViewWriter, ViewProjection) = (registry.writers[step.shard], entry.projection)
             let (page, isSent): (LocalPage, Bool) = try await node.replica.run(on: step.shard) { replica in
                 try await ViewBuilder.send(step.command, projection, from: replica, writer, entry.oversizedKeys)
@@ -101,12 +104,21 @@ final class ViewBuilder: @unchecked Sendable {
         entry.build.position = nil
     }
 
-    /// Leaves part of the free space that the build has found, up to 2 GiB, to the writes of clients.
-    private func requireSpace(_ reserve: inout Int?) async throws {
-        let free: Int = try await registry.host.disk.freeByteCount(
-            directory)
-        reserve = reserve ?? min(2 << 30, max(free / 4, min(free / 2, 64 << 20)))
-        if free < reserve ?? 0 { throw ViewFailure("the disk is nearly full; free space, or drop the view") }
+    /// Fails if the views have used up the allowance. Their memtables take disk space only when they are flushed.
+    private func requireRoom(in space: DiskAllowance) async throws {
+        let (replica, views): (NodeReplica, [UUID]) = (registry.node.replica, registry.entries.map(\.id))
+        let available: Int = try await space.available()
+        if available > 2 * replica.shards[0].store.nodeMemtableByteLimit { return }
+        if available >= 0 {
+            for index in replica.shards.indices {
+                try await replica.run(on: index) {
+                    try await $0.store.flush(views, above: available / replica.shards.count)
+                }
+            }
+        }
+        if try await space.available() < 0 {
+            throw ViewFailure("the disk is nearly full; free space, or drop the view")
+        }
     }
 
     /// Returns the page, and whether all its view rows were acknowledged. Called on the shard's loop.

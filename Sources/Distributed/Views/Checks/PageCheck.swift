@@ -45,8 +45,9 @@ struct PageCheck: Sendable {
                     request, scope.plan(token, on: shard), .all, ReadPolicy(speculation: .never, repairs: false),
                     timeoutMilliseconds: PageCheck.timeoutMilliseconds)
                 return (try await PageCheck.rows(of: page, pass.side, comparison.content, warning), page.covered)
-            } catch is PlacementMoved { throw ViewFailure.ringChange } catch let failure as CoordinationFailure {
-                throw ViewFailure("a token range could not be read on all replicas: \(failure)")
+            } catch is PlacementMoved { throw ViewFailure.ringChange } catch is CoordinationFailure {
+                throw ViewFailure(
+                    "a replica is down, overloaded or healing, so a token range cannot be read on all replicas")
             }
         }
         self.covered = covered

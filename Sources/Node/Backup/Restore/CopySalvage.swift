@@ -1,12 +1,13 @@
 import DataModel
 import Primitives
+import Storage
 
 /// Loads whatever can be read of one backed-up node's damaged SSTables. Runs on loop 0.
 struct CopySalvage {
     let task: NodeTask
     let table: UUID
     let copy: BackupPart.Table
-    let space: RestoreSpace
+    let space: DiskAllowance
 
     /// The tokens of a corrupt SSTable are divided into this many parts, and those that fail again, up to `depth` times.
     private static let partCount: Int = 8

@@ -21,7 +21,7 @@ struct NodeRestore {
     private let source: RestoreSource
     private let ledger: RestoreStaging.Ledger
     private let division: DownloadDivision
-    private let space: RestoreSpace
+    private let space: DiskAllowance
     /// The nodes that have all of their parts. Nil in the first task.
     private let ready: [NodeID]?
     private var tables: [(definition: TableDefinition, source: UUID, tokens: TokenRanges)] = []
@@ -55,7 +55,7 @@ struct NodeRestore {
         let input: JSONRecord = try JSONRecord(task.input)
         self.task = task
         self.source = try await NodeRestore.source(of: task)
-        let fresh: RestoreSpace = try await RestoreSpace(task.context)
+        let fresh: DiskAllowance = try await DiskAllowance(task.context)
         self.ledger = try task.context.staging.ledger(of: task.job.id)
         self.space = ledger.space ?? fresh
         ledger.space = space

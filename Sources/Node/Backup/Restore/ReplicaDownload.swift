@@ -18,7 +18,7 @@ struct ReplicaDownload: Sendable {
     /// The table in the backup.
     let copy: BackupPart.Table
     let neededTokens: TokenRanges
-    let space: RestoreSpace
+    let space: DiskAllowance
 
     /// The number of concurrent SSTable downloads.
     private static let width: Int = 3

@@ -50,6 +50,7 @@ struct RestoreMerge: Sendable {
         }
         let access: RestoredAccess = try access(in: metadata, after: live)
         metadata.access = access.rules
+        RoleOrigins.record(source.catalog.access, of: source.contents.manifest.clusterID, in: &metadata)
         let warnings: [String] = try access.warnings + succession.apply(to: &metadata, context)
         let changes: RestoreChanges = try RestoreChanges(from: before, to: metadata)
         if !request.mayRemoveMasks, let column = changes.unmasked.first {
@@ -101,11 +102,14 @@ struct RestoreMerge: Sendable {
         var access: RestoredAccess = try RestoredAccess(source.catalog.access, into: metadata, request)
         if request.scope != .cluster, request.target ?? request.scope == request.scope {
             let manifest: BackupManifest = source.contents.manifest
-            let epoch: UInt64 =
-                manifest.clusterID == metadata.clusterID
-                ? max(manifest.epoch, UInt64(clamping: source.archive?.epoch ?? 0)) : .max
-            access.grant(
-                source.catalog.access, onNewIn: metadata.schema, after: live, epoch: epoch, isAllowed: request.mayGrant)
+            let epoch: UInt64 = max(manifest.epoch, UInt64(clamping: source.archive?.epoch ?? 0))
+            let origins: RoleOrigins? = RoleOrigins(of: manifest.clusterID, in: metadata)
+            access.grant(source.catalog.access, onNewIn: metadata.schema, after: live, isAllowed: request.mayGrant) {
+                role in
+                let created: UInt64? =
+                    manifest.clusterID == metadata.clusterID ? role.creationEpoch : origins?.creationEpoch(of: role)
+                return created.map { $0 <= epoch }
+            }
         }
         return access
     }

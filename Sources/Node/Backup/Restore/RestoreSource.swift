@@ -107,8 +107,13 @@ struct RestoreSource: Sendable {
                 !seen.contains(backup.scope)
             else { return nil }
             seen.append(backup.scope)
+            let changed: [ArchiveHistory] = index.histories.filter {
+                $0.scope == backup.scope
+                    && max($0.lastChange, $0.versions.last?.microseconds ?? .min, backup.startedMicroseconds)
+                        > microseconds
+            }
             // The time that a restore would reach.
-            let last: Int64 = index.histories.filter { $0.scope == backup.scope }.map {
+            let last: Int64 = changed.map {
                 $0.firstGap(after: backup, in: backup.scope).from - 1
             }.reduce(backup.startedMicroseconds, max)
             return last > microseconds ? (backup, last) : nil

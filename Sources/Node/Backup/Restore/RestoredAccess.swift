@@ -70,9 +70,9 @@ struct RestoredAccess {
 
     /// Brings back the grants on the keyspace, tables and functions that a narrower restore creates under their own names.
     ///
-    /// - Parameter epoch: roles created after it only share their names with those of the backup.
+    /// - Parameter isSame: whether a role is the one that had its name in the backup, or nil if that is unknown.
     mutating func grant(
-        _ saved: AccessRules, onNewIn restored: Schema, after live: Schema, epoch: UInt64, isAllowed: Bool
+        _ saved: AccessRules, onNewIn restored: Schema, after live: Schema, isAllowed: Bool, isSame: (Role) -> Bool?
     ) {
         func exists(_ resource: AccessResource, in schema: Schema) -> Bool {
             switch resource {
@@ -82,16 +82,22 @@ struct RestoredAccess {
             default: resource.keyspace.flatMap(schema.keyspace) != nil
             }
         }
-        var omitted: Set<String> = []
+        var (omitted, assumed): (Set<String>, Set<String>) = ([], [])
         for (resource, grants) in saved.grants where exists(resource, in: restored) && !exists(resource, in: live) {
             for (name, permissions) in grants {
                 guard let role = rules.roles[name] else { continue }
-                if isAllowed, role.creationEpoch <= epoch {
+                if isAllowed, isSame(role) != false {
+                    if isSame(role) == nil, !role.isSuperuser { assumed.insert(name) }
                     rules.set(permissions, of: name, on: resource)
                 } else {
                     omitted.insert(name)
                 }
             }
+        }
+        if !assumed.isEmpty {
+            warnings.append(
+                "These roles got the grants that their names had in the other cluster: \(assumed.sorted().joined(separator: ", "))."
+            )
         }
         if omitted.isEmpty { return }
         warnings.append(

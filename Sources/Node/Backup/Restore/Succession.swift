@@ -81,6 +81,12 @@ struct Succession: Sendable {
                 try context.destinations.require(schedule.destination)
                 (schedule.nextMicroseconds, schedule.hasMarker, schedule.lastFailure) = (context.now, false, nil)
                 metadata.store(schedule)
+                if let retention = schedule.retentionMicroseconds {
+                    warnings.append(
+                        "The backup schedule \(schedule.name) continues as it was at the last backup, and removes the lost cluster's "
+                            + "backups at \(ArchiveLog.text(context.now &+ retention)). If it was altered or dropped later, do that again."
+                    )
+                }
             } catch { warnings.append("The backup schedule \(schedule.name) was not restored. \(error)") }
         }
         return warnings

@@ -86,11 +86,11 @@ struct BackupExpiry {
         guard let schedule = try metadata.schedules().first(where: { $0.owns(run.request) }) else { return [] }
         var backups: [BackupManifest] = []
         for layout in layouts { backups += try await repository.listing(of: layout.cluster).backups }
-        // A predecessor's last backup can be later than what was restored, so it ages only from the succession on.
-        let inherited: BackupManifest? = backups.filter { $0.clusterID != metadata.clusterID && schedule.owns($0) }.max(
-            by: BackupManifest.precedes)
+        // A predecessor may have raised the retention after its last backup, so its backups age from the succession on.
         let isKept: Bool = run.context.now - metadata.successionTime < schedule.retentionMicroseconds ?? 0
-        return schedule.expired(among: backups, now: run.context.now).filter { !isKept || $0.id != inherited?.id }.map(
+        return schedule.expired(among: backups, now: run.context.now).filter {
+            !isKept || $0.clusterID == metadata.clusterID
+        }.map(
             \.key)
     }
 

@@ -5,21 +5,12 @@ import Environment
 import Primitives
 import Storage
 
-/// Keeps a restore from taking the disk space that the node needs for the writes of clients.
-struct RestoreSpace: Sendable {
-    let reserve: Int
-    private let context: BackupContext
-
+extension DiskAllowance {
     init(_ context: BackupContext) async throws {
-        let free: Int = try await context.host.disk.freeByteCount(context.engine.options.dataDirectory)
-        (self.context, reserve) = (context, min(2 << 30, max(free / 4, min(free / 2, 64 << 20))))
+        try await self.init(context.host.disk, directory: context.engine.options.dataDirectory)
     }
 
-    /// The free bytes beyond the reserve.
-    func available() async throws -> Int {
-        try await context.host.disk.freeByteCount(context.engine.options.dataDirectory) - reserve
-    }
-
+    /// Fails a restore that would take the reserve.
     func require(_ byteCount: Int) async throws {
         guard case let available = try await available(), available < byteCount else { return }
         throw BackupError.invalid(
@@ -51,8 +42,8 @@ struct SpaceEstimate {
 
     /// Performs a task with the input of a `NodeRestore`, before any table is staged.
     init(_ task: NodeTask) async throws {
-        let (source, space): (RestoreSource, RestoreSpace) = (
-            try await NodeRestore.source(of: task), try await RestoreSpace(task.context)
+        let (source, space): (RestoreSource, DiskAllowance) = (
+            try await NodeRestore.source(of: task), try await DiskAllowance(task.context)
         )
         (available, reserve) = (try await space.available(), space.reserve)
         let division: DownloadDivision = try DownloadDivision(json: task.input["division"])
