@@ -14,8 +14,8 @@ package final class NodeChanges: Sendable {
         /// Runs only while there are feeds.
         var expiry: (any BackgroundWork)?
         var isStopped: Bool = false
-        /// The tables whose stale images have been logged in one minute of the monotonic clock.
-        var staleImages: (minute: UInt64, tables: Set<UUID>) = (0, [])
+        /// The tables that have had a warning in one minute of the monotonic clock.
+        var warned: (minute: UInt64, tables: Set<UUID>) = (0, [])
     }
 
     private let node: NodeCoordination
@@ -40,7 +40,10 @@ package final class NodeChanges: Sendable {
         try await ledger.load(logs: Set(schema.changeFeeds.map(\.log.id)))
         try await gaps.load(bases: Set(schema.changeFeeds.map(\.base.id)))
         let tables: TableLookup = { [tables = node.tables] in tables.find($0) }
-        let report: ChangeCapture.StaleImageReporter = { [weak self] in self?.warnOfStaleImage(in: $0, $1) }
+        let report: ChangeCapture.StaleImageReporter = { [weak self] in
+            self?.warn(
+                "A late change may keep its old row images; start readers that rely on images from 'snapshot'", $0, $1)
+        }
         for (index, shard) in node.shards.enumerated() {
             try await node.replica.run(on: index) { [self] replica in
                 let changes = ChangeCapture(
@@ -53,7 +56,13 @@ package final class NodeChanges: Sendable {
                     guard let self else { return nil }
                     let publisher: ChangePublisher = ChangePublisher(
                         node: node, shard: node.shards[index], clock: ledger.clock)
-                    if ticket.origin == .hint, let stored { await publisher.forward(stored, at: record.token, ticket) }
+                    if ticket.origin == .hint, let stored,
+                        let table = await publisher.forward(stored, at: record.token, ticket)
+                    {
+                        warn(
+                            "A late write did not reach all replicas; repair the table and start its row exports from 'snapshot'",
+                            table, "a replica did not answer")
+                    }
                     return await publisher.publish(record, to: log)
                 }
                 replica.bind(changes, schema)
@@ -117,7 +126,7 @@ package final class NodeChanges: Sendable {
             let responses: [NodeID: Result<[UInt8], MessageFailure>] = await FeedResponseCollector.send(
                 .changeStatus, members.map { ($0, body) }, timeout: NodeChanges.inheritanceTimeout, node,
                 on: shard.store.loop)
-            return responses.values.flatMap { (try? FeedStatus($0.get()).gaps) ?? [] }.contains {
+            return try members.compactMap { responses[$0] }.flatMap { try FeedStatus($0.get()).gaps }.contains {
                 $0.pending != nil && ["", view.topology.localDatacenter].contains($0.datacenter)
             }
         }
@@ -162,16 +171,15 @@ package final class NodeChanges: Sendable {
 
     private var truncations: FeedTruncations { FeedTruncations(node: node, ledger: ledger, log: log) }
 
-    private func warnOfStaleImage(in table: TableDefinition, _ reason: String) {
+    /// Logs at most one warning a minute for each table.
+    private func warn(_ message: Logger.Message, _ table: TableDefinition, _ reason: String) {
         let minute: UInt64 = node.services.host.time.monotonicNanoseconds / 60_000_000_000
         let isFirst: Bool = state.withLock { state in
-            if state.staleImages.minute != minute { state.staleImages = (minute, []) }
-            return state.staleImages.tables.insert(table.id).inserted
+            if state.warned.minute != minute { state.warned = (minute, []) }
+            return state.warned.tables.insert(table.id).inserted
         }
         guard isFirst else { return }
-        log.warning(
-            "A late change may keep its old row images; start readers that rely on images from 'snapshot'",
-            metadata: ["table.name": "\(table.keyspace).\(table.name)", "reason": "\(reason)"])
+        log.warning(message, metadata: ["table.name": "\(table.keyspace).\(table.name)", "reason": "\(reason)"])
     }
 
     private func handle(_ verb: Verb, _ body: @escaping @Sendable (ChangeReplica, [UInt8]) async throws -> [UInt8]) {

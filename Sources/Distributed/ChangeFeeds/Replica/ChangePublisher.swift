@@ -19,8 +19,10 @@ struct ChangePublisher {
 
     /// Sends a late hint's values to the other replicas before they get its change. After an outage of a datacenter, some may get
     /// no hint of their own, and a repair does not repeat a change that is published.
-    func forward(_ stored: [UInt8], at token: Token, _ hint: WriteTicket) async {
-        guard let layout = try? ChangeLayout(stored.span.bytes) else { return }
+    ///
+    /// - Returns: the table, if a live replica has not confirmed the values.
+    func forward(_ stored: [UInt8], at token: Token, _ hint: WriteTicket) async -> TableDefinition? {
+        guard let layout = try? ChangeLayout(stored.span.bytes) else { return nil }
         let values: [UInt8] = Array(stored[layout.mutation])
         // The hint's creation time is not sent, so the replicas check its truncation stamp.
         let ticket: WriteTicket = WriteTicket(
@@ -28,8 +30,9 @@ struct ChangePublisher {
         guard let base = UUID(values.span.bytes), let table = node.tables.find(base),
             let plan = try? shard.view.plan(for: table, token),
             plan.readGroup(.localQuorum).members != plan.readGroup(.quorum).members
-        else { return }
-        await withUnsafeContinuation { (waiter: UnsafeContinuation<Void, Never>) in
+        else { return nil }
+        let definition: TableDefinition? = shard.replica.store.table(base)?.definition
+        return await withUnsafeContinuation { (waiter: UnsafeContinuation<TableDefinition?, Never>) in
             WriteFanOut.run([token], on: node.replica) { [node] _, index, observer in
                 let shard: ShardCoordination = node.shards[index]
                 let plan: ReplicaPlan = try shard.view.plan(for: table, token)
@@ -38,9 +41,9 @@ struct ChangePublisher {
                 shard.writes.write(
                     values.span.bytes, to: shard.replica.store.table(base), plan, positions: others, ticket: ticket,
                     timeoutMilliseconds: 2_000, observer: observer, tag: 0)
-            } completion: { _ in
+            } completion: { failures in
                 // Refusing the hint would delay those of other tables.
-                waiter.resume()
+                waiter.resume(returning: failures.allSatisfy { $0 == nil } ? nil : definition)
             }
         }
     }
