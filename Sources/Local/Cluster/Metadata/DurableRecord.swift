@@ -129,17 +129,8 @@ package struct DurableRecord: Sendable {
     }
 
     private func put(_ bytes: [UInt8], at path: String, keeping previousPath: String? = nil) async throws(DiskError) {
-        try await removeIfPresent(temporaryPath)
         // The cluster metadata contains password hashes.
-        let file = try await disk.open(temporaryPath, .createSecret)
-        do throws(DiskError) {
-            try await file.write(bytes, at: 0)
-            try await file.sync()
-        } catch {
-            await file.close()
-            throw error
-        }
-        await file.close()
+        try await disk.writeTemporary(bytes, to: temporaryPath, .createSecret)
         if let previousPath, try await disk.kind(of: path) != nil {
             try await removeIfPresent(previousPath)
             try await disk.link(path, to: previousPath)

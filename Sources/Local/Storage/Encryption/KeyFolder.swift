@@ -53,21 +53,3 @@ package struct KeyFolder {
         try await disk.syncDirectory(path)
     }
 }
-
-extension Disk {
-    /// Replaces a small file atomically. The new name is durable once the directory is synced.
-    package func replaceSecret(_ path: String, with bytes: [UInt8]) async throws(DiskError) {
-        let temporary: String = path + ".new"
-        if try await kind(of: temporary) != nil { try await remove(temporary) }
-        let file: any DiskFile = try await open(temporary, .createSecret)
-        do {
-            try await file.write(bytes, at: 0)
-            try await file.sync()
-        } catch {
-            await file.close()
-            throw error
-        }
-        await file.close()
-        try await rename(temporary, to: path)
-    }
-}

@@ -139,16 +139,7 @@ package struct ManifestFile: Sendable {
 
     private func replace(_ path: String, with bytes: [UInt8]) async throws(DiskError) {
         let temporaryPath: String = path + ".tmp"
-        if try await disk.kind(of: temporaryPath) != nil { try await disk.remove(temporaryPath) }
-        let file: any DiskFile = try await disk.open(temporaryPath, .create)
-        do throws(DiskError) {
-            try await file.write(bytes, at: 0)
-            try await file.sync()
-        } catch {
-            await file.close()
-            throw error
-        }
-        await file.close()
+        try await disk.writeTemporary(bytes, to: temporaryPath, .create)
         try await disk.rename(temporaryPath, to: path)
         try await disk.syncDirectory(directory)
     }
