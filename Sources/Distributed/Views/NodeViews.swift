@@ -44,7 +44,7 @@ package final class NodeViews: @unchecked Sendable {
         writers = node.shards.indices.map { ViewWriter(node: node, shard: $0, outbox: outbox, suspects, requests) }
         registry = ViewRegistry(node, writers: writers, suspects: suspects, log: log)
         records = BuildRecords(registry, directory: directory)
-        builder = ViewBuilder(registry, records, directory: directory)
+        builder = ViewBuilder(registry, records)
         watcher = BuildWatcher(registry)
         checker = ViewChecker(
             CheckTriggers(registry: registry, requests: requests, stateTables: [outbox.id, table.id]))

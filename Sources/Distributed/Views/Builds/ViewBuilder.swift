@@ -13,15 +13,13 @@ final class ViewBuilder: @unchecked Sendable {
     let throttle: ByteThrottle
     private let registry: ViewRegistry
     private let records: BuildRecords
-    /// Any folder on the data disk.
-    private let directory: String
+
     private var tasks: [(entry: ViewRegistry.Entry, work: any BackgroundWork)] = []
 
     private static let smallRowCount: Int = 1_000
     private static let retryDelay: Duration = .seconds(5)
 
-    init(_ registry: ViewRegistry, _ records: BuildRecords, directory: String) {
-        self.directory = directory
+    init(_ registry: ViewRegistry, _ records: BuildRecords) {
         (self.registry, self.records) = (registry, records)
         throttle = ByteThrottle(bytesPerSecond: 0, pacing: .bursty, time: registry.host.time)
     }
@@ -42,10 +40,10 @@ final class ViewBuilder: @unchecked Sendable {
     func cancel(_ entry: ViewRegistry.Entry) { tasks.first { $0.entry === entry }?.work.cancel() }
 
     private func build(_ entry: ViewRegistry.Entry) async {
-        var space: DiskAllowance?
+        var credit: Int = 256 << 10
         while entry.build.position != nil {
             do {
-                try await scan(entry, &space)
+                try await scan(entry, &credit)
             } catch {
                 if Task.isCancelled { return }
                 if entry.buildFailure != "\(error)" {
@@ -72,25 +70,22 @@ final class ViewBuilder: @unchecked Sendable {
     }
 
     /// Continues until the build is complete or the ring changes.
-    private func scan(_ entry: ViewRegistry.Entry, _ space: inout DiskAllowance?) async throws {
+    private func scan(_ entry: ViewRegistry.Entry, _ credit: inout Int) async throws {
         let (node, scope): (NodeCoordination, ViewScope) = (registry.node, try registry.scope(of: entry.id))
         let ranges: TokenRanges = scope.tokens(of: node.services.local)
         // Ranges and paired replicas have changed, at a different point of each node's scan.
         if let epoch = entry.build.placementEpoch, epoch != scope.epoch { entry.build.needsCheck = true }
         entry.build.placementEpoch = scope.epoch
-        var byteCount: Int = 0
+
         while let step = entry.build.position?.step(in: ranges, node.replica.slices) {
             try Task.checkCancellation()
-            if space == nil, byteCount > 256 << 10 {
-                space = try await DiskAllowance(registry.host.disk, directory: directory)
-            }
-            if let space { try await requireRoom(in: space) }
+            if credit < 0 { credit = try await self.credit(for: entry, among: scope.participants()) }
             let (writer, projection): (ViewWriter, ViewProjection) = (registry.writers[step.shard], entry.projection)
             let (page, isSent): (LocalPage, Bool) = try await node.replica.run(on: step.shard) { replica in
                 try await ViewBuilder.send(step.command, projection, from: replica, writer, entry.oversizedKeys)
             }
             throttle.charge(page.cost)
-            byteCount += page.cost
+            credit -= page.cost
             // A small table does not queue behind the builds of large ones.
             if page.cost > 0, page.covered != nil || entry.build.rowCount > ViewBuilder.smallRowCount {
                 try await throttle.settle()
@@ -104,21 +99,32 @@ final class ViewBuilder: @unchecked Sendable {
         entry.build.position = nil
     }
 
-    /// Fails if the views have used up the allowance. Their memtables take disk space only when they are flushed.
-    private func requireRoom(in space: DiskAllowance) async throws {
-        let (replica, views): (NodeReplica, [UUID]) = (registry.node.replica, registry.entries.map(\.id))
-        let available: Int = try await space.available()
-        if available > 2 * replica.shards[0].store.nodeMemtableByteLimit { return }
-        if available >= 0 {
-            for index in replica.shards.indices {
-                try await replica.run(on: index) {
-                    try await $0.store.flush(views, above: available / replica.shards.count)
-                }
+    /// Returns how many bytes to send before asking again for the disk space of the nodes, any of which may get them all.
+    private func credit(for entry: ViewRegistry.Entry, among nodes: [NodeID]) async throws -> Int {
+        let request: [UInt8] = StatusRequest(view: entry.id, kind: .space).bytes
+        let responses: [Result<[UInt8], any Error>] = await registry.concurrently(nodes) { [registry] in
+            try await registry.sendRequest($0, .viewStatus, request, timeout: StatusRequest.timeout)
+        }
+        var least: Int = 4 << 30
+        // A node that is down does not hold up the build.
+        for case (let node, .success(let response)) in zip(nodes, responses) {
+            var reader: ByteReader = ByteReader(response.span.bytes)
+            least = min(least, Int(try reader.readInt64()))
+            if least < 0 {
+                throw ViewFailure("the disk of \(registry.name(of: node)) is nearly full; free space, or drop the view")
             }
         }
-        if try await space.available() < 0 {
-            throw ViewFailure("the disk is nearly full; free space, or drop the view")
+        return least / max(1, 2 * nodes.count * tasks.count)
+    }
+
+    /// Returns the disk space that builds may still take on this node. Memtables that would take much of it are flushed first.
+    static func space(_ registry: ViewRegistry) async throws -> Int {
+        let (replica, views): (NodeReplica, [UUID]) = (registry.node.replica, registry.entries.map(\.id))
+        let share: Int = try await replica.shards[0].store.buildSpace() / (2 * replica.shards.count)
+        for index in replica.shards.indices where share >= 0 {
+            try await replica.run(on: index) { try await $0.store.flush(views, above: share) }
         }
+        return try await replica.shards[0].store.buildSpace()
     }
 
     /// Returns the page, and whether all its view rows were acknowledged. Called on the shard's loop.

@@ -7,6 +7,8 @@ import Primitives
 struct StatusRequest: Equatable, Sendable {
     enum Kind: Equatable, Sendable {
         case buildStatus
+        /// The disk space that builds may still take.
+        case space
         /// The outcome of a check; `isComplete` if it has covered the whole view.
         case report(fixedRowCount: Int, isComplete: Bool)
     }
@@ -19,7 +21,7 @@ struct StatusRequest: Equatable, Sendable {
     var bytes: [UInt8] {
         var writer: ByteWriter = ByteWriter()
         writer.writeIdentifier(view)
-        writer.write(UInt8(kind == .buildStatus ? 0 : 4))
+        writer.write(UInt8(kind == .buildStatus ? 0 : kind == .space ? 5 : 4))
         if case .report(let count, let isComplete) = kind {
             writer.write(UInt32(clamping: count))
             writer.writeFlag(isComplete)
@@ -34,6 +36,7 @@ extension StatusRequest {
         view = try reader.readIdentifier()
         switch try reader.readUInt8() {
         case 0: kind = .buildStatus
+        case 5: kind = .space
         case 4: kind = .report(fixedRowCount: Int(try reader.readUInt32()), isComplete: try reader.readFlag())
         default: throw ViewFailure.mixedReleases
         }

@@ -25,7 +25,7 @@ final class ViewChecker: @unchecked Sendable {
         let messages: MessageService = registry.node.services.messages
         messages.handle(.viewStatus) { [weak self] message in
             guard let self else { throw ViewFailure.stopping }
-            return try handle(StatusRequest(message.body))
+            return try await handle(StatusRequest(message.body))
         }
         messages.handle(.viewCheck) { [weak self] message in
             guard let self else { throw ViewFailure.stopping }
@@ -91,10 +91,11 @@ final class ViewChecker: @unchecked Sendable {
         await registry.report(run.findings, of: entry)
     }
 
-    private func handle(_ request: StatusRequest) throws -> [UInt8] {
+    private func handle(_ request: StatusRequest) async throws -> [UInt8] {
         let entry: ViewRegistry.Entry = try registry.entry(request.view)
         var writer: ByteWriter = ByteWriter()
         switch request.kind {
+        case .space: writer.write(Int64(try await ViewBuilder.space(registry)))
         case .buildStatus: entry.build.write(to: &writer)
         case .report(let count, let isComplete):
             entry.checks.fixedRowCount += count

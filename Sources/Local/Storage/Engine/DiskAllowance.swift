@@ -1,5 +1,4 @@
 package import Environment
-package import Primitives
 
 /// The disk space that a long job may take. Part of the free space at its start is left to the writes of clients.
 package struct DiskAllowance: Sendable {
@@ -15,16 +14,4 @@ package struct DiskAllowance: Sendable {
 
     /// The free bytes beyond the reserve.
     package func available() async throws(DiskError) -> Int { try await disk.freeByteCount(directory) - reserve }
-}
-
-extension ShardStore {
-    package var nodeMemtableByteLimit: Int { options.memtableByteCount }
-
-    /// Flushes tables whose memtables together hold more than `byteCount` bytes.
-    package func flush(_ ids: [UUID], above byteCount: Int) async throws(StorageError) {
-        let chosen: [TableStore] = ids.compactMap { table($0) }
-        let unflushed: Int = chosen.reduce(0) { $0 + $1.statistics(withPartitions: false).memtableByteCount }
-        guard unflushed > byteCount else { return }
-        for table in chosen { try await maintenance.flusher.flush(table) }
-    }
 }

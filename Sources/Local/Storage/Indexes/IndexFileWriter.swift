@@ -19,6 +19,8 @@ struct IndexFileWriter {
     let generation: UInt64
     /// Limits the rate at which the SSTable is read. Nil if another operation is waiting for the index.
     var throttle: ByteThrottle?
+    /// Whether to fail rather than take the disk space that the writes of clients need.
+    var keepsReserve: Bool = false
 
     var name: String { index.fileName(generation) }
 
@@ -34,6 +36,7 @@ struct IndexFileWriter {
 
     /// Builds the index file by reading the SSTable and sorting its entries.
     func write(from file: SSTable) async throws(StorageError) -> SSTable {
+        try await requireSpace()
         if let analyzers = index.target.analyzers { return try await writeTextIndex(file, analyzers.index) }
         var runs: [SSTable] = []
         do throws(StorageError) {
@@ -141,10 +144,17 @@ struct IndexFileWriter {
         }
     }
 
+    private func requireSpace() async throws(StorageError) {
+        if keepsReserve, try await shard.buildSpace() < 0 { throw .outOfSpace(shard.options.dataDirectory) }
+    }
+
     /// Drains the writer's buffer if necessary and yields to other tasks on the event loop.
     func drainAndYield(_ writer: SSTableWriter) async throws(StorageError) {
         if shard.isClosed { throw .closed }
-        if writer.needsDrain { try await writer.drain() }
+        if writer.needsDrain {
+            try await requireSpace()
+            try await writer.drain()
+        }
         await Task.yield()
     }
 

@@ -148,6 +148,7 @@ struct NodeRestore {
                 do {
                     let result: SalvagedRanges = try await context.streams.salvage(
                         table.id, part, from: peer, title: "restore", willAcceptIncomplete: nil)
+                    try await space.require(0)
                     guard result.lacking.isEmpty else { continue }
                 } catch let failure as StreamFailure {
                     context.log.warning(

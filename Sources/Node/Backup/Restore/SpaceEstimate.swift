@@ -54,11 +54,13 @@ struct SpaceEstimate {
             let parts: [TokenRanges] = division.tokens(of: task.context.local, in: name, among: copies.map(\.complete))
             var byteCount: Int = 0
             for (copy, tokens) in zip(copies, parts) where !tokens.isEmpty {
-                // Shards that share an SSTable list it once each.
-                var seen: Set<String> = []
-                for file in copy.files where seen.insert(file.object.key).inserted {
-                    byteCount &+= copy.byteCount(of: file, in: tokens)
-                }
+                byteCount &+= copy.byteCount(in: tokens)
+                await Task.yield()
+            }
+            // A node that downloads a stale copy gets the rest from its peers.
+            let owned: TokenRanges = (try? JSONRecord(task.input["tokens"]).tokens(name)) ?? .none
+            for copy in copies {
+                byteCount = max(byteCount, copy.byteCount(in: owned.intersection(copy.complete)))
                 await Task.yield()
             }
             let views: [TableDefinition] = source.catalog.schema.keyspace(table.keyspace)?.views(of: table) ?? []
@@ -70,7 +72,7 @@ struct SpaceEstimate {
                 needed &+ byteCount &* (1 + wholeCount),
                 further &+ byteCount &* (views.count - wholeCount) &+ byteCount / 2 &* table.indexes.count
             )
-            archivedShare = max(archivedShare, (try? JSONRecord(task.input["tokens"]).tokens(name).share) ?? 0)
+            archivedShare = max(archivedShare, owned.share)
         }
         further &+= Int(Double(try JSONRecord(task.input).size("estimate")) * archivedShare)
     }
@@ -88,5 +90,14 @@ extension SpaceEstimate: Report {
         let record: JSONRecord = try JSONRecord(json)
         (needed, further) = (try record.integer("needed"), try record.integer("further"))
         (available, reserve) = (try record.integer("available"), try record.integer("reserve"))
+    }
+}
+
+extension BackupPart.Table {
+    fileprivate func byteCount(in tokens: TokenRanges) -> Int {
+        // Shards that share an SSTable list it once each.
+        var seen: Set<String> = []
+        return tokens.isEmpty
+            ? 0 : files.reduce(0) { $0 &+ (seen.insert($1.object.key).inserted ? byteCount(of: $1, in: tokens) : 0) }
     }
 }
