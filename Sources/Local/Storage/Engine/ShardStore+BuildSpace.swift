@@ -10,7 +10,7 @@ extension ShardStore {
             throw StorageError(error)
         }
         let size: Int = free + nodeByteCount
-        return free - min(2 << 30, max(size / 32, min(size / 4, 64 << 20)))
+        return free - space.compactions.begunByteCount - min(2 << 30, max(size / 32, min(size / 4, 64 << 20)))
     }
 
     /// Flushes tables whose memtables together hold more than `byteCount` bytes.

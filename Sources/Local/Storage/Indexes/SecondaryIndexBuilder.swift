@@ -26,15 +26,16 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
     ///   - throttle: limits the read rate. Nil if another operation is waiting for the index.
     func index(
         _ files: [LiveSSTable], of table: TableStore, from memtable: Memtable? = nil,
-        mergedFrom inputs: [LiveSSTable] = [], throttle: ByteThrottle? = nil, keepsReserve: Bool = false
+        mergedFrom inputs: [LiveSSTable] = [], throttle: ByteThrottle? = nil
     ) async {
         for index in table.indexes {
             for file in files where index.files[file.generation] == nil && index.beginBuilding(file.generation) {
                 defer { index.endBuilding(file.generation) }
                 do throws(StorageError) {
+                    // A compaction has claimed space only for the index files that its inputs have.
                     let writer = IndexFileWriter(
                         shard: shard, table: table, index: index, generation: file.generation, throttle: throttle,
-                        keepsReserve: keepsReserve)
+                        keepsReserve: memtable == nil && !table.unindexedSSTables(index).isEmpty)
                     let indexFile: SSTable
                     // Vector and full-text indexes are always built by reading the SSTable.
                     if index.target.hasTermEntries, let entries = memtable?.index(index.id) {
@@ -95,7 +96,7 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
                 shard.maintenance.scheduler.requestCompaction(table)
                 continue
             }
-            await self.index([file], of: table, throttle: shard.throttle, keepsReserve: true)
+            await self.index([file], of: table, throttle: shard.throttle)
             let isLive: Bool = table.sstables.contains { $0.generation == file.generation }
             // The SSTable may have been compacted meanwhile.
             for built in table.indexes where !isLive { shard.directory.retire(built.remove([file.generation])) }
