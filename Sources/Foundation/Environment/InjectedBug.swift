@@ -67,6 +67,7 @@ package enum InjectedBug: String, CaseIterable, Sendable {
     case losePostingLists = "lose-posting-lists"
     case rankingSkipsTooMuch = "ranking-skips-too-much"
     case rankingTrustsIndex = "ranking-trusts-index"
+    case replicasIntersectAlone = "replicas-intersect-alone"
 
     /// The enabled bug. Set only by the simulator, on its single thread, before a simulation starts.
     package nonisolated(unsafe) static var active: InjectedBug?
@@ -126,6 +127,8 @@ package enum InjectedBug: String, CaseIterable, Sendable {
         case .digestOmitsCells: "the digest of a row omits the selected cells"
         case .losePostingLists: "the file of a full-text index lacks some of its terms"
         case .rankingSkipsTooMuch: "a ranked search skips blocks that have some of the best rows"
+        case .replicasIntersectAlone:
+            "each replica intersects its indexes by itself, and misses rows of which it lacks a column"
         case .rankingTrustsIndex: "a ranked search does not go deeper when its candidates are out of date"
         case .indexCountsDuplicates: "an index search counts a row once for each time that it was written"
         case .cancelReturnsPartialResult: "a cancelled read returns the rows that it has so far as its result"

@@ -47,7 +47,7 @@ import Testing
     #if PLANTS
     @Test(
         .enabled(if: isAlone && runsLongTests),
-        arguments: [InjectedBug.losePostingLists, .rankingSkipsTooMuch, .rankingTrustsIndex])
+        arguments: [InjectedBug.losePostingLists, .rankingSkipsTooMuch, .rankingTrustsIndex, .replicasIntersectAlone])
     func everyPlantedBugOfSearchesIsFound(plant: InjectedBug) throws {
         defer { InjectedBug.active = nil }
         for seed: UInt64 in 1...50 {

@@ -98,27 +98,7 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
 
     /// The union of all matches, up to the point that every replica has searched.
     var response: IndexResponse {
-        var found: [(bytes: [UInt8], rowKey: IndexedRowKey)] = []
-        var end: [UInt8]?
-        var areAllComplete = true
-        var horizon: Float = .infinity
-        if case .ranked? = responses.first { return IndexResponse(joining: responses) }
-        for response in responses {
-            guard case .places(let rowKeys, let isComplete, let responseHorizon) = response else { return .tooMany }
-            found += rowKeys.map { ($0.bytes, $0) }
-            areAllComplete = areAllComplete && isComplete
-            horizon = min(horizon, responseHorizon)
-            if isInOrder, !isComplete, let last = rowKeys.last?.bytes, end.map({ ByteOrder.precedes(last, $0) }) ?? true
-            {
-                end = last
-            }
-        }
-        found.sort { ByteOrder.precedes($0.bytes, $1.bytes) }
-        var rowKeys: [IndexedRowKey] = []
-        for (bytes, rowKey) in found where rowKey != rowKeys.last {
-            if let end, ByteOrder.precedes(end, bytes) { break }
-            rowKeys.append(rowKey)
-        }
-        return .places(rowKeys, isComplete: isInOrder ? end == nil : areAllComplete, horizon: horizon)
+        if responses.contains(.notReady) { return .tooMany }
+        return isInOrder ? IndexResponse(inOrder: responses) : IndexResponse(joining: responses)
     }
 }

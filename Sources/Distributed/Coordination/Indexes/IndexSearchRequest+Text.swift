@@ -66,20 +66,23 @@ extension IndexSearchRequest {
     }
 
     static func write(ranked rowKeys: [RankedRowKey], to writer: inout ByteWriter) {
-        writer.write(rankedKind)
+        let byValue: Bool = rowKeys.first?.order.isEmpty == false
+        writer.write(byValue ? orderedKind : rankedKind)
         writer.write(UInt32(rowKeys.count))
         for ranked in rowKeys {
-            writer.write(ranked.score.bitPattern)
+            if byValue { write(ranked.order, to: &writer) } else { writer.write(ranked.score.bitPattern) }
             write(ranked.rowKey, to: &writer)
         }
     }
 
-    static func readRanked(_ reader: inout ByteReader) throws(DecodingError) -> [RankedRowKey] {
+    static func readRanked(_ reader: inout ByteReader, byValue: Bool) throws(DecodingError) -> [RankedRowKey] {
         var rowKeys: [RankedRowKey] = []
         for _ in 0..<(try reader.readUInt32()) {
-            let score: Float = Float(bitPattern: try reader.readUInt32())
+            let score: Float = byValue ? 0 : Float(bitPattern: try reader.readUInt32())
             guard score >= 0 else { throw .invalid(offset: reader.offset, what: "an invalid score") }
-            rowKeys.append(RankedRowKey(score: score, rowKey: try readBytes(&reader)))
+            rowKeys.append(
+                RankedRowKey(score: score, order: byValue ? try readBytes(&reader) : [], rowKey: try readBytes(&reader))
+            )
         }
         return rowKeys
     }

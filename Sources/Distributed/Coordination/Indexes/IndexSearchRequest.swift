@@ -5,11 +5,11 @@ package import Storage
 /// An index search request to a replica, and the encoding of its response:
 ///
 ///     request  := table UUID · index u64 · row limit u32 · entry limit u32 · flags u8 (1 one partition, 2 after a row,
-///                 4 nearest, 8 text) · partitions, as in a read · [after: bytes] · [vector: bytes] · u16 count
-///                 · terms * · [text] · [shares u16]
+///                 4 nearest, 8 text, 16 combination) · partitions, as in a read · [after: bytes] · [vector: bytes] · u16 count
+///                 · terms * · [text] · [combination] · [shares u16]
 ///     terms    := 0 · term | flags u8 (1 range, 2 end, 4 pattern, 8 `IndexPattern.isEnd`) · start · [end] · [pattern]
 ///     response := 0, too many | 0 · 1, index not ready | 1 or 2, complete · u32 count · row key * · [horizon f32]
-///                 | 3 · ranked | 4 · statistics
+///                 | 3 · ranked | 4 · statistics | 5 · u32 count · (sort key · row key) * | 6 · row set
 ///     terms, bounds, patterns and row keys are bytes, prefixed by a u32 length
 package struct IndexSearchRequest: Sendable, Hashable {
     package var table: UUID
@@ -29,6 +29,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         if case .one = command.partitions { flags |= 1 }
         if command.nearestTo != nil { flags |= 4 }
         if command.text != nil { flags |= 8 }
+        if command.combination != IndexCombination() { flags |= 16 }
         writer.write(flags)
         PageRequest.write(command.partitions, to: &writer)
         if let after = command.after { IndexSearchRequest.write(after.bytes, to: &writer) }
@@ -36,6 +37,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         writer.write(UInt16(truncatingIfNeeded: command.terms.count))
         for terms in command.terms { IndexSearchRequest.write(terms, to: &writer) }
         if let text = command.text { IndexSearchRequest.write(text, to: &writer) }
+        if flags & 16 != 0 { IndexSearchRequest.write(command.combination, to: &writer) }
         if command.shares < ServiceLevel.fullShares { writer.write(UInt16(clamping: command.shares)) }
     }
 
@@ -46,7 +48,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         let placeLimit = Int(try reader.readUInt32())
         let entryLimit = Int(try reader.readUInt32())
         let flags = try reader.readUInt8()
-        guard flags & ~15 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a search") }
+        guard flags & ~31 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a search") }
         let partitions = try PageRequest.readPartitions(&reader, isSinglePartition: flags & 1 != 0)
         var after: IndexedRowKey?
         if flags & 2 != 0 {
@@ -57,6 +59,8 @@ package struct IndexSearchRequest: Sendable, Hashable {
         var terms: [IndexTerms] = []
         for _ in 0..<(try reader.readUInt16()) { terms.append(try IndexSearchRequest.readTerms(&reader)) }
         let text: TextSearch? = flags & 8 == 0 ? nil : try IndexSearchRequest.readText(&reader)
+        let combination: IndexCombination =
+            flags & 16 == 0 ? IndexCombination() : try IndexSearchRequest.readCombination(&reader)
         let shares: Int = reader.isAtEnd ? ServiceLevel.fullShares : Int(try reader.readUInt16())
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after a search") }
         self.command = IndexCommand(
@@ -64,6 +68,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
             entryLimit: entryLimit)
         self.command.nearestTo = vector
         self.command.text = text
+        self.command.combination = combination
         self.command.shares = shares
     }
 
@@ -76,7 +81,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         try reader.readArray(Int(try reader.readUInt32()))
     }
 
-    private static func write(_ terms: IndexTerms, to writer: inout ByteWriter) {
+    static func write(_ terms: IndexTerms, to writer: inout ByteWriter) {
         switch terms {
         case .one(let term):
             writer.write(UInt8(0))
@@ -89,7 +94,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         }
     }
 
-    private static func readTerms(_ reader: inout ByteReader) throws(DecodingError) -> IndexTerms {
+    static func readTerms(_ reader: inout ByteReader) throws(DecodingError) -> IndexTerms {
         let kind = try reader.readUInt8()
         if kind == 0 { return .one(try readBytes(&reader)) }
         guard kind & 1 != 0, kind & ~15 == 0 else {
@@ -103,6 +108,10 @@ package struct IndexSearchRequest: Sendable, Hashable {
 
     static func write(_ response: IndexResponse, to writer: inout ByteWriter) {
         if case .ranked(let rowKeys) = response { return write(ranked: rowKeys, to: &writer) }
+        if case .rows(let rows) = response {
+            writer.write(rowsKind)
+            return rows.write(to: &writer)
+        }
         if case .statistics(let statistics) = response { return write(statistics, to: &writer) }
         guard case .places(let rowKeys, let isComplete, let horizon) = response else {
             writer.write(UInt8(0))
@@ -119,7 +128,10 @@ package struct IndexSearchRequest: Sendable, Hashable {
         var reader = ByteReader(bytes)
         let kind = try reader.readUInt8()
         if kind == 0 { return reader.isAtEnd ? .tooMany : .notReady }
-        if kind == rankedKind { return .ranked(try readRanked(&reader)) }
+        if kind == rankedKind || kind == orderedKind {
+            return .ranked(try readRanked(&reader, byValue: kind == orderedKind))
+        }
+        if kind == rowsKind { return .rows(try RowSet(from: &reader)) }
         if kind == statisticsKind { return .statistics(try readStatistics(&reader)) }
         guard kind <= 2 else { throw .invalid(offset: 0, what: "an unknown search response") }
         var rowKeys: [IndexedRowKey] = []

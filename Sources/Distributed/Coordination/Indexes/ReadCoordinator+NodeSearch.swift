@@ -12,11 +12,15 @@ extension ReadCoordinator {
     /// - Returns: the union of the responses, which has gaps unless it is complete. Nil if too few nodes responded: the
     ///   caller can then search the ranges one by one.
     package func searchEachNode(
-        _ request: IndexSearchRequest, _ plans: [ReplicaPlan], _ level: Consistency, timeoutMilliseconds: UInt32,
+        _ whole: IndexSearchRequest, _ plans: [ReplicaPlan], _ level: Consistency, timeoutMilliseconds: UInt32,
         trace: RequestTrace? = nil
     ) async -> IndexResponse? {
         guard let first = plans.first, let nodes = fewestNodes(for: plans, level) else { return nil }
         let placement: UInt64 = first.placement
+        var shared: IndexSearchRequest = whole
+        // The memory of the row sets must not grow with the cluster.
+        if shared.command.combination.goal == .numbers { shared.command.placeLimit /= max(1, nodes.count / 3) }
+        let request: IndexSearchRequest = shared
         let collector = NodeResponseCollector(plans, level, asking: nodes)
         for id in nodes { search(id, request, collector, placement, timeoutMilliseconds, trace) }
         let speculation: any LoopTimer = loop.schedule(after: ReadCoordinator.searchSpeculationDelay) { [self] in

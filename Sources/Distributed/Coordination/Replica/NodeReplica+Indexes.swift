@@ -9,8 +9,12 @@ extension NodeReplica {
     package func searchIndex(_ request: IndexSearchRequest) async throws -> IndexResponse {
         let shards: [Int] = slices.shards(in: request.command.partitions.tokens)
         if request.command.isInOrder, shards.count > 1 { return try await firstMatches(request, on: shards) }
-        let response: IndexResponse = IndexResponse(
-            joining: try await search(request.command, of: request.table, on: shards))
+        var command: IndexCommand = request.command
+        if command.combination.goal == .numbers {
+            command.combination.filterLimit = min(
+                command.combination.filterLimit, command.placeLimit / max(1, shards.count / 2))
+        }
+        let response: IndexResponse = IndexResponse(joining: try await search(command, of: request.table, on: shards))
         guard case .ranked(let rowKeys) = response else { return response }
         return .ranked(RankedRowKey.best(rowKeys, limit: request.command.placeLimit))
     }

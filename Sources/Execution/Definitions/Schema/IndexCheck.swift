@@ -44,7 +44,7 @@ struct IndexCheck {
 
     private static let textOptions: [String] = ["case_sensitive", "normalize", "ascii"]
     private static let vectorOptions: [String] = [
-        "maximum_node_connections", "construction_beam_width", "similarity_function", "optimize_for",
+        "maximum_node_connections", "construction_beam_width", "similarity_function", "optimize_for", "source_model",
     ]
 
     private func checkStorageAttached() throws(CQLError) {

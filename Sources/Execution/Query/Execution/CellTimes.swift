@@ -24,6 +24,8 @@ package struct CellTimes: Sendable {
     package let attribute: CellAttribute
     package let column: CompiledColumn
     package let steps: [Step]
+    /// Whether lists of times are withheld, since their lengths are those of masked collections.
+    var isMasked: Bool = false
 
     /// These times with column masks applied, because the times reveal which elements exist.
     var masked: CellTimes {
@@ -36,7 +38,7 @@ package struct CellTimes: Sendable {
                 .slice(collection.masked, type, from: from, to: to, part: part.masked)
             }
         }
-        return CellTimes(attribute: attribute, column: column, steps: steps)
+        return CellTimes(attribute: attribute, column: column, steps: steps, isMasked: column.mask != nil)
     }
 
     package func value(_ position: CurrentPosition, _ bindings: Bindings) throws -> [UInt8]? {
@@ -48,6 +50,7 @@ package struct CellTimes: Sendable {
         case .many(let times):
             if times.isEmpty { return nil }
             if attribute == .maxWriteTime { return times.compactMap { $0 }.max().map(bytes) }
+            if isMasked { return nil }
             var writer = ByteWriter()
             writer.write(Int32(truncatingIfNeeded: times.count))
             for time in times {

@@ -1,77 +1,111 @@
+import CQL
+import Cluster
+import Coordination
 import DataModel
 import Environment
 import Storage
 
-/// The restriction that is searched in an index. The other restrictions filter the rows that it finds.
-struct IndexChoice {
-    let use: IndexUse
-    let terms: [IndexTerms]
-    /// Set for a full-text index, instead of `terms`.
-    let clauses: [TextClause]?
-    /// The number of matches on this shard. Nil if it exceeds the counting limit or the shard has no data of the table.
-    var rowCount: Int?
+/// An indexed restriction with its values.
+struct IndexChoice: Sendable {
+    let index: CompiledIndex
+    let lookup: IndexLookup
+    var estimate: MatchEstimate = MatchEstimate()
 
-    var matchesNothing: Bool { clauses?.contains(where: \.isEmpty) ?? terms.isEmpty }
+    var matchesNothing: Bool { lookup.clauses?.contains(where: \.isEmpty) ?? lookup.terms.isEmpty }
+}
 
-    func command(
-        _ partitions: PartitionRange, after: IndexedRowKey? = nil, placeLimit: Int, entryLimit: Int = 200_000
-    ) -> IndexCommand {
-        var command: IndexCommand = IndexCommand(
-            index: use.index.target.id, terms: terms, partitions: partitions, after: after, placeLimit: placeLimit,
-            entryLimit: entryLimit)
-        command.text = clauses.map { TextSearch(.matches, clauses: $0) }
-        return command
+/// The indexed restrictions of a statement, most selective first according to the coordinator's shard.
+typealias IndexChoices = [Conjunct<IndexChoice>]
+
+extension Conjunct<IndexChoice> {
+    /// The fraction of the rows that match, if the conditions are independent.
+    var share: Double {
+        switch self {
+        case .one(let choice): choice.estimate.share
+        case .any(let alternatives): min(1, alternatives.reduce(0) { $0 + $1.share })
+        }
+    }
+
+    /// The lookups that together find a key for every match.
+    var drivers: [IndexChoice] {
+        switch self {
+        case .one(let choice): [choice]
+        case .any(let alternatives): alternatives.flatMap { $0[0].drivers }
+        }
+    }
+
+    fileprivate var filter: IndexFilter {
+        guard case .any(let alternatives) = self, drivers.count < leaves.count else {
+            return .lookups(leaves.map(\.lookup))
+        }
+        return .any(alternatives.compactMap(\.indexFilter))
+    }
+}
+
+extension IndexChoices {
+    var share: Double { reduce(1) { $0 * $1.share } }
+    var matchesNothing: Bool { !allSatisfy { $0.holds { !$0.matchesNothing } } }
+    var indexFilter: IndexFilter? { isEmpty ? nil : .all(map(\.filter)) }
+
+    /// Leaves the other restrictions to the check of each row.
+    func keeping(_ isKept: (IndexChoice) -> Bool) -> IndexChoices {
+        compactMap { $0.relaxed { isKept($0) ? $0 : nil } }
+    }
+
+    /// Ties keep the order of the plan.
+    fileprivate var sortedByShare: IndexChoices {
+        map { (conjunct: Conjunct<IndexChoice>) -> (conjunct: Conjunct<IndexChoice>, share: Double) in
+            guard case .any(let alternatives) = conjunct else { return (conjunct, conjunct.share) }
+            let sorted: Conjunct<IndexChoice> = .any(alternatives.map(\.sortedByShare))
+            return (sorted, sorted.drivers.reduce(0) { $0 + $1.estimate.share })
+        }.sorted { $0.share < $1.share }.map(\.conjunct)
     }
 }
 
 extension SelectPlan {
     /// An index lacks Paxos proposals that are accepted but not yet committed. Only a partition read completes them.
     ///
-    /// Partitions are searched one at a time, so a text search with a long IN list reads the partitions instead.
+    /// Partitions are searched one at a time, so a long IN list reads the partitions instead.
     func mayUseIndex(for read: SelectRead) -> Bool {
-        if read.commands.count > 64, bm25Ordering != nil || restrictions.searchesText { return false }
+        if read.commands.count > 64, isRanked || restrictions.exceedsCassandra { return false }
         return !(read.consistency.isSerial && restrictions.namesPartitions)
     }
 }
 
 extension ShardReader {
-    /// The maximum number of rows counted per restriction.
-    private static var countLimit: Int { 500 }
-    /// The maximum number of restrictions counted. The plan lists the most promising ones first.
-    private static var countedConditionLimit: Int { 8 }
-    /// The time limit for counting the rows of one restriction.
-    private static var countTimeoutNanoseconds: UInt64 { 500_000_000 }
+    /// The maximum number of restrictions that are estimated, and of those joined by AND that are searched.
+    private static var choiceLimit: Int { 16 }
+    private static var estimateTimeoutNanoseconds: UInt64 { 500_000_000 }
 
-    /// Returns the indexed restrictions, most selective first according to this shard's data.
-    ///
-    /// - Parameter counts: whether to count matches even if there is only one choice.
-    func indexChoices(
-        _ plan: SelectPlan, _ bindings: Bindings, _ partitions: PartitionRange, counts: Bool = false
-    ) async throws -> [IndexChoice] {
+    /// Whether all replicas can combine indexes.
+    var combinesIndexes: Bool { coordination.view.messages.formats >= .indexFilters }
+
+    /// - Parameter countLimit: the number of matches to count, even if there is nothing to decide.
+    func indexChoices(_ plan: SelectPlan, _ bindings: Bindings, _ partitions: PartitionRange, countLimit: Int? = nil)
+        async throws -> IndexChoices
+    {
         var choices: [IndexChoice] = []
-        for use in plan.indexes {
-            let terms: [IndexTerms] = try use.terms(bindings)
-            // A replica request stores its term count in 16 bits.
-            if terms.count <= Int(UInt16.max) {
-                choices.append(IndexChoice(use: use, terms: terms, clauses: try use.clauses(bindings)))
+        let shape: [Conjunct<Int>] = try plan.indexes.filter { $0.leaf != nil || combinesIndexes }.compactMap {
+            conjunct in
+            try conjunct.relaxed { (use: IndexUse) -> Int? in
+                let lookup: IndexLookup = IndexLookup(
+                    index: use.index.target.id, terms: try use.terms(bindings), clauses: try use.clauses(bindings))
+                // A replica request stores its term count in 16 bits.
+                guard lookup.terms.count <= Int(UInt16.max) else { return nil }
+                choices.append(IndexChoice(index: use.index, lookup: lookup))
+                return choices.count - 1
             }
         }
-        guard choices.count > 1 || counts, let table = store.table(plan.table.definition.id),
-            table.memtableCount + table.sstableCount > 0
-        else { return choices }
-        for position in choices.indices.prefix(ShardReader.countedConditionLimit) {
-            var search: IndexCommand = choices[position].command(
-                partitions, placeLimit: ShardReader.countLimit, entryLimit: ShardReader.countLimit)
-            search.deadlineNanoseconds = host.time.monotonicNanoseconds &+ ShardReader.countTimeoutNanoseconds
-            // Only an estimate: if the local data is corrupt, other replicas can still answer.
-            if case .places(let rowKeys, isComplete: true, _)? = try? await table.searchIndex(search) {
-                choices[position].rowCount = rowKeys.count
+        if choices.count > 1 || plan.isRanked || countLimit != nil, let table = store.table(plan.table.definition.id) {
+            var search: IndexCommand = IndexCommand(index: 0, terms: [], partitions: partitions, placeLimit: 0)
+            search.combination.filterLimit = countLimit ?? internalLimit(128, small: 3)
+            search.deadlineNanoseconds = host.time.monotonicNanoseconds &+ ShardReader.estimateTimeoutNanoseconds
+            for position in choices.indices.prefix(ShardReader.choiceLimit) {
+                // If the local data is corrupt, other replicas can still answer.
+                choices[position].estimate =
+                    (try? await table.estimate(choices[position].lookup, search)) ?? MatchEstimate()
             }
         }
-        // Ties keep the order of the plan.
-        return choices.enumerated().sorted { left, right in
-            let counts: (Int, Int) = (left.element.rowCount ?? .max, right.element.rowCount ?? .max)
-            return counts.0 == counts.1 ? left.offset < right.offset : counts.0 < counts.1
-        }.map(\.element)
+        return shape.prefix(ShardReader.choiceLimit).compactMap { $0.relaxed { choices[$0] } }.sortedByShare
     }
 }

@@ -22,7 +22,12 @@ final class IndexedRead: @unchecked Sendable {
     private let read: SelectRead
     private let plan: SelectPlan
     private let context: RequestContext
-    private let choice: IndexChoice
+    /// The restrictions whose matches are listed, and those that replicas intersect them with.
+    private let drivers: [IndexChoice]
+    private let others: IndexChoices
+    private let matchesNothing: Bool
+    /// The number of matches that have been read.
+    private var matchCount: Int = 0
     private let namesPartitions: Bool
     /// Whether a search of joined ranges has failed, so that the rest are searched separately.
     private var hasJoinedSearchFailed: Bool = false
@@ -30,19 +35,21 @@ final class IndexedRead: @unchecked Sendable {
     private var spanLimit: Int = .max
 
     init(
-        _ reader: ShardReader, _ read: SelectRead, _ plan: SelectPlan, _ choice: IndexChoice,
+        _ reader: ShardReader, _ read: SelectRead, _ plan: SelectPlan, _ choices: IndexChoices,
         _ context: RequestContext
     ) {
         self.reader = reader
         self.read = read
         self.plan = plan
         self.context = context
-        self.choice = choice
-        self.namesPartitions = choice.use.index.target.namesPartitions
+        (drivers, matchesNothing) = (choices[0].drivers, choices.matchesNothing)
+        others =
+            reader.combinesIndexes ? Array(choices.dropFirst(drivers.count == choices[0].leaves.count ? 1 : 0)) : []
+        namesPartitions = drivers.contains { $0.index.target.namesPartitions }
     }
 
     func run() async throws {
-        if choice.matchesNothing {
+        if matchesNothing {
             read.isComplete = true
             return
         }
@@ -87,8 +94,8 @@ final class IndexedRead: @unchecked Sendable {
             return nil
         }
         command.partitions = .range(start: command.partitions.start, end: last.command.partitions.end)
-        let search: IndexCommand = choice.command(
-            command.partitions, placeLimit: min(matchLimit(read.run.rowCountToFetch), IndexedRead.nodeMatchLimit))
+        let search: IndexCommand = makeSearch(
+            command.partitions, placeLimit: min(matchLimit(rowCountToFetch), IndexedRead.nodeMatchLimit))
         let plans: [ReplicaPlan] = parts.flatMap { $0.separate.isEmpty ? [$0.plan] : $0.separate.map(\.plan) }
         let response: IndexResponse? = try await reader.proxy.searchEachNode(search, plans, plan.table, read, context)
         guard case .places(let rowKeys, true, _)? = response else {
@@ -101,9 +108,9 @@ final class IndexedRead: @unchecked Sendable {
 
     /// Searches ranges concurrently and reads their rows together. A range with too many matches is read separately.
     private func readConcurrently(_ parts: ArraySlice<PlacedRead>) async throws -> Bool {
-        let limit: Int = matchLimit(read.run.rowCountToFetch / parts.count)
+        let limit: Int = matchLimit(rowCountToFetch / parts.count)
         let searches: [LoopWork<IndexResponse, any Error>] = parts.map { part in
-            let search: IndexCommand = choice.command(part.command.partitions, placeLimit: limit)
+            let search: IndexCommand = makeSearch(part.command.partitions, placeLimit: limit)
             return LoopWork("search an index", on: reader.loop, of: reader.host) { [self] in
                 try await searchIndex(search, in: part)
             }
@@ -143,6 +150,38 @@ final class IndexedRead: @unchecked Sendable {
         return try await readMatches(part.command, part)
     }
 
+    /// The lookups of the first search, for EXPLAIN.
+    var firstLookups: [IndexLookup] {
+        drivers.map(\.lookup)
+            + (makeSearch(.all, placeLimit: matchLimit(rowCountToFetch)).combination.filter?.allLookups ?? [])
+    }
+
+    /// Rises while matches turn out not to fill the page.
+    private var rowCountToFetch: Int {
+        plan.isAggregate || plan.sortsRows
+            ? read.run.rowCountToFetch : min(read.run.rowCountToFetch, max(read.run.missingRowCount, 4 * matchCount))
+    }
+
+    /// Intersects the other indexes as far as that costs less than reading the rows would.
+    private func makeSearch(_ partitions: PartitionRange, after: IndexedRowKey? = nil, placeLimit: Int) -> IndexCommand
+    {
+        var search: IndexCommand = IndexCommand(
+            index: 0, terms: [], partitions: partitions, after: after, placeLimit: placeLimit
+        ).searching(drivers[0].lookup)
+        search.combination.alternatives = drivers.dropFirst().map(\.lookup)
+        if namesPartitions, drivers.count > 1 { search.combination.goal = .partitions }
+        if others.isEmpty { return search }
+        let (ratio, shardCount): (Int, Int) = (CandidateRounds.entriesPerRow, reader.group.slices.count)
+        let expected: Int = 1 + max(matchCount / shardCount, drivers.reduce(0) { $0 + $1.estimate.count })
+        let limit: Int = min(RowSet.maximumCount, ratio * (1 + max(placeLimit, matchCount) / shardCount))
+        search.combination.filter =
+            others.keeping {
+                $0.estimate.count <= ratio * expected && ($0.lookup.isInRingOrder || $0.estimate.count <= limit)
+            }.indexFilter
+        if search.combination.filter != nil { search.combination.filterLimit = limit }
+        return search
+    }
+
     private func matchLimit(_ rowCount: Int) -> Int {
         min(max(rowCount, IndexedRead.matchLimits.lowerBound), IndexedRead.matchLimits.upperBound)
     }
@@ -151,6 +190,7 @@ final class IndexedRead: @unchecked Sendable {
     ///
     /// - Parameter isComplete: false if the last partition may have more matches.
     private func readRows(_ commands: [ReadCommand], isComplete: Bool) async throws -> Bool {
+        matchCount += commands.reduce(0) { $0 + $1.slices.count }
         if !commands.isEmpty {
             try await reader.read(commands, endsInside: !isComplete, read, plan, context)
             if read.run.isPageFull || read.run.isDone { return true }
@@ -170,8 +210,8 @@ final class IndexedRead: @unchecked Sendable {
         let start: IndexedRowKey? = namesPartitions ? nil : command.indexStartKey
         var after: IndexedRowKey? = lastMatch
         while true {
-            let limit: Int = matchLimit(read.run.rowCountToFetch)
-            let search: IndexCommand = choice.command(command.partitions, after: after ?? start, placeLimit: limit)
+            let limit: Int = matchLimit(rowCountToFetch)
+            let search: IndexCommand = makeSearch(command.partitions, after: after ?? start, placeLimit: limit)
             let response: IndexResponse
             do {
                 response = try await searchIndex(search, in: part)
@@ -279,22 +319,19 @@ extension ShardReader {
             let statistics: [TextStatistics] = try await proxy.statistics(
                 of: texts.scorers.map { ($0.index, $0.query.terms) }, plan.table, read, context)
             for (scorer, indexStatistics) in zip(texts.scorers, statistics) { scorer.use(indexStatistics) }
-            if let scorer = texts.ranking {
-                try await readRanked(read, scorer, plan, bindings, context)
-                return true
-            }
         }
-        if let annOrdering = plan.annOrdering {
-            // Scanning the partition is just as fast.
-            if plan.restrictions.namesPartitions { return false }
-            try await VectorSearchRead(self, read, plan, annOrdering, bindings, context).run()
+        var choices: IndexChoices = []
+        if !plan.indexes.isEmpty, plan.mayUseIndex(for: read), let first = read.commands.first?.partitions {
+            choices = try await indexChoices(plan, bindings, first)
+        }
+        if plan.isRanked {
+            try await CandidateSearch(reader: self, read: read, plan: plan, context: context, choices: choices)
+                .readRanked()
             return true
         }
-        guard plan.mayUseIndex(for: read), let first = read.commands.first?.partitions,
-            let choice = try await indexChoices(plan, bindings, first).first
-        else { return false }
-        context.trace?.add("Searching index \(choice.use.index.definition.name)")
-        try await IndexedRead(self, read, plan, choice, context).run()
+        guard let first = choices.first else { return false }
+        context.trace?.add("Searching index \(first.drivers.map(\.index.definition.name).joined(separator: " or "))")
+        try await IndexedRead(self, read, plan, choices, context).run()
         return true
     }
 }

@@ -121,6 +121,10 @@ final class ReadProxy: @unchecked Sendable {
     ) async throws -> IndexResponse? {
         try read.cancellation?.check()
         guard plans.count > 1 else { return nil }
+        guard
+            let search = try await unitingReplicas(
+                search, plans, context, { try await searchEachNode($0, plans, table, read, context) })
+        else { return nil }
         return try await read.admit(search) { (search: IndexCommand) in
             await coordination.reads.searchEachNode(
                 IndexSearchRequest(table: table.definition.id, command: search), plans, context.consistency,
@@ -128,23 +132,16 @@ final class ReadProxy: @unchecked Sendable {
         }
     }
 
-    /// Starts `searchIndex` concurrently.
-    func startSearch(
-        _ search: IndexCommand, _ replicas: ReplicaPlan?, _ table: CompiledTable, _ read: SelectRead,
-        _ context: RequestContext
-    ) -> LoopWork<IndexResponse, any Error> {
-        // The work runs on the loop to which the plan is confined.
-        nonisolated(unsafe) let replicas: ReplicaPlan? = replicas
-        return LoopWork("search an index", on: loop, of: host) { [self] in
-            try await searchIndex(search, replicas, table, read, context)
-        }
-    }
-
     func searchIndex(
         _ search: IndexCommand, _ replicas: ReplicaPlan?, _ table: CompiledTable, _ read: SelectRead,
         _ context: RequestContext
     ) async throws -> IndexResponse {
-        try await read.admit(search) { try await send($0, replicas, table, read, context) } ?? .tooMany
+        let plans: [ReplicaPlan] = replicas.map { [$0] } ?? []
+        guard
+            let search = try await unitingReplicas(
+                search, plans, context, { try await searchIndex($0, replicas, table, read, context) })
+        else { return .tooMany }
+        return try await read.admit(search) { try await send($0, replicas, table, read, context) } ?? .tooMany
     }
 
     private func send(

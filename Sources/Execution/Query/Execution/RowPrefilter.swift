@@ -40,7 +40,7 @@ final class RowPrefilter {
 
     /// Returns nil unless a filter compares a regular column whose values are returned exactly as stored.
     init?(_ filters: [Filter], _ bindings: Bindings) {
-        for filter in filters where filter.analysis == nil && !filter.comparesAsIPv6 {
+        for filter in filters where filter.analysis == nil && !filter.comparesAsIPv6 && !filter.isAlternative {
             let column: CompiledColumn = filter.column
             guard column.kind == .regular, !column.isMultiCell, !column.mayBeUnordered, column.type != .counter else {
                 continue

@@ -24,7 +24,7 @@ final class SelectRead: @unchecked Sendable {
     private let isResuming: Bool
     /// What the largest response of an index search has counted as.
     private var matchByteCount: Int = 0
-    /// The statement's LIMIT. Each run of a hybrid search keeps more rows.
+    /// The statement's LIMIT plus its OFFSET. Each run of a hybrid search keeps more rows.
     let resultLimit: Int
     let consistency: Consistency
     let deadline: Deadline
@@ -64,24 +64,29 @@ final class SelectRead: @unchecked Sendable {
         }
         try SelectRead.checkSorting(plan, limit: limit, pageSize: context.pageSize)
         var bindings: Bindings = bindings
-        if plan.bm25Ordering != nil || !plan.textCalls.isEmpty, textRead == nil {
+        if plan.ranksText || !plan.textCalls.isEmpty, textRead == nil {
             bindings.texts = try TextSearchState(plan, bindings)
         }
         var ranking: RowRanking? = try plan.annOrdering.map { .nearest(try $0.vector(bindings), $0.index.column) }
-        if textRead == nil, let scorer = bindings.texts?.ranking { ranking = .best(scorer) }
-        self.resultLimit = limit
+        if textRead == nil, let texts = bindings.texts?.ranking { ranking = .best(texts) }
+        let offset: Int = try SelectRead.offset(plan, bindings)
+        self.resultLimit = limit + offset
         self.run = SelectRun(
-            plan: plan, bindings: bindings, ranking: ranking,
-            limit: plan.isHybrid ? max(limit, SelectRead.fusedCount) : limit,
+            plan: plan, bindings: bindings, ranking: ranking ?? plan.order.valueOrdering.map { .value($0) },
+            limit: max(resultLimit, plan.isHybrid ? SelectRead.fusedCount : 0),
             perPartitionLimit: perPartition,
             pageSize: plan.sortsRows ? -1 : context.pageSize, resuming: resuming, tombstones: tombstones,
             pageByteCount: SelectRead.pageByteCount(plan, context))
-        run.permit = context.permit
+        (run.permit, run.offset) = (context.permit, offset)
         self.isResuming = resuming != nil
         let slices: [ClusteringSlice] = try plan.restrictions.slices(plan.table, bindings)
         run.partitionStepCount = slices.seekStepCount
         for filter in plan.restrictions.filters { try filter.checkValues(bindings) }
         try plan.grouping.function?.checkMonotonic(with: bindings)
+        try addCommands(slices, bindings, resuming)
+    }
+
+    private func addCommands(_ slices: [ClusteringSlice], _ bindings: Bindings, _ resuming: PagingState?) throws {
         if plan.restrictions.namesPartitions {
             var keys: [[UInt8]] = try plan.restrictions.partitionKeys(plan.table, bindings)
             if plan.restrictions.hasTokenRange {
@@ -142,8 +147,11 @@ final class SelectRead: @unchecked Sendable {
         search.deadlineNanoseconds = deadline.nanoseconds
         guard let permit = run.permit else { return try await send(search) }
         search.shares = permit.shares
-        if permit.reservedByteCount == 0, search.placeLimit > SelectRead.smallMatchCount {
-            if search.isInOrder {
+        // A row of a filter takes a small part of the memory of a match.
+        let filterCount: Int = search.combination.filterLimit / 64
+        let matchCount: Int = search.combination.goal == .numbers ? 0 : search.placeLimit
+        if permit.reservedByteCount == 0, max(matchCount, filterCount) > SelectRead.smallMatchCount {
+            if search.isInOrder, search.combination.filter == nil {
                 var probe: IndexCommand = search
                 probe.placeLimit = SelectRead.smallMatchCount
                 let response: IndexResponse? = try await send(probe)
@@ -157,6 +165,7 @@ final class SelectRead: @unchecked Sendable {
         var count: Int = 0
         if case .places(let rowKeys, _, _)? = response { count = rowKeys.count }
         if case .ranked(let rowKeys)? = response { count = rowKeys.count }
+        if case .rows(let rows)? = response { count = rows.count / 16 }
         // A match is held as a key and as a read command.
         let added: Int = max(0, 512 * count - matchByteCount)
         matchByteCount += added
@@ -173,9 +182,10 @@ final class SelectRead: @unchecked Sendable {
 
     private static func checkSorting(_ plan: SelectPlan, limit: Int, pageSize: Int) throws(CQLError) {
         if plan.isRanked, limit > rankedLimit {
+            let kind: String = plan.annOrdering != nil ? "ANN OF" : plan.ranksText ? "BM25 OF" : "an indexed column"
             throw .invalid(
                 message:
-                    "Use of \(plan.annOrdering == nil ? "BM25" : "ANN") OF in an ORDER BY clause requires a LIMIT that is not "
+                    "Use of \(kind) in an ORDER BY clause requires a LIMIT that is not "
                     + "greater than \(rankedLimit). LIMIT was \(limit)")
         }
         if plan.sortsRows, !plan.isRanked, pageSize > 0, limit > pageSize {
@@ -184,6 +194,19 @@ final class SelectRead: @unchecked Sendable {
                     "Cannot page queries with both ORDER BY and a IN restriction on the partition key; you must either "
                     + "remove the ORDER BY or the IN and sort client side, or disable paging for this query")
         }
+    }
+
+    private static let offsetLimit: Int = 10_000
+
+    private static func offset(_ plan: SelectPlan, _ bindings: Bindings) throws(CQLError) -> Int {
+        guard let value = try plan.order.offset?.evaluate(bindings) else { return 0 }
+        if case .unset = value { return 0 }
+        guard let bytes = value.bytes, bytes.count == 4, case let offset = bytes.reduce(0, { $0 << 8 | Int($1) }),
+            offset <= offsetLimit
+        else {
+            throw .invalid(message: "OFFSET must be between 0 and \(offsetLimit)")
+        }
+        return offset
     }
 
     static func limit(_ expression: Expression?, _ bindings: Bindings) throws(CQLError) -> Int {

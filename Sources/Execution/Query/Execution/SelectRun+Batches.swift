@@ -123,7 +123,7 @@ extension SelectPlan {
         // Batches bypass `ViewVisibility`.
         if table.views.isView { return 0 }
         let filters: [Filter] = restrictions.filters
-        if filters.count + aggregates.count > 32 || filters.contains(where: \.analyzesText) || bm25Ordering != nil {
+        if filters.count + aggregates.count > 32 || filters.contains(where: \.analyzesText) || ranksText {
             return 0
         }
         if plainColumns == nil {

@@ -35,6 +35,8 @@ package final class SelectRun: @unchecked Sendable {
     let held = HeldPartition()
     private(set) var group: RowGroup?
     var sortBuffer: SortBuffer = SortBuffer()
+    /// The number of sorted rows to skip, which the limit includes.
+    var offset: Int = 0
     var batchSchedule: BatchSchedule = BatchSchedule()
     lazy var batch = RowBatch()
     private(set) lazy var batchRowLimit: Int = plan.batchRowLimit
@@ -317,8 +319,12 @@ package final class SelectRun: @unchecked Sendable {
     private func matchesFilters() throws -> Bool {
         try plan.restrictions.filters.withUnsafeBufferPointer { all in
             var words: AnalyzedFilter.RowWords = []
-            for index in all.indices where try !matches(all[index], at: index, &words) { return false }
-            return true
+            for index in all.indices where try !all[index].isAlternative && !matches(all[index], at: index, &words) {
+                return false
+            }
+            return try plan.restrictions.disjunctions.allSatisfy {
+                try $0.holds { try matches(all[$0], at: $0, &words) }
+            }
         }
     }
 
@@ -444,8 +450,8 @@ package final class SelectRun: @unchecked Sendable {
         if let group, plan.groupColumnCount == 0 { try emitGroup(group) }
         guard plan.sortsRows else { return }
         sortAndTrim()
-        for row in sortBuffer.rows { rows.write(row.bytes) }
-        limits.countSortedRows(sortBuffer.rows.count)
+        for row in sortBuffer.rows.dropFirst(offset) { rows.write(row.bytes) }
+        limits.countSortedRows(max(0, sortBuffer.rows.count - offset))
     }
 
     /// Where the next page starts, when this one is full.

@@ -30,8 +30,7 @@ struct SelectExplainer {
         if let first = read.commands.first?.partitions, !plan.table.isComputed,
             plan.mayUseIndex(for: read)
         {
-            depth = try await addIndexes(
-                explained, reader.bindings(values, context), first, depth, to: &explanation)
+            depth = try await addIndexes(read, context, first, depth, to: &explanation)
         }
         try addReads(read, explained, context.consistency, depth, to: &explanation)
         if explained.statement.isAnalyze {
@@ -52,7 +51,12 @@ struct SelectExplainer {
         }
         if plan.isRanked {
             let rankings: [String?] = [
-                plan.bm25Ordering.map { "highest BM25 scores by column \($0.index.column.name)" },
+                plan.ranksText
+                    ? "highest BM25 scores by column "
+                        + plan.order.textOrderings.map(\.text.index.column.name).joined(separator: " + ") : nil,
+                plan.order.valueOrdering.map {
+                    "\($0.isDescending ? "highest" : "lowest") values of index \($0.index.definition.name)"
+                },
                 plan.annOrdering.map { "nearest neighbors by column \($0.index.column.name)" },
             ]
             let detail: String = rankings.compactMap(\.self).joined(separator: " and ")
@@ -60,44 +64,46 @@ struct SelectExplainer {
         } else if plan.sortsRows {
             steps.append(("Sort", "across all partitions"))
         }
-        let filtered: Set<String> = Set(plan.restrictions.filters.map(\.column.name))
-        if !filtered.isEmpty {
-            let relations: [Relation] = select.whereClause.relations.filter {
-                !filtered.isDisjoint(with: $0.columnNames)
-            }
-            steps.append(("Filter", "on each row: " + relations.map(\.cqlText).joined(separator: " AND ")))
-        }
+        let filtered: Set<String> = Set(plan.restrictions.filters.filter { !$0.isAlternative }.map(\.column.name))
+        var clause: WhereClause = select.whereClause
+        clause.relations.removeAll { filtered.isDisjoint(with: $0.columnNames) }
+        if !clause.isEmpty { steps.append(("Filter", "on each row: " + clause.cqlText)) }
         return steps
     }
 
-    /// Adds the chosen index and the reason for it. Other restrictions filter its matches. Returns the next depth.
+    /// Adds the indexes that the first search combines. Returns the next depth.
     private func addIndexes(
-        _ explained: ExplainedSelect, _ bindings: Bindings, _ partitions: PartitionRange, _ depth: Int,
+        _ read: SelectRead, _ context: RequestContext, _ partitions: PartitionRange, _ depth: Int,
         to explanation: inout Explanation
     ) async throws -> Int {
-        let plan: SelectPlan = explained.plan
-        let choices: [IndexChoice] = try await reader.indexChoices(plan, bindings, partitions, counts: true)
-        func count(_ choice: IndexChoice) -> String {
-            choice.rowCount.map { $0 == 1 ? "1 row" : "\($0) rows" } ?? "too many rows to count"
-        }
+        let plan: SelectPlan = read.run.plan
+        let choices: IndexChoices = try await reader.indexChoices(plan, read.run.bindings, partitions, countLimit: 500)
         var depth: Int = depth
-        if let annOrdering = plan.annOrdering, !plan.restrictions.namesPartitions {
-            let name: String = annOrdering.index.definition.name
-            let detail: String =
-                choices.isEmpty
-                ? "\(name)" : "\(name), or an exact search if few rows match the predicates"
-            explanation.add(.init(depth: depth, name: "ANN index search", detail: detail))
+        if let ordering = plan.annOrdering, !plan.restrictions.namesPartitions {
+            explanation.add(.init(depth: depth, name: "ANN index search", detail: ordering.index.definition.name))
             depth += 1
         }
-        guard let chosen = choices.first else { return depth }
-        var detail = "\(chosen.use.index.definition.name): \(count(chosen)) on this shard"
-        if choices.count > 1 {
-            detail +=
-                "; not chosen: "
-                + choices.dropFirst().map { "\($0.use.index.definition.name), \(count($0))" }
-                .joined(separator: ", ")
+        if choices.isEmpty { return depth }
+        let used: [IndexLookup] =
+            plan.isRanked
+            ? CandidateSearch(reader: reader, read: read, plan: plan, context: context, choices: choices).firstLookups
+            : IndexedRead(reader, read, plan, choices, context).firstLookups
+        func add(_ conjuncts: IndexChoices, at depth: Int) {
+            if conjuncts.count > 1 { explanation.add(.init(depth: depth, name: "Intersect indexes")) }
+            let depth: Int = conjuncts.count > 1 ? depth + 1 : depth
+            for conjunct in conjuncts {
+                if case .any(let alternatives) = conjunct {
+                    explanation.add(.init(depth: depth, name: "Unite indexes"))
+                    for alternative in alternatives { add(alternative, at: depth + 1) }
+                }
+                guard let choice = conjunct.leaf, case let count = choice.estimate.count else { continue }
+                let detail: String =
+                    "\(choice.index.definition.name): \(choice.estimate.isExact ? "" : "about ")\(count) \(count == 1 ? "row" : "rows") on this shard"
+                    + (used.contains(choice.lookup) ? "" : "; not used while checking the rows costs less")
+                explanation.add(.init(depth: depth, name: "Index lookup", detail: detail, rowCount: count))
+            }
         }
-        explanation.add(.init(depth: depth, name: "Index lookup", detail: detail, rowCount: chosen.rowCount))
+        add(choices, at: depth)
         return depth + 1
     }
 
@@ -117,7 +123,7 @@ struct SelectExplainer {
         var step = Explanation.Step(
             depth: depth, name: "", rowCount: estimate?.rowCount, byteCount: estimate?.byteCount)
         let keys: String = explained.statement.select.whereClause.relations.filter { relation in
-            plan.restrictions.filters.allSatisfy { !relation.columnNames.contains($0.column.name) }
+            plan.restrictions.filters.allSatisfy { $0.isAlternative || !relation.columnNames.contains($0.column.name) }
         }.map(\.cqlText).joined(separator: " AND ")
         if case .one = first.partitions {
             let count: Int = read.commands.count

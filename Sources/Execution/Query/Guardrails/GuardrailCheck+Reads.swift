@@ -13,9 +13,11 @@ extension GuardrailCheck {
         if plan.groupColumnCount > 0 { try use(.groupBy) }
         if restrictions.allowsFiltering, !SystemKeyspaceNames.isSystem(table.keyspace) { try use(.allowFiltering) }
         try provide([context.consistency.name], to: .readConsistency)
-        let served: [IndexUse] = plan.indexes.filter { use in use.checks.contains { use.index.serves($0) } }
+        let served: [IndexUse] = plan.indexes.flatMap(\.leaves).filter { use in
+            use.checks.contains { use.index.serves($0) }
+        }
         let indexes: [CompiledIndex] =
-            served.map(\.index) + [plan.annOrdering?.index, plan.bm25Ordering?.index].compactMap(\.self)
+            served.map(\.index) + plan.order.indexes
         if !restrictions.namesPartitions, !indexes.isEmpty {
             try use(.unrestrictedIndexQuery)
             for index in indexes where index.definition.family == .attached {
@@ -73,7 +75,9 @@ extension SelectPlan {
     /// Whether rows are filtered by several conditions whose cells may have been written to different replicas.
     fileprivate var filtersIntersection: Bool {
         let filters: [Filter] = restrictions.filters
-        guard restrictions.allowsFiltering, filters.count > 1, !IndexPlanner(table, restrictions).isFullyServed else {
+        guard restrictions.allowsFiltering, filters.count > 1,
+            !IndexPlanner(table, restrictions, isRanked: isRanked).isFullyServed
+        else {
             return false
         }
         return filters.contains { $0.column.kind == .static }

@@ -48,7 +48,7 @@ struct AnalyzedFilter: Sendable {
         case .like: words(of: value, analysis, &cache).contains { patterns?.matches($0) ?? false }
         case .contains: try contains(value, analysis, inKeys: false)
         case .containsKey: try contains(value, analysis, inKeys: true)
-        default: accepted.contains(words(of: value, analysis, &cache))
+        default: accepted.contains(words(of: value, analysis, &cache)) != filter.isInequality
         }
     }
 

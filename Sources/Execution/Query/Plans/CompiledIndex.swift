@@ -40,6 +40,7 @@ package final class CompiledIndex: Sendable {
         if definition.isFullText { return check.textCondition != nil }
         switch (check, definition.part) {
         case (.compare(.equal, _), .whole), (.compare(.equal, _), .full): return target.analysis?.splitsText != true
+        case (.compare(.notEqual, _), .whole), (.compare(.notEqual, _), .full): return definition.family == .attached
         case (.compare, .whole), (.between, .whole): return servesRanges
         case (.contains, .values), (.containsKey, .keys), (.entry(_, .equal, _, _, _), .entries): return true
         case (.like, .whole): return definition.family == .sasi && isText
@@ -51,7 +52,8 @@ package final class CompiledIndex: Sendable {
     func analysis(for condition: Filter) -> TextAnalysis? {
         guard condition.column === column, !definition.isFullText, let analysis = target.analysis else { return nil }
         switch (condition.check, definition.part) {
-        case (.compare(.equal, _), .whole), (.isIn, .whole): return analysis.splitsText ? nil : analysis
+        case (.compare(.equal, _), .whole), (.compare(.notEqual, _), .whole), (.isIn, .whole):
+            return analysis.splitsText ? nil : analysis
         case (.like, .whole), (.contains, .values), (.containsKey, .keys): return analysis
         default: return nil
         }
@@ -71,7 +73,7 @@ package final class CompiledIndex: Sendable {
 
     /// Returns whether it can find the rows that match a restriction, even if that restriction needs ALLOW FILTERING.
     func canSearch(_ check: Filter.Check) -> Bool {
-        if serves(check) { return true }
+        if serves(check) || servesMembership(check) { return true }
         if isVectorIndex || target.analysis != nil || definition.isFullText { return false }
         switch check {
         case .compare(let comparison, _): return definition.part == .whole && comparison != .notEqual
@@ -79,4 +81,13 @@ package final class CompiledIndex: Sendable {
         default: return false
         }
     }
+
+    /// Whether the index keeps whole values in their order, for ORDER BY.
+    var ordersValues: Bool {
+        definition.family == .attached && definition.part == .whole && !isVectorIndex && !definition.isFullText
+            && !column.mayBeUnordered
+    }
+
+    /// Whether the check is an IN that a storage-attached index can search for.
+    func servesMembership(_ check: Filter.Check) -> Bool { if case .isIn = check { ordersValues } else { false } }
 }

@@ -27,6 +27,8 @@ package struct Filter: Sendable {
     package var analysis: Storage.TextAnalysis?
     /// Whether a range compares IPv4 addresses in their IPv6 form, as a storage-attached index does.
     var comparesAsIPv6: Bool = false
+    /// Whether the filter is part of an OR, so that a matching row can fail it.
+    var isAlternative: Bool = false
 
     package init(column: CompiledColumn, check: Check) {
         self.column = column
@@ -34,6 +36,8 @@ package struct Filter: Sendable {
     }
 
     var analyzesText: Bool { analysis != nil || check.textCondition != nil }
+
+    var isInequality: Bool { if case .compare(.notEqual, _) = check { true } else { false } }
 
     /// Whether the filter is CONTAINS or CONTAINS KEY.
     var searchesCollection: Bool {

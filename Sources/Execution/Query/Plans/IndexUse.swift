@@ -2,7 +2,7 @@ package import CQL
 import DataModel
 package import Storage
 
-/// A restriction that an index can search for. Any one of them may drive a read, and the others then filter its rows.
+/// A restriction that an index can search for.
 package struct IndexUse: Sendable {
     package let index: CompiledIndex
     /// The checks, all of which must hold: the two ends of a range, or several searches of one text column.
@@ -52,6 +52,11 @@ package struct IndexUse: Sendable {
             switch check {
             case .compare(.equal, let expression), .contains(let expression, _), .containsKey(let expression, _):
                 return exact(try value(expression, bindings))
+            case .compare(.notEqual, let expression):
+                guard let term = index.target.terms(of: try value(expression, bindings)).first, hasOneValue(term) else {
+                    break
+                }
+                return [.range(start: [], end: term), .range(start: term + [0], end: nil)]
             case .isIn(let membership):
                 var found: [IndexTerms] = []
                 for value in try membership.values(bindings, named: index.column.name) { found += exact(value) }
@@ -80,15 +85,22 @@ package struct IndexUse: Sendable {
 
     private func exact(_ value: [UInt8]) -> [IndexTerms] { index.target.terms(of: value).map { .one($0) } }
 
-    /// Narrows the range. A term may represent several values, so both ends are always inclusive.
+    private func hasOneValue(_ term: [UInt8]) -> Bool { term.count < IndexTerm.byteLimit && term != IndexTerm.empty }
+
+    /// Narrows the range.
     private func narrow(
         _ range: inout (start: [UInt8], end: [UInt8]?), _ comparison: ComparisonOperator, _ value: [UInt8]
     ) throws(CQLError) {
         guard let term = index.target.terms(of: value).first else { return }
+        // The bound on a clustering column may be the first value of a tuple.
+        let isExcluded: Bool =
+            !comparison.isInclusive && hasOneValue(term) && !comparesAsIPv6 && index.column.kind != .clustering
         switch comparison {
-        case .greater, .greaterOrEqual: if ByteOrder.precedes(range.start, term) { range.start = term }
+        case .greater, .greaterOrEqual:
+            let start: [UInt8] = isExcluded ? term + [0] : term
+            if ByteOrder.precedes(range.start, start) { range.start = start }
         default:
-            let end: [UInt8] = term + [0]
+            let end: [UInt8] = isExcluded ? term : term + [0]
             if range.end.map({ ByteOrder.precedes(end, $0) }) ?? true { range.end = end }
         }
     }
@@ -125,8 +137,13 @@ struct IndexPlanner {
     /// With a token range, the restrictions other than clustering slices, which need no index in that case.
     private let tokenRangeFilters: [Filter]
 
-    init(_ table: CompiledTable, _ restrictions: Restrictions) {
-        self.table = table
+    private let disjunctions: [Conjunct<Int>]
+    /// Whether SAI serves IN. Cassandra's does not, so it does only in statements that Cassandra cannot run.
+    private let servesMembership: Bool
+
+    init(_ table: CompiledTable, _ restrictions: Restrictions, isRanked: Bool = false) {
+        (self.table, disjunctions) = (table, restrictions.disjunctions)
+        servesMembership = isRanked || restrictions.exceedsCassandra
         var conditions: [Filter] = restrictions.filters
         if !restrictions.namesPartitions {
             for (position, restriction) in restrictions.clustering.enumerated() {
@@ -159,7 +176,13 @@ struct IndexPlanner {
         guard !filters.isEmpty else { return false }
         let conditions: [Filter] = filters.map { Filter(column: $0.column, check: $0.check.simplified) }
         let attached: [CompiledIndex] = table.indexes.filter { $0.definition.family == .attached }
-        let unserved: [Filter] = conditions.filter { condition in !attached.contains { $0.serves(condition) } }
+        let unserved: [Filter] = conditions.filter { condition in
+            !attached.contains {
+                $0.serves(condition)
+                    || servesMembership && $0.column === condition.column && $0.servesMembership(condition.check)
+            }
+        }
+        guard disjunctions.isEmpty else { return unserved.isEmpty }
         // Cassandra treats all searches in one collection as one restriction, which any index on it serves.
         let served: [Filter] = conditions.filter { condition in
             condition.check.isContainment && attached.contains { $0.serves(condition) }
@@ -179,11 +202,27 @@ struct IndexPlanner {
     }
 
     /// All restrictions that may drive a read, best first.
-    var uses: [IndexUse] {
+    var uses: [Conjunct<IndexUse>] {
+        uses(of: conditions.indices.filter { !conditions[$0].isAlternative }.map { .one($0) } + disjunctions)
+    }
+
+    /// An OR counts only if an index can search for each of its alternatives.
+    private func uses(of conjuncts: [Conjunct<Int>]) -> [Conjunct<IndexUse>] {
+        var found: [Conjunct<IndexUse>] = uses(all: conjuncts.compactMap(\.leaf).map { conditions[$0] }).map {
+            .one($0)
+        }
+        for case .any(let alternatives) in conjuncts {
+            let searched: [[Conjunct<IndexUse>]] = alternatives.map { uses(of: $0) }
+            if !searched.contains(where: \.isEmpty) { found.append(.any(searched)) }
+        }
+        return found
+    }
+
+    private func uses(all filters: [Filter]) -> [IndexUse] {
         var uses: [IndexUse] = []
         for index in table.indexes {
             // An index's terms are useless for text that another index has analyzed differently.
-            let conditions: [Filter] = self.conditions.filter {
+            let conditions: [Filter] = filters.filter {
                 $0.analysis == nil || $0.analysis == index.analysis(for: $0)
             }
             var range: IndexUse?

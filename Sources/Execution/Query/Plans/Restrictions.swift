@@ -101,6 +101,8 @@ package struct Restrictions: Sendable {
     var omittedClusteringCount: Int = 0
     /// The restrictions that the primary key cannot serve.
     package var filters: [Filter] = []
+    /// The ORs, which refer to `filters` by index.
+    var disjunctions: [Conjunct<Int>] = []
     /// Whether the statement has ALLOW FILTERING.
     var allowsFiltering: Bool = false
 

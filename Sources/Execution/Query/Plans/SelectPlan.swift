@@ -49,13 +49,23 @@ package struct RowOrder: Sendable {
     package var columnCount = 0
     /// Set if rows are ordered by vector similarity instead of by key.
     package var annOrdering: ANNOrdering?
-    /// Set when the rows with the highest BM25 scores come first. With `annOrdering`, both rankings are fused.
-    package var bm25Ordering: TextCondition?
+    /// The columns whose BM25 scores are summed. With `annOrdering`, both rankings are fused.
+    var textOrderings: [TextOrdering] = []
+    var valueOrdering: ValueOrdering?
+    var offset: Expression?
 
     package init() {}
 
     /// The indexes that rank the rows.
-    var indexes: [CompiledIndex] { [annOrdering?.index, bm25Ordering?.index].compactMap(\.self) }
+    var indexes: [CompiledIndex] {
+        [annOrdering?.index, valueOrdering?.index].compactMap(\.self) + textOrderings.map(\.text.index)
+    }
+}
+
+/// ORDER BY an indexed column.
+struct ValueOrdering: Sendable {
+    let index: CompiledIndex
+    let isDescending: Bool
 }
 
 /// ORDER BY column ANN OF vector.
@@ -91,7 +101,7 @@ package final class SelectPlan: Sendable {
     package let table: CompiledTable
     package let restrictions: Restrictions
     /// The restrictions that indexes can search for, best first.
-    package let indexes: [IndexUse]
+    package let indexes: [Conjunct<IndexUse>]
     package let outputs: [OutputColumn]
     package let aggregates: [AggregateUse]
     /// If so, any row can be costly, and the read must be able to yield after each.
@@ -105,7 +115,7 @@ package final class SelectPlan: Sendable {
     /// The number of leading clustering columns to sort by.
     package let sortedColumnCount: Int
     package let annOrdering: ANNOrdering?
-    let bm25Ordering: TextCondition?
+    let order: RowOrder
     let textCalls: TextCalls
     package let limit: Expression?
     package let perPartitionLimit: Expression?
@@ -124,7 +134,7 @@ package final class SelectPlan: Sendable {
     let restrictedMasks: [CompiledColumn]
 
     package convenience init(
-        table: CompiledTable, restrictions: Restrictions, indexes: [IndexUse] = [], outputs: [OutputColumn],
+        table: CompiledTable, restrictions: Restrictions, indexes: [Conjunct<IndexUse>] = [], outputs: [OutputColumn],
         aggregates: [AggregateUse], callsUserFunctions: Bool = false, textCalls: TextCalls = TextCalls(),
         grouping: Grouping, isDistinct: Bool,
         isJSON: Bool, order: RowOrder,
@@ -155,7 +165,7 @@ package final class SelectPlan: Sendable {
     }
 
     private init(
-        table: CompiledTable, restrictions: Restrictions, indexes: [IndexUse] = [], outputs: [OutputColumn],
+        table: CompiledTable, restrictions: Restrictions, indexes: [Conjunct<IndexUse>] = [], outputs: [OutputColumn],
         aggregates: [AggregateUse], callsUserFunctions: Bool, textCalls: TextCalls, grouping: Grouping,
         isDistinct: Bool, isJSON: Bool,
         order: RowOrder,
@@ -175,7 +185,7 @@ package final class SelectPlan: Sendable {
         self.sortsRows = order.sortsRows
         self.sortedColumnCount = order.columnCount
         self.annOrdering = order.annOrdering
-        self.bm25Ordering = order.bm25Ordering
+        self.order = order
         self.textCalls = textCalls
         self.limit = limit
         self.perPartitionLimit = perPartitionLimit
@@ -206,8 +216,9 @@ package final class SelectPlan: Sendable {
 
     /// Whether the plan is a range scan of the base table, without an index.
     var isScan: Bool { !restrictions.namesPartitions && indexes.isEmpty && !isRanked }
-    var isRanked: Bool { annOrdering != nil || bm25Ordering != nil }
-    var isHybrid: Bool { annOrdering != nil && bm25Ordering != nil }
+    var isRanked: Bool { annOrdering != nil || ranksText || order.valueOrdering != nil }
+    var ranksText: Bool { !order.textOrderings.isEmpty }
+    var isHybrid: Bool { annOrdering != nil && ranksText }
     package var groupColumnCount: Int { grouping.columnCount }
     package var isAggregate: Bool { !aggregates.isEmpty || groupColumnCount > 0 }
 

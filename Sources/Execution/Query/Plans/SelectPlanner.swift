@@ -29,10 +29,11 @@ package struct SelectPlanner {
                 $0.comparesAsIPv6(restrictions.filters[position])
             }
         }
-        let indexes = IndexPlanner(table, restrictions)
-        try checkIndexes(indexes, restrictions, statement)
+        let isRanked: Bool =
+            statement.orderBy.contains(where: \.isRanking) || valueOrdering(statement, restrictions) != nil
+        let indexes: IndexPlanner = IndexPlanner(table, restrictions, isRanked: isRanked)
+        try checkIndexes(indexes, restrictions, statement, isRanked: isRanked)
         let grouping: Grouping = try groupBy(statement.groupBy, restrictions)
-        let isRanked: Bool = statement.orderBy.contains(where: \.isRanking)
         let order: RowOrder =
             try isRanked ? ranking(statement, restrictions, indexes) : self.order(statement.orderBy, restrictions)
         if statement.isDistinct {
@@ -62,7 +63,7 @@ package struct SelectPlanner {
         }
         if statement.isJSON { outputs = try jsonOutputs(outputs) }
         // An index returns the rows of a partition in clustering order only.
-        let uses: [IndexUse] = order.isReversed && !isRanked ? [] : indexes.uses
+        let uses: [Conjunct<IndexUse>] = order.isReversed && !isRanked ? [] : indexes.uses
         return SelectPlan(
             table: table, restrictions: restrictions, indexes: uses, outputs: outputs,
             aggregates: compiler.aggregates, callsUserFunctions: !binder.markers.functions.uses.called.isEmpty,
@@ -80,22 +81,26 @@ package struct SelectPlanner {
     }
 
     private func checkIndexes(
-        _ indexes: IndexPlanner, _ restrictions: Restrictions, _ statement: SelectStatement
+        _ indexes: IndexPlanner, _ restrictions: Restrictions, _ statement: SelectStatement, isRanked: Bool
     ) throws(CQLError) {
+        guard isRanked || statement.offset == nil else {
+            throw .invalid(
+                message:
+                    "OFFSET needs ORDER BY with ANN OF, BM25 OF or an indexed column. Use the driver's paging instead")
+        }
         if table.indexes.isEmpty { return }
         if restrictions.filters.contains(where: { filter in
             table.indexes.contains { $0.column === filter.column && $0.isVectorIndex }
         }) {
             throw .invalid(message: "Vector indexes only support ANN queries")
         }
-        // The errors below come from Cassandra, which has no text search.
-        let searchesText: Bool = restrictions.searchesText || statement.orderBy.contains { $0.rankedBy != nil }
-        guard indexes.isServed, !searchesText else { return }
+        // The errors below come from Cassandra.
+        guard indexes.isServed, !isRanked, !restrictions.exceedsCassandra else { return }
         if restrictions.namesPartitions, !restrictions.namesOnePartition {
             throw .invalid(
                 message: "Select on indexed columns and with IN clause for the PRIMARY KEY are not supported")
         }
-        if statement.orderBy.contains(where: { !$0.isRanking }) {
+        if !statement.orderBy.isEmpty {
             throw .invalid(message: "ORDER BY with 2ndary indexes is not supported, except for ANN queries.")
         }
     }

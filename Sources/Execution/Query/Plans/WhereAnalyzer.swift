@@ -28,7 +28,7 @@ package struct WhereAnalyzer {
     }
 
     /// Returns the error for a custom index expression, which no index class supports.
-    private func indexExpressionError(of expression: IndexExpression, isOnly: Bool) -> CQLError {
+    func indexExpressionError(of expression: IndexExpression, isOnly: Bool) -> CQLError {
         guard isOnly else {
             return .invalid(message: "Multiple custom index expressions in a single query are not supported")
         }
@@ -55,12 +55,17 @@ package struct WhereAnalyzer {
             throw .invalid(message: "Non PRIMARY KEY columns found in where clause: \(nonKeyColumn)")
         }
         try assembleClustering()
+        for disjunction in whereClause.disjunctions {
+            let conjunct: Conjunct<Int> = try add(disjunction, &binder)
+            result.disjunctions.append(conjunct)
+        }
         return result
     }
 
     private mutating func add(_ relation: Relation, _ binder: inout TermBinder) throws(CQLError) {
-        if case .compare(.notEqual, _) = relation.predicate {
-            throw .invalid(message: "Unsupported \"!=\" relation: \(relation.cqlText)")
+        switch relation.subject {
+        case .column where allowsFilters, .element where allowsFilters: break
+        default: try relation.rejectInequality()
         }
         switch relation.predicate {
         case .contains where !allowsFilters: throw .invalid(message: "Cannot use \(statementName) with CONTAINS")
@@ -122,7 +127,7 @@ package struct WhereAnalyzer {
             return
         }
         switch predicate {
-        case .compare(let comparison, let term):
+        case .compare(let comparison, let term) where comparison.isRange:
             let value = try binder.bind(term, to: column.type, named: column.name)
             try addBound(
                 position, comparison, RangeBound(values: [value], isInclusive: comparison.isInclusive), column.name)
@@ -201,7 +206,7 @@ package struct WhereAnalyzer {
         }
     }
 
-    private func filter(
+    func filter(
         _ column: CompiledColumn, _ predicate: Predicate, _ binder: inout TermBinder
     ) throws(CQLError) -> Filter {
         func bound(_ term: Term) throws(CQLError) -> Expression {
@@ -210,7 +215,7 @@ package struct WhereAnalyzer {
         try checkSingleCell(column, predicate)
         switch predicate {
         case .compare(let comparison, let term):
-            if comparison != .equal { try checkRange(column.type) }
+            if comparison.isRange { try checkRange(column.type) }
             return Filter(
                 column: column, check: try Filter.comparisonCheck(column, of: table, comparison, try bound(term)))
         case .matches(let mode, let term):
@@ -292,7 +297,7 @@ package struct WhereAnalyzer {
         return (try binder.bind(term, to: type, named: name), ByteComparableEncoding(type))
     }
 
-    private mutating func addElement(
+    mutating func addElement(
         _ column: CompiledColumn, _ key: Term, _ predicate: Predicate, _ binder: inout TermBinder
     ) throws(CQLError) {
         guard allowsFilters else {
@@ -312,7 +317,7 @@ package struct WhereAnalyzer {
         guard case .compare(let comparison, let term) = predicate else {
             throw .invalid(message: "Unsupported relation on an entry of map \(column.name)")
         }
-        if comparison != .equal { try checkRange(valueType) }
+        if comparison.isRange { try checkRange(valueType) }
         let keyExpression = try binder.bind(key, to: keyType, named: "key(\(column.name))")
         let value = try binder.bind(term, to: valueType, named: "value(\(column.name))")
         let check = Filter.Check.entry(

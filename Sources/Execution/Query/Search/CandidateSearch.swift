@@ -4,13 +4,10 @@ import DataModel
 import Environment
 import Storage
 
-/// Requests candidate rows from replicas, for both vector and text rankings.
+/// Requests candidate rows from replicas, for a ranking by vector, text or value.
 ///
 /// `Sendable` is unchecked because it is confined to its event loop.
 struct CandidateSearch: @unchecked Sendable {
-    /// If another restriction matches at most this many rows, they are all read without searching the ranking index.
-    private static let exactSearchRowLimit: Int = 2_000
-
     /// A token range and its replicas, which are nil if only this node serves it.
     private typealias Part = (command: ReadCommand, replicas: ReplicaPlan?)
 
@@ -18,49 +15,94 @@ struct CandidateSearch: @unchecked Sendable {
     let read: SelectRead
     let plan: SelectPlan
     let context: RequestContext
+    let choices: IndexChoices
 
-    /// Reads all rows that match a restriction, if there are few. Returns whether it did.
-    func readIfSelective(_ choice: IndexChoice, _ scanCommands: [ReadCommand], purpose: String) async throws -> Bool {
-        if choice.matchesNothing { return true }
-        var commands: [ReadCommand] = []
-        var count: Int = 0
-        var remaining: ArraySlice<Part> = try parts(of: scanCommands)[...]
-        func search(_ command: ReadCommand) -> IndexCommand {
-            choice.command(
-                command.partitions, placeLimit: CandidateSearch.exactSearchRowLimit,
-                entryLimit: 4 * CandidateSearch.exactSearchRowLimit)
-        }
-        func accepts(_ response: IndexResponse, for command: ReadCommand) -> Bool {
-            guard case .places(let rowKeys, isComplete: true, _) = response else { return false }
-            count += rowKeys.count
-            if count > CandidateSearch.exactSearchRowLimit { return false }
-            commands += command.rows(at: rowKeys, namesPartitions: choice.use.index.target.namesPartitions)
-            return true
-        }
-        while !remaining.isEmpty {
-            if remaining.startIndex == 1, scanCommands.count == 1 {
-                var rest: ReadCommand = remaining[1].command
-                rest.partitions = .range(start: rest.partitions.start, end: scanCommands[0].partitions.end)
-                if let response = try await reader.proxy.searchEachNode(
-                    search(rest), remaining.compactMap(\.replicas), plan.table, read, context)
-                {
-                    guard accepts(response, for: rest) else { return false }
-                    break
-                }
+    /// Fills the sort buffer with the best rows.
+    func readRanked() async throws {
+        let (commands, rowCount): ([ReadCommand], Int) = (read.commands, read.run.missingRowCount)
+        defer { read.isComplete = true }
+        if choices.matchesNothing { return }
+        let mayUseIndex: Bool = plan.mayUseIndex(for: read)
+        var rest: ArraySlice<ReadCommand> = commands[...]
+        do {
+            while mayUseIndex, let command = rest.first, try await readBest(rowCount, of: command) {
+                rest.removeFirst()
             }
-            // The first part alone often shows that there are too many.
-            let nextParts: ArraySlice<Part> = remaining.prefix(remaining.startIndex == 0 ? 1 : ReadWindow.maximumCount)
-            remaining = remaining.dropFirst(nextParts.count)
-            let searches: [LoopWork<IndexResponse, any Error>] = nextParts.map { (part: Part) in
-                reader.proxy.startSearch(search(part.command), part.replicas, plan.table, read, context)
-            }
-            for (part, search) in zip(nextParts, searches) {
-                guard accepts(try await search.value(), for: part.command) else { return false }
-            }
+        } catch is PlacementMoved {
+            // The read below uses the new placement.
         }
-        context.trace?.add("Index \(choice.use.index.definition.name) matched \(count) rows: \(purpose)")
-        try await readCandidates(commands)
-        return true
+        if !rest.isEmpty { try await readAll(commands, mayUseIndex: mayUseIndex) }
+        guard plan.isHybrid, case .best? = read.run.ranking else { return }
+        let vectorRead: SelectRead = try reader.makeRead(plan, read.run.bindings, context, besides: read)
+        try await CandidateSearch(reader: reader, read: vectorRead, plan: plan, context: context, choices: choices)
+            .readRanked()
+        read.run.fuse(with: vectorRead.run, limit: read.resultLimit)
+    }
+
+    /// Returns false if the ranking's index cannot be searched, or would cost more than reading all matches.
+    private func readBest(_ rowCount: Int, of command: ReadCommand) async throws -> Bool {
+        switch read.run.ranking {
+        case .best(let ranking):
+            return try await RankedTextRead(search: self, ranking: ranking, command: command).run(rowCount)
+        // These indexes are not in ring order, so they cannot skip to a partition.
+        case _ where plan.restrictions.namesPartitions, nil: return false
+        case .nearest: return try await VectorSearchRead(search: self, command: command).run(rowCount)
+        case .value(let ordering):
+            return try await OrderedRead(search: self, ordering: ordering, command: command).run(rowCount)
+        }
+    }
+
+    private func readAll(_ commands: [ReadCommand], mayUseIndex: Bool) async throws {
+        read.run.discardSortBuffer()
+        var choices: IndexChoices = choices
+        if mayUseIndex, case .best(let ranking)? = read.run.ranking {
+            let scored: Conjunct<IndexChoice> = ranking.scoredRows
+            if reader.combinesIndexes || scored.leaves.count == 1 { choices.append(scored) }
+        }
+        context.trace?.add(choices.isEmpty ? "Ranking all rows" : "Ranking all rows that the indexes match")
+        if choices.isEmpty { return try await readCandidates(commands) }
+        read.setCommands(commands, endsInside: false)
+        try await IndexedRead(reader, read, plan, choices, context).run()
+    }
+
+    /// The restriction that the ranking's own index applies.
+    var applied: IndexChoice? {
+        if case .nearest? = read.run.ranking { return nil }
+        let texts: [TextOrdering] = plan.order.textOrderings
+        return choices.compactMap(\.leaf).first {
+            $0.index === (texts.count == 1 ? texts[0].text.index : plan.order.valueOrdering?.index)
+        }
+    }
+
+    /// The lookups of the first search, for EXPLAIN.
+    var firstLookups: [IndexLookup] {
+        var rounds: CandidateRounds = rounds(read.run.missingRowCount)
+        _ = rounds.advance()
+        return [applied?.lookup].compactMap(\.self) + (rounds.combination.filter?.allLookups ?? [])
+    }
+
+    func rounds(_ rowCount: Int) -> CandidateRounds {
+        let applied: IndexChoice? = applied
+        let filters: [Filter] = plan.restrictions.filters
+        let areAllIndexed: Bool =
+            plan.indexes.flatMap(\.leaves).reduce(0) { $0 + $1.checks.count } >= filters.count
+            && !filters.contains { $0.check.textCondition?.mode == .phrase }
+        return CandidateRounds(
+            choices.filter { applied == nil || $0.leaf?.lookup != applied?.lookup },
+            wantedCount: areAllIndexed ? rowCount : 2 * rowCount + internalLimit(40, small: 0),
+            shardCount: reader.group.slices.count, usesFilters: reader.combinesIndexes)
+    }
+
+    /// Returns the best entries of all replicas, or nil if the index cannot be searched.
+    func entries(_ search: IndexCommand, of index: CompiledIndex, _ command: ReadCommand) async throws
+        -> [RankedRowKey]?
+    {
+        guard case .ranked(let all) = IndexResponse(joining: try await responses(to: search, command)) else {
+            return nil
+        }
+        let entries: [RankedRowKey] = RankedRowKey.best(all, limit: search.placeLimit)
+        context.trace?.add("Index \(index.definition.name) returned its best \(entries.count) rows")
+        return entries
     }
 
     func readCandidates(_ commands: [ReadCommand]) async throws {

@@ -1,6 +1,3 @@
-import CQL
-import Cluster
-import Coordination
 import DataModel
 import Environment
 import Primitives
@@ -8,108 +5,75 @@ import Storage
 
 /// Reads the rows with the highest BM25 scores among those that match all restrictions.
 ///
-///     best index entries ─▶ their rows, scored by their current text ─▶ more entries, until enough rows
-///     rank no lower than the last entry
-///
-/// The result is exact. The current text of any row is indexed on one of the queried replicas, so a row that was not
-/// read ranks below the last entry.
+/// Each column's index returns its best rows. A row that one of them lacks scores at most as high there as its last entry, as
+/// in the threshold algorithm (Fagin, Lotem and Naor, 2001). So the columns of a row can be in different SSTables or replicas.
 struct RankedTextRead {
-    /// The maximum number of index entries before falling back to reading all rows that have a query term.
-    private static var maximumCandidateCount: Int { internalLimit(20_000, small: 50) }
-
     let search: CandidateSearch
-    let scorer: TextScorer
-    let bindings: Bindings
+    let ranking: TextRanking
+    let command: ReadCommand
 
-    private var target: IndexTarget { scorer.index.target }
-
-    func run() async throws {
-        let (read, plan): (SelectRead, SelectPlan) = (search.read, search.plan)
-        let allCommands: [ReadCommand] = read.commands
-        guard let first = allCommands.first, !scorer.scoring.terms.isEmpty else { return }
-        guard plan.mayUseIndex(for: read) else { return try await search.readCandidates(allCommands) }
-        let choices: [IndexChoice] = try await search.reader.indexChoices(plan, bindings, first.partitions)
-        if choices.contains(where: \.matchesNothing) { return }
-        let clauses: [TextClause] = choices.first { $0.use.index === scorer.index }?.clauses ?? []
-        do {
-            if let other = choices.first(where: { $0.use.index !== scorer.index }),
-                try await search.readIfSelective(other, allCommands, purpose: "scoring all of them")
-            {
-                return
+    /// Returns false if an index cannot be searched, or if too many entries are needed.
+    func run(_ rowCount: Int) async throws -> Bool {
+        let (first, isSingle): (CompiledIndex, Bool) = (ranking.scorers[0].index, ranking.scorers.count == 1)
+        var rounds: CandidateRounds = search.rounds(rowCount)
+        var reader: CandidateReader = CandidateReader(
+            search: search, command: command, namesPartitions: first.target.namesPartitions, rowCount: rowCount)
+        while rounds.advance() {
+            // Entries are cheaper than rows, and more of them give tighter bounds for a sum.
+            let count: Int = min(
+                CandidateRounds.maximumCount, rounds.count * (isSingle ? 1 : internalLimit(16, small: 2)))
+            var lists: [[RankedRowKey]] = []
+            for scorer in ranking.scorers {
+                var request: IndexCommand = IndexCommand(
+                    index: scorer.index.target.id, terms: [], partitions: command.partitions, placeLimit: count)
+                (request.text, request.combination) = (
+                    TextSearch(.best(scorer.scoring), clauses: search.applied?.lookup.clauses ?? []), rounds.combination
+                )
+                guard
+                    let entries = scorer.scoring.terms.isEmpty
+                        ? [] : try await search.entries(request, of: scorer.index, command)
+                else { return false }
+                lists.append(entries)
             }
-            let rowCount: Int = read.run.missingRowCount
-            var rest: ArraySlice<ReadCommand> = allCommands[...]
-            while let command = rest.first, try await readTopRows(rowCount, of: command, clauses) { rest.removeFirst() }
-            if rest.isEmpty { return }
-        } catch is PlacementMoved {
-            // The fallback read below uses the new placement.
-        }
-        search.context.trace?.add("Scoring all rows that have a term")
-        read.run.discardSortBuffer()
-        read.setCommands(allCommands, endsInside: false)
-        let all: IndexChoice = IndexChoice(
-            use: IndexUse(index: scorer.index, checks: []), terms: [], clauses: clauses + scorer.query.clauses)
-        try await IndexedRead(search.reader, read, plan, all, search.context).run()
-    }
-
-    /// Returns false if the index cannot be searched, or if too many entries are needed.
-    private func readTopRows(_ rowCount: Int, of scanCommand: ReadCommand, _ clauses: [TextClause]) async throws -> Bool
-    {
-        let run: SelectRun = search.read.run
-        var count: Int = indexAppliesAllFilters ? rowCount : 2 * rowCount + internalLimit(40, small: 0)
-        var seen: Set<[UInt8]> = []
-        while count <= RankedTextRead.maximumCandidateCount {
-            guard let entries = try await entries(of: scanCommand, clauses, count) else { return false }
-            search.context.trace?.add("Index \(scorer.index.definition.name) returned its best \(entries.count) rows")
-            let new: [[UInt8]] = entries.map(\.rowKey).filter { !seen.contains($0) }.sorted(by: ByteOrder.precedes)
-            let rowKeys: [IndexedRowKey] = try new.map { try IndexedRowKey($0.span.bytes) }
-            try await search.readCandidates(scanCommand.rows(at: rowKeys, namesPartitions: target.namesPartitions))
-            #if PLANTS
-            if InjectedBug.isEnabled(.rankingTrustsIndex) { return true }
-            #endif
-            guard entries.count == count, run.bufferedRowCount(upTo: entries[count - 1]) < rowCount else { return true }
-            seen.formUnion(new)
-            count *= 4
+            let lasts: [RankedRowKey?] = lists.map { $0.count == count ? $0.last : nil }
+            let floors: [Float] = lasts.map { $0?.score ?? 0 }
+            let horizon: [UInt8]? = lasts.compactMap { $0?.rowKey }.max(by: ByteOrder.precedes).map {
+                bound(floors, $0)
+            }
+            let limit: Int = isSingle || horizon == nil ? .max : 6 * rounds.count
+            if try await reader.read(candidates(lists, floors), horizon: horizon, limit: limit) { return true }
         }
         return false
     }
 
-    private var indexAppliesAllFilters: Bool {
-        search.plan.restrictions.filters.allSatisfy { (filter: Filter) in
-            filter.check.textCondition.map { $0.index === scorer.index && $0.mode != .phrase } ?? false
+    private func candidates(_ lists: [[RankedRowKey]], _ floors: [Float]) -> [CandidateReader.Candidate] {
+        if lists.count == 1 { return lists[0].map { (bound([$0.score], $0.rowKey), $0.rowKey) } }
+        var scores: [[UInt8]: [Float]] = [:]
+        for (part, entries) in lists.enumerated() {
+            for entry in entries { scores[entry.rowKey, default: floors][part] = entry.score }
         }
+        return scores.map { (bound($1, $0), $0) }.sorted { ByteOrder.precedes($0.bound, $1.bound) }
     }
 
-    private func entries(of scanCommand: ReadCommand, _ clauses: [TextClause], _ count: Int) async throws
-        -> [RankedRowKey]?
-    {
-        var command: IndexCommand = IndexCommand(
-            index: target.id, terms: [], partitions: scanCommand.partitions, placeLimit: count)
-        command.text = TextSearch(.best(scorer.scoring), clauses: clauses)
-        var entries: [RankedRowKey] = []
-        for response in try await search.responses(to: command, scanCommand) {
-            guard case .ranked(let found) = response else { return nil }
-            entries += found
-        }
-        return RankedRowKey.best(entries, limit: count)
+    private func bound(_ scores: [Float], _ rowKey: [UInt8]) -> [UInt8] {
+        NearVector.order(-ranking.sum { scores[$0] }) + rowKey
     }
 }
 
-extension ShardReader {
-    /// Reads the rows of a SELECT that ranks by text, alone or together with a vector.
-    func readRanked(
-        _ read: SelectRead, _ scorer: TextScorer, _ plan: SelectPlan, _ bindings: Bindings, _ context: RequestContext
-    ) async throws {
-        let search: CandidateSearch = CandidateSearch(reader: self, read: read, plan: plan, context: context)
-        try await RankedTextRead(search: search, scorer: scorer, bindings: bindings).run()
-        read.isComplete = true
-        guard let annOrdering = plan.annOrdering else { return }
-        let vectorRead: SelectRead = try makeRead(plan, read.run.bindings, context, besides: read)
-        if plan.restrictions.namesPartitions {
-            try await self.read(vectorRead.commands, endsInside: false, vectorRead, plan, context)
-        } else {
-            try await VectorSearchRead(self, vectorRead, plan, annOrdering, bindings, context).run()
-        }
-        read.run.fuse(with: vectorRead.run, limit: read.resultLimit)
+extension TextRanking {
+    /// The condition that a row has a score.
+    var scoredRows: Conjunct<IndexChoice> {
+        .any(
+            scorers.flatMap { (scorer: TextScorer) -> [IndexChoices] in
+                ([TextClause(terms: scorer.query.terms)]
+                    + scorer.query.prefixes.map { TextClause(terms: [], prefix: $0) }).map {
+                        [
+                            .one(
+                                IndexChoice(
+                                    index: scorer.index,
+                                    lookup: IndexLookup(index: scorer.index.target.id, clauses: [$0])))
+                        ]
+                    }
+            })
     }
 }

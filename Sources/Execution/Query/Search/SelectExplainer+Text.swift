@@ -8,7 +8,7 @@ extension SelectExplainer {
         to explanation: inout Explanation
     ) async throws {
         func quoted(_ term: [UInt8]) -> String { CQLType.text.cqlLiteral(of: term.span.bytes) }
-        guard plan.bm25Ordering != nil || plan.restrictions.searchesText else { return }
+        guard plan.ranksText || plan.restrictions.searchesText else { return }
         let texts: TextSearchState = try TextSearchState(plan, read.run.bindings)
         let queryTerms: [(index: CompiledIndex, terms: [[UInt8]])] = texts.searches.map {
             ($0.index, $0.query.mode == .prefix ? [] : $0.query.terms)
@@ -21,7 +21,7 @@ extension SelectExplainer {
             let lists: [String] =
                 query.prefixes.map { "prefix \(quoted($0))" }
                 + zip(terms, statistics.frequencies).map { "\(quoted($0)) in \($1)" }
-            let isRanking: Bool = number == 0 && texts.ranking != nil
+            let isRanking: Bool = number < plan.order.textOrderings.count
             let detail: String =
                 lists.isEmpty
                 ? "the search text has no terms"

@@ -1,8 +1,25 @@
+import Storage
 import CQL
 import DataModel
 
-/// ORDER BY with ANN OF, BM25 OF, or one of each.
+/// ORDER BY with ANN OF, BM25 OF or both, or with an indexed column.
 extension SelectPlanner {
+    /// Returns nil unless the statement orders by one column with a storage-attached index, and not by the clustering order.
+    func valueOrdering(_ statement: SelectStatement, _ restrictions: Restrictions) -> ValueOrdering? {
+        guard statement.orderBy.count == 1, let ordering = statement.orderBy.first, !ordering.isRanking,
+            let index = table.indexes.first(where: { $0.column.name == ordering.column && $0.ordersValues })
+        else { return nil }
+        let isClustering: Bool = index.column.kind == .clustering
+        if isClustering, statement.limit == nil { return nil }
+        let isUnindexed: Bool = !IndexPlanner(table, restrictions).isServed || restrictions.exceedsCassandra
+        if isClustering, restrictions.namesPartitions, index.column.slot <= restrictions.clustering.count, isUnindexed,
+            statement.offset == nil
+        {
+            return nil
+        }
+        return ValueOrdering(index: index, isDescending: ordering.isDescending)
+    }
+
     mutating func ranking(
         _ statement: SelectStatement, _ restrictions: Restrictions, _ indexes: IndexPlanner
     ) throws(CQLError) -> RowOrder {
@@ -11,29 +28,36 @@ extension SelectPlanner {
         if orderings.count(where: { $0.nearestTo != nil }) > 1 {
             throw .invalid(message: "Cannot specify more than one ANN ordering")
         }
-        if orderings.count(where: { $0.rankedBy != nil }) > 1 {
-            throw .invalid(message: "Cannot specify more than one BM25 ordering")
-        }
-        guard orderings.allSatisfy(\.isRanking) else {
+        var order: RowOrder = RowOrder()
+        (order.sortsRows, order.valueOrdering) = (true, valueOrdering(statement, restrictions))
+        guard order.valueOrdering != nil || orderings.allSatisfy(\.isRanking) else {
             throw .invalid(message: "\(kind) ordering does not support any other ordering")
         }
-        var order: RowOrder = RowOrder()
-        order.sortsRows = true
+        if statement.isDistinct, !table.clustering.isEmpty, order.valueOrdering?.index.target.namesPartitions == false {
+            throw .invalid(message: "SELECT DISTINCT can be ordered only by a static or partition key column")
+        }
         for ordering in orderings {
             let column: CompiledColumn = try table.required(ordering.column)
             if let term = ordering.nearestTo {
                 order.annOrdering = try annOrdering(column, to: term, ordering, statement)
             }
-            if let term = ordering.rankedBy {
-                order.bm25Ordering = try bm25Ordering(column, by: term, ordering, statement)
+            guard let term = ordering.rankedBy else { continue }
+            if order.textOrderings.contains(where: { $0.text.index.column === column }) {
+                throw .invalid(message: "Cannot specify more than one BM25 ordering of column \(column.name)")
+            }
+            order.textOrderings.append(try bm25Ordering(column, by: term, ordering, statement))
+            guard order.textOrderings[0].text.index.column.kind == column.kind else {
+                throw .invalid(message: "BM25 ordering cannot combine static and regular columns")
             }
         }
-        if order.bm25Ordering == nil, restrictions.namesPartitions, !restrictions.namesOnePartition {
-            throw .invalid(
-                message: "Select on indexed columns and with IN clause for the PRIMARY KEY are not supported")
+        order.offset = try statement.offset.map { term throws(CQLError) in
+            try binder.bind(term, to: .int, named: "[offset]")
         }
         guard statement.allowsFiltering || indexes.isEmpty || indexes.isFullyServed else {
-            let subject: String = kind == "ANN" ? "ANN ordering by vector" : "BM25 ordering without ALLOW FILTERING"
+            let subject: String =
+                kind == "ANN"
+                ? "ANN ordering by vector"
+                : "\(order.valueOrdering == nil ? "BM25 ordering" : "ORDER BY") without ALLOW FILTERING"
             throw .invalid(message: "\(subject) requires all restricted column(s) to be indexed")
         }
         guard statement.limit != nil else {
@@ -67,9 +91,11 @@ extension SelectPlanner {
 
     private mutating func bm25Ordering(
         _ column: CompiledColumn, by term: Term, _ ordering: Ordering, _ statement: SelectStatement
-    ) throws(CQLError) -> TextCondition {
+    ) throws(CQLError) -> TextOrdering {
         guard table.textIndex(on: column) != nil,
-            let condition = TextCondition(column, of: table, .any, try binder.bind(term, to: .text, named: column.name))
+            let condition = TextCondition(
+                column, of: table, ordering.isPrefix ? .prefix : .any,
+                try binder.bind(term, to: .text, named: column.name))
         else { throw TextCondition.missingIndex("BM25 ordering", column) }
         if ordering.isDescending {
             throw .invalid(message: "BM25 ordering returns the best rows first, and does not take DESC")
@@ -77,7 +103,10 @@ extension SelectPlanner {
         if statement.isDistinct, !table.clustering.isEmpty, column.kind == .regular {
             throw .invalid(message: "SELECT DISTINCT with BM25 OF requires a static column")
         }
-        return condition
+        let weight: Expression? = try ordering.weight.map { term throws(CQLError) in
+            try binder.bind(term, to: .float, named: "weight(\(column.name))")
+        }
+        return TextOrdering(text: condition, weight: weight)
     }
 }
 

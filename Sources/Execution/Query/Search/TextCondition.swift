@@ -49,6 +49,9 @@ extension CompiledTable {
 }
 
 extension Restrictions {
+    /// Whether there is a text search, an OR or a `!=`.
+    var exceedsCassandra: Bool { searchesText || filters.contains { $0.isAlternative || $0.isInequality } }
+
     var searchesText: Bool { filters.contains { $0.check.textCondition != nil } }
 }
 

@@ -12,25 +12,37 @@ final class TextSearchState: Sendable {
 
     /// One for each distinct query by which the statement scores or ranks.
     let scorers: [TextScorer]
-    /// The scorer of ORDER BY.
-    let ranking: TextScorer?
+    let ranking: TextRanking?
     private let scorersByKey: [Key: TextScorer]
     /// The queries of the WHERE and ORDER BY clauses.
     let searches: [(index: CompiledIndex, query: TextQuery)]
 
     init(_ plan: SelectPlan, _ bindings: Bindings) throws(CQLError) {
         var (scorers, byKey): ([TextScorer], [Key: TextScorer]) = ([], [:])
-        for condition in [plan.bm25Ordering].compactMap(\.self) + plan.textCalls.scores {
-            let key: Key = Key(index: condition.index.target.id, text: try condition.text(bindings))
-            guard byKey[key] == nil else { continue }
-            scorers.append(TextScorer(condition.index, try condition.query(bindings)))
-            byKey[key] = scorers.last
-        }
-        let ranking: TextScorer? = plan.bm25Ordering == nil ? nil : scorers.first
-        var searches: [(index: CompiledIndex, query: TextQuery)] = ranking.map { [($0.index, $0.query)] } ?? []
+        var searches: [(index: CompiledIndex, query: TextQuery)] = []
         for condition in plan.restrictions.filters.compactMap(\.check.textCondition) {
             searches.append((condition.index, try condition.query(bindings)))
         }
+        for condition in plan.order.textOrderings.map(\.text) + plan.textCalls.scores {
+            let key: Key = Key(index: condition.index.target.id, text: try condition.text(bindings))
+            guard byKey[key] == nil else { continue }
+            // Words that WHERE takes as prefixes are scored as prefixes.
+            let prefixes: [[UInt8]] = searches.filter { $0.index === condition.index }.flatMap(\.query.prefixes)
+            var query: TextQuery = try condition.query(bindings)
+            if !prefixes.isEmpty, let typed = try? TextQuery(key.text, .prefix, condition.analyzers),
+                typed.prefixes.allSatisfy(prefixes.contains)
+            {
+                query = typed
+            }
+            scorers.append(TextScorer(condition.index, query))
+            byKey[key] = scorers.last
+        }
+        let weights: [Double] = try plan.order.textOrderings.map { ordering throws(CQLError) in
+            try ordering.weight(bindings)
+        }
+        let ranking: TextRanking? =
+            weights.isEmpty ? nil : TextRanking(scorers: Array(scorers.prefix(weights.count)), weights: weights)
+        searches = scorers.prefix(weights.count).map { ($0.index, $0.query) } + searches
         (self.scorers, self.scorersByKey, self.ranking, self.searches) = (scorers, byKey, ranking, searches)
     }
 

@@ -70,7 +70,10 @@ struct TransactionPlanner {
             throw .invalid(message: "A SELECT in a transaction must restrict the whole partition key with = or IN")
         }
         if plan.annOrdering != nil { throw .invalid(message: "A transaction cannot order by ANN") }
-        if plan.bm25Ordering != nil || !plan.textCalls.scores.isEmpty {
+        if plan.order.valueOrdering != nil {
+            throw .invalid(message: "A transaction cannot order by an indexed column")
+        }
+        if plan.ranksText || !plan.textCalls.scores.isEmpty {
             throw .invalid(message: "A transaction cannot use BM25, which depends on the whole table")
         }
         return plan

@@ -72,6 +72,7 @@ package struct ViewFilter {
             let columns: [CompiledColumn] = try columns(of: relation.subject)
             unrestricted.subtract(columns.map(\.name))
             if relation.predicate == .isNotNull { continue }
+            try relation.rejectInequality()
             illegal.formUnion(columns.filter { !$0.isPrimaryKey }.map(\.name))
             filters.append(ViewWhereText.withOperators(relation))
         }

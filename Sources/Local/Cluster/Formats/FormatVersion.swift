@@ -73,6 +73,8 @@ package struct FormatVersion: RawRepresentable, Hashable, Comparable, Sendable, 
     package static let disasterRecovery: FormatVersion = FormatVersion(rawValue: 15)
     /// Change feeds track and recover the changes that a read quorum has missed.
     package static let changeGaps: FormatVersion = FormatVersion(rawValue: 15)
+    /// Index searches have filters, alternatives and an order by value.
+    package static let indexFilters: FormatVersion = FormatVersion(rawValue: 15)
 
     /// The newest version that this release supports.
     package static let newest: FormatVersion = rangeStates

@@ -15,13 +15,15 @@ public enum IndexTerms: Hashable, Sendable {
         }
     }
 
-    /// Whether a scan from `start` that has reached `term` can still find matches.
-    func reaches(_ term: UnsafeRawBufferPointer) -> Bool {
+    /// The exclusive upper bound.
+    var end: [UInt8]? {
         switch self {
-        case .one(let queryTerm): queryTerm.withUnsafeBytes { ByteOrder.compare($0, term) } == 0
-        case .range(_, let end, _): end.map { $0.withUnsafeBytes { ByteOrder.compare(term, $0) } < 0 } ?? true
+        case .one(let term): term + [0]
+        case .range(_, let end, _): end
         }
     }
+
+    var pattern: IndexPattern? { if case .range(_, _, let pattern) = self { pattern } else { nil } }
 
     func matches(_ term: UnsafeRawBufferPointer) -> Bool {
         switch self {
@@ -94,6 +96,7 @@ public struct IndexCommand: Hashable, Sendable {
     public var nearestTo: [UInt8]?
     /// Set for a search of a full-text index, instead of `terms`.
     package var text: TextSearch?
+    package var combination: IndexCombination = IndexCombination()
     /// The maximum number of entries to examine before responding with `.tooMany`.
     public var entryLimit: Int
     /// The deadline of a term search, on this node's monotonic clock. It is not sent to replicas.
@@ -114,7 +117,18 @@ public struct IndexCommand: Hashable, Sendable {
     }
 
     /// Whether the search returns the first matches in ring order, rather than the best-ranked matches.
-    package var isInOrder: Bool { nearestTo == nil && (text == nil || text?.goal == .matches) }
+    package var isInOrder: Bool {
+        nearestTo == nil && (text == nil || text?.goal == .matches)
+            && (combination.goal == .keys || combination.goal == .partitions)
+    }
+
+    /// Returns the same search for the matches of another lookup.
+    package func searching(_ lookup: IndexLookup) -> IndexCommand {
+        var command: IndexCommand = self
+        (command.index, command.terms, command.nearestTo) = (lookup.index, lookup.terms, nil)
+        command.text = lookup.clauses.map { TextSearch(.matches, clauses: $0) }
+        return command
+    }
 
     /// The range of encoded row keys to search.
     var rowKeySlice: ClusteringSlice {
@@ -141,9 +155,10 @@ public enum IndexResponse: Hashable, Sendable {
     /// - horizon: for a nearest-neighbor search, the distance (as `NearVector` measures it) up to which no row was
     ///   omitted.
     case places([IndexedRowKey], isComplete: Bool, horizon: Float = .infinity)
-    /// For `TextSearch.Goal.best`: the best-ranked rows of each searched source (`RankedRowKey.best`).
+    /// For a ranking by text or by value: the best rows of each searched source (`RankedRowKey.best`).
     case ranked([RankedRowKey])
     case statistics(TextStatistics)
+    case rows(RowSet)
     /// A table scan is cheaper because there are too many matches, or the node does not know the index.
     case tooMany
     /// The index is still being built on this node, and there is too much unindexed data to scan.

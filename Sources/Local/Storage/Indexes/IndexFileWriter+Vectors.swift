@@ -73,6 +73,7 @@ extension IndexFileWriter {
         _ sorter: inout VectorSorter, includesCentroids: Bool, as name: String
     ) async throws(StorageError) -> SSTable {
         let lists: VectorLists = sorter.lists
+        let (positions, run): ([RowLocator.Entry], Int) = (sorter.positions, sorter.runCount)
         let groups: [VectorSorter.Groups] = sorter.removeGroups()
         return try await write(as: name) { (writer) throws(StorageError) in
             if includesCentroids {
@@ -87,6 +88,9 @@ extension IndexFileWriter {
                 try IndexFileWriter.add(groups, under: VectorEntries.term(ofList: list), to: writer)
                 try await drainAndYield(writer)
             }
+            writer.beginPartition(VectorEntries.term(ofLocator: run))
+            try RowLocator.write(positions, to: writer)
+            writer.endPartition()
         }
     }
 

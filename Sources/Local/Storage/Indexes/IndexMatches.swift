@@ -1,31 +1,49 @@
 import DataModel
 import Primitives
 
-/// Collects the first `limit` distinct row keys that a search finds, in ring order.
-struct IndexMatches {
-    let limit: Int
+/// Collects the first distinct matches of a search in ring order, as row keys or as row numbers.
+struct IndexMatches: EntryCollector {
+    private let limit: Int
+    private let filter: RowSet?
+    private let wantsNumbers: Bool
     private var rowKeys: [[UInt8]] = []
-    /// The exclusive upper bound for further row keys. It is set once there are more than `limit` matches.
+    private var numbers: [UInt64] = []
+    /// The exclusive upper bounds for further matches. They are set once there are more than `limit`.
     private var end: [UInt8]?
+    private var endNumber: UInt64?
+    private var trimCount: Int
 
-    init(limit: Int) {
-        self.limit = limit
+    init(_ command: IndexCommand) {
+        (limit, filter, wantsNumbers) = (
+            max(1, command.placeLimit), command.combination.rows, command.combination.goal == .numbers
+        )
+        trimCount = limit
     }
 
-    mutating func add(_ rowKey: [UInt8]) {
-        if let end, !ByteOrder.precedes(rowKey, end) { return }
-        rowKeys.append(rowKey)
-        if rowKeys.count > 4 * limit + 1_000 { sort() }
+    @inline(__always)
+    mutating func add(_ term: UnsafeRawBufferPointer, _ rowKey: UnsafeRawBufferPointer) -> EntryStep {
+        add(rowKey) ? .nextEntry : .nextTerm
     }
 
-    /// Adds a row key if it is within `slice`, and returns whether it is.
-    mutating func add(_ rowKey: [UInt8], from slice: ClusteringSlice) -> Bool {
-        guard !ByteOrder.precedes(rowKey, slice.start), ByteOrder.precedes(rowKey, slice.end) else { return false }
-        add(rowKey)
+    /// Returns false if no later row key is needed.
+    @inline(__always)
+    mutating func add(_ rowKey: UnsafeRawBufferPointer) -> Bool {
+        if wantsNumbers {
+            let number: UInt64 = RowNumber.of(rowKey)
+            if let endNumber, number >= endNumber { return false }
+            numbers.append(number)
+        } else {
+            if end?.withUnsafeBytes({ ByteOrder.compare(rowKey, $0) >= 0 }) == true { return false }
+            if filter?.admits(rowKey) != false { rowKeys.append([UInt8](rowKey)) }
+        }
+        if rowKeys.count &+ numbers.count > trimCount { trim() }
         return true
     }
 
-    private mutating func sort() {
+    @inline(never)
+    private mutating func trim() {
+        trimCount = limit + limit / 2
+        if wantsNumbers { return RowSet.normalize(&numbers, &endNumber, limit: limit) }
         rowKeys.sort { ByteOrder.precedes($0, $1) }
         var kept: [[UInt8]] = []
         for rowKey in rowKeys where kept.last != rowKey {
@@ -39,7 +57,8 @@ struct IndexMatches {
     }
 
     mutating func answer() throws(DecodingError) -> IndexResponse {
-        sort()
+        if wantsNumbers { return .rows(RowSet(exchange(&numbers, with: []), end: endNumber, limit: limit)) }
+        trim()
         var found: [IndexedRowKey] = []
         for rowKey in rowKeys { found.append(try IndexedRowKey(rowKey.span.bytes)) }
         return .places(found, isComplete: end == nil)

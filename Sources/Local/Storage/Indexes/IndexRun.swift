@@ -132,12 +132,7 @@ final class IndexRun: @unchecked Sendable {
 
     /// Binary search for the first entry from `start` for which `isBefore` is false.
     private func firstIndex(from start: Int, where isBefore: (Item) -> Bool) -> Int {
-        var (low, high): (Int, Int) = (start, count)
-        while low < high {
-            let middle: Int = (low + high) / 2
-            if isBefore(self[middle]) { low = middle + 1 } else { high = middle }
-        }
-        return low
+        (start..<count).boundary { isBefore(self[$0]) }
     }
 
     /// Returns the index of the first entry whose term is not less than `term`.
@@ -151,15 +146,17 @@ final class IndexRun: @unchecked Sendable {
         }
     }
 
-    /// Returns the first entry from `start` that is at or after `bound`, or that has a different term.
+    /// Returns the first entry after `start`, which precedes `bound`, that is at or after `bound`, or that has a different term.
     func index(of bound: RowKeyBound, from start: Int) -> Int {
         let term: Item = self[start]
+        if start + 1 == count || self[start + 1].compareTerm(term) != 0 { return start + 1 }
         return firstIndex(from: start) { $0.compareTerm(term) == 0 && $0.compare(bound) < 0 }
     }
 
     /// Returns the first entry from `start` that has a different term.
     func end(from start: Int) -> Int {
         let term: Item = self[start]
+        if start + 1 == count || self[start + 1].compareTerm(term) != 0 { return start + 1 }
         return firstIndex(from: start) { $0.compareTerm(term) == 0 }
     }
 }

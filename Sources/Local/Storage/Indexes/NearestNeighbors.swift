@@ -28,6 +28,7 @@ struct NearestNeighbors {
     var isFull: Bool { kept.count >= limit }
 
     var stripe: TokenStripe = .all
+    var filter: RowSet?
 
     /// Whether a candidate at this distance would be among the nearest so far.
     @inline(__always)
@@ -40,7 +41,7 @@ struct NearestNeighbors {
     /// Returns whether the row key is within the slice and among the nearest so far.
     @discardableResult
     mutating func add(_ distance: Float, _ rowKey: UnsafeRawBufferPointer) -> Bool {
-        guard accepts(distance), stripe.contains(rowKey: rowKey),
+        guard accepts(distance), stripe.contains(rowKey: rowKey), filter?.admits(rowKey) != false,
             slice.start.withUnsafeBytes({ ByteOrder.compare($0, rowKey) }) <= 0,
             slice.end.withUnsafeBytes({ ByteOrder.compare(rowKey, $0) }) < 0
         else { return false }

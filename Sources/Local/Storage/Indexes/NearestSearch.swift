@@ -1,4 +1,5 @@
 import DataModel
+import Environment
 
 /// An approximate nearest-neighbor search of a vector index. It scans the newest vectors in memory. In each index file
 /// and memtable cluster, it probes lists by centroid distance until they stop yielding nearer vectors.
@@ -8,6 +9,8 @@ struct NearestSearch {
     /// Where the vector groups of a set of lists are stored.
     private enum Source {
         case file(SSTable)
+        /// The ascending positions of the vectors that the filter admits.
+        case located(SSTable, [UInt64])
         case memory(VectorCluster)
     }
 
@@ -22,6 +25,8 @@ struct NearestSearch {
     /// times farther than the first one, because a source with no list for the query's cluster scatters the neighbors
     /// over other lists.
     private static let remote: (factor: Float, weight: Int) = (1.5, 4)
+    /// With a filter, the unproductive lists must also have this many admitted vectors.
+    private static let idleVectorCount: Int = 512
     /// The minimum number of candidates to keep, so that a search does not stop too early.
     private static let minimumCandidateCount = 32
     /// The maximum number of candidates to keep when the search is widened because the nearest are obsolete.
@@ -41,6 +46,7 @@ struct NearestSearch {
     private let resultLimit: Int
     private let entryLimit: Int
     private var seenCount = 0
+    private var admittedCount: Int = 0
     /// The smallest distance among the rejected quantized vectors of the current list.
     private var minimumRejectedDistance: Float = 0
     /// The largest quantization step among the accepted vectors. Zero if all are exact.
@@ -70,6 +76,7 @@ struct NearestSearch {
         self.neighbors = NearestNeighbors(
             limit: max(NearestSearch.minimumCandidateCount, keptCount), in: slice, hasDuplicates: hasDuplicates)
         self.neighbors.stripe = view.stripe
+        self.neighbors.filter = command.combination.completeRows
         self.entryLimit = command.entryLimit
     }
 
@@ -89,7 +96,9 @@ struct NearestSearch {
     /// Returns nil if too few of the candidates are current.
     private mutating func run(resultCount count: Int) async throws(StorageError) -> IndexResponse? {
         for (generation, entries, _) in view.files {
-            try await search(.file(entries), try await index.lists(of: generation, entries, cache))
+            let source: Source = try await source(of: entries)
+            if case .located(_, []) = source { continue }
+            try await search(source, try await index.lists(of: generation, entries, cache))
         }
         for vectors in view.vectors {
             for cluster in vectors.clusters { try await search(.memory(cluster), cluster.lists) }
@@ -114,6 +123,22 @@ struct NearestSearch {
             }
         }
         return neighbors.isTruncated ? nil : answer(current, count, isTruncated: false)
+    }
+
+    /// Locates the vectors of the filter's rows. If they are very many, or the file is older than locators, each probed list is
+    /// tested instead.
+    private mutating func source(of entries: SSTable) async throws(StorageError) -> Source {
+        guard let rows = neighbors.filter else { return .file(entries) }
+        var (positions, run): ([UInt64], Int) = ([], 0)
+        while try await RowLocator(file: entries, key: VectorEntries.term(ofLocator: run), cache: cache).locate(
+            rows, &positions)
+        {
+            if positions.count > internalLimit(RowSet.maximumCount / 4, small: 20) { return .file(entries) }
+            run += 1
+            await count(1_024)
+        }
+        positions.sortByBuckets()
+        return run == 0 ? .file(entries) : .located(entries, positions)
     }
 
     /// Returns the `count` nearest row keys, in ring order.
@@ -183,8 +208,12 @@ struct NearestSearch {
         guard vectors.dimension == queryVector.numbers.count else { return }
         let query: QueryVector = self.queryVector
         for chunk in vectors.unclustered {
-            let distances: [Float] = query.distances(to: chunk.numbers)
-            for (index, distance) in distances.enumerated() where neighbors.accepts(distance) {
+            let admitted: [Bool]? = neighbors.filter.map { rows in
+                chunk.rowKeys.map { $0.withUnsafeBytes { rows.admits($0) } }
+            }
+            let distances: [Float] = query.distances(to: chunk.numbers, where: admitted)
+            for (index, distance) in distances.enumerated()
+            where admitted?[index] != false && neighbors.accepts(distance) {
                 _ = chunk.rowKeys[index].withUnsafeBytes { neighbors.add(distance, $0) }
             }
             await count(chunk.rowKeys.count)
@@ -212,16 +241,14 @@ struct NearestSearch {
         let distances: [Float] = probe.distances(to: lists.centroids)
         let remoteCentroidDistance: Float = (distances.min() ?? 0) * NearestSearch.remote.factor
         var (idleCount, remoteCount): (Int, Int) = (0, 0)
-        for (number, list) in ListOrder(distances).enumerated() {
+        var (probedCount, admittedAtHit): (Int, Int) = (0, admittedCount)
+        for list in ListOrder(distances) {
             minimumRejectedDistance = .infinity
-            var isNearer: Bool = false
-            if searched.insert(list).inserted {
-                let residual: QueryResidual = queryVector.residual(lists.centroid(list))
-                switch source {
-                case .file(let entries): isNearer = try await search(entries, list, residual)
-                case .memory(let cluster): isNearer = await search(cluster.groups[list], residual)
-                }
-            }
+            let before: Int = admittedCount
+            let isNearer: Bool = searched.insert(list).inserted ? try await search(list, of: source, lists) : false
+            if neighbors.filter != nil, admittedCount == before { continue }
+            probedCount += 1
+            if isNearer { admittedAtHit = admittedCount }
             idleCount = isNearer ? 0 : idleCount + 1
             let isRemote: Bool =
                 minimumRejectedDistance.isFinite
@@ -231,7 +258,9 @@ struct NearestSearch {
             let weightedIdleCount: Int = idleCount + remoteCount * (NearestSearch.remote.weight - 1)
             // In unclustered data, neighbors are spread over many lists. The later the last hit, the longer the
             // expected gaps.
-            if weightedIdleCount >= max(idleLimit, (number + 1 - idleCount) / 2), neighbors.isFull {
+            if weightedIdleCount >= max(idleLimit, (probedCount - idleCount) / 2), neighbors.isFull,
+                neighbors.filter == nil || admittedCount - admittedAtHit >= NearestSearch.idleVectorCount
+            {
                 neighbors.isTruncated = true
                 return
             }
@@ -239,6 +268,36 @@ struct NearestSearch {
     }
 
     /// Returns whether the list contained a vector that is among the nearest so far.
+    private mutating func search(_ list: Int, of source: Source, _ lists: VectorLists) async throws(StorageError)
+        -> Bool
+    {
+        switch source {
+        case .file(let entries): return try await search(entries, list, queryVector.residual(lists.centroid(list)))
+        case .memory(let cluster): return await search(cluster.groups[list], queryVector.residual(lists.centroid(list)))
+        case .located(let entries, let all):
+            let start: Int = all.indices.boundary { VectorEntries.place(at: all[$0]).list < list }
+            var positions: ArraySlice<UInt64> = all[start...].prefix { VectorEntries.place(at: $0).list == list }
+            if positions.isEmpty { return false }
+            let (term, residual): ([UInt8], QueryResidual) = (
+                VectorEntries.term(ofList: list), queryVector.residual(lists.centroid(list))
+            )
+            var isNearer: Bool = false
+            await count(16 * positions.count)
+            while let number = positions.first.map({ VectorEntries.place(at: $0).group }) {
+                let indexes: [Int] = positions.prefix { VectorEntries.place(at: $0).group == number }.map {
+                    VectorEntries.place(at: $0).index
+                }
+                positions = positions.dropFirst(indexes.count)
+                guard let value = try await FileSegment.value(term, VectorEntries.groupKey(number), of: entries, cache),
+                    let group = VectorGroup(value.bytes), group.dimension == lists.dimension,
+                    indexes.last ?? 0 < group.count
+                else { throw .damaged(file: entries.path, offset: 0, reason: "a group of vectors is malformed") }
+                if withExtendedLifetime(value, { search(group, residual, only: indexes) }) { isNearer = true }
+            }
+            return isNearer
+        }
+    }
+
     private mutating func search(_ groups: [[UInt8]], _ residual: QueryResidual) async -> Bool {
         var isNearer: Bool = false
         for bytes in groups {
@@ -275,18 +334,25 @@ struct NearestSearch {
     }
 
     /// Hot: runs over all vectors of the probed lists.
-    private mutating func search(_ group: VectorGroup, _ residual: QueryResidual) -> Bool {
+    private mutating func search(_ group: VectorGroup, _ residual: QueryResidual, only located: [Int]? = nil) -> Bool {
         var nearer: [(index: Int, distance: Float)] = []
-        if group.form == .quantized {
+        let admitted: [Int]? = located ?? neighbors.filter.map { group.indexes(of: $0) }
+        let count: Int = admitted?.count ?? group.count
+        admittedCount &+= count
+        if group.form == .quantized, admitted == nil {
             minimumRejectedDistance = min(
                 minimumRejectedDistance, residual.append(group, within: neighbors.bound, to: &nearer))
         } else {
-            for index in 0..<group.count {
-                let distance: Float = group.numbers(index).map { queryVector.distance(to: $0) } ?? .infinity
+            for offset in 0..<count {
+                let index: Int = admitted?[offset] ?? offset
+                let distance: Float =
+                    group.form == .quantized
+                    ? residual.distance(to: index, of: group)
+                    : group.numbers(index).map { queryVector.distance(to: $0) } ?? .infinity
                 if distance <= neighbors.bound { nearer.append((index, distance)) }
             }
         }
-        if nearer.count < group.count { neighbors.isTruncated = true }
+        if nearer.count < count { neighbors.isTruncated = true }
         if nearer.isEmpty { return false }
         if group.form == .quantized { largestStep = nearer.reduce(largestStep) { max($0, group.scale($1.index).step) } }
         var isNearer = false

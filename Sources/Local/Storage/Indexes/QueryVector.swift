@@ -25,11 +25,13 @@ struct QueryVector {
     }
 
     /// Returns the distances to vectors that are stored contiguously.
-    func distances(to others: [Float]) -> [Float] {
+    func distances(to others: [Float], where isWanted: [Bool]? = nil) -> [Float] {
         others.withUnsafeBytes { (bytes: UnsafeRawBufferPointer) -> [Float] in
             guard let start = bytes.baseAddress, !numbers.isEmpty else { return [] }
             let byteCount: Int = 4 * numbers.count
-            return (0..<(bytes.count / byteCount)).map { distance(to: unsafe start + $0 * byteCount) }
+            return (0..<(bytes.count / byteCount)).map {
+                isWanted?[$0] == false ? .infinity : distance(to: unsafe start + $0 * byteCount)
+            }
         }
     }
 
@@ -81,28 +83,40 @@ struct QueryResidual {
     /// Hot: runs over all vectors that a search examines.
     func append(_ group: VectorGroup, within bound: Float, to near: inout [(index: Int, distance: Float)]) -> Float {
         var minimum: Float = .infinity
-        let (isDotProduct, base, step, allowance): (Bool, Float, Float, Float) = (isDotProduct, base, step, allowance)
         withUnsafeTemporaryAllocation(of: Int32.self, capacity: 256) { (buffer: UnsafeMutableBufferPointer<Int32>) in
             for first in stride(from: 0, to: group.count, by: 256) {
                 guard let vectors = group.steps(first) else { return }
                 let sums: UnsafeMutableBufferPointer<Int32> = .init(rebasing: buffer[..<min(256, group.count - first)])
                 unsafe VectorMath.dotProducts(steps, vectors, to: sums)
                 for offset in sums.indices {
-                    let scale: (step: Float, squaredLength: Float) = group.scale(first &+ offset)
-                    let product: Float = unsafe Float(sums[offset]) * step * scale.step
-                    let distance: Float =
-                        isDotProduct
-                        ? base - product - allowance * scale.step
-                        : base + scale.squaredLength - 2 * product - allowance * scale.step * scale.step
+                    let distance: Float = distance(unsafe sums[offset], group.scale(first &+ offset))
                     if distance > bound {
                         minimum = distance < minimum ? distance : minimum
                         continue
                     }
                     near.append(
-                        (first + offset, distance.isNaN ? .infinity : isDotProduct ? distance : max(0, distance)))
+                        (first + offset, clamped(distance)))
                 }
             }
         }
         return minimum
+    }
+
+    /// Returns the approximate distance to one vector of a quantized group.
+    func distance(to index: Int, of group: VectorGroup) -> Float {
+        guard let vector = group.steps(index) else { return .infinity }
+        return clamped(distance(unsafe VectorMath.dotProduct(steps, vector, steps.count), group.scale(index)))
+    }
+
+    @inline(__always)
+    private func distance(_ sum: Int32, _ scale: (step: Float, squaredLength: Float)) -> Float {
+        let product: Float = Float(sum) * step * scale.step
+        return isDotProduct
+            ? base - product - allowance * scale.step
+            : base + scale.squaredLength - 2 * product - allowance * scale.step * scale.step
+    }
+
+    private func clamped(_ distance: Float) -> Float {
+        distance.isNaN ? .infinity : isDotProduct ? distance : max(0, distance)
     }
 }

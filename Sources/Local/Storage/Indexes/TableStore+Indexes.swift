@@ -74,13 +74,12 @@ extension TableStore {
     /// - Throws: read errors, except for corruption of an index file.
     package func searchIndex(_ command: IndexCommand) async throws(StorageError) -> IndexResponse {
         let pacer: SearchPacer = SearchPacer(shard, shares: command.shares)
-        let response: IndexResponse = try await searchIndex(command, pacer)
+        let response: IndexResponse = try await CombinedSearch(table: self, pacer: pacer).run(command)
         await pacer.endSlice()
         return response
     }
 
-    private func searchIndex(_ command: IndexCommand, _ pacer: SearchPacer) async throws(StorageError) -> IndexResponse
-    {
+    func searchOneIndex(_ command: IndexCommand, _ pacer: SearchPacer) async throws(StorageError) -> IndexResponse {
         while true {
             shard.mustBeOnLoop()
             guard let index = indexes.first(where: { $0.id == command.index }) else { return .tooMany }
@@ -94,8 +93,7 @@ extension TableStore {
                     return try await search.run()
                 }
                 guard index.target.analyzers == nil else { return .tooMany }
-                var search = IndexTermSearch(command, index, self, pacer)
-                return try await search.run()
+                return try await IndexTermSearch(command, index, self, pacer).run()
             } catch { try discardFile(of: index, after: error) }
         }
     }
@@ -123,157 +121,4 @@ struct IndexView {
     let stripe: TokenStripe
     /// The generations of the shared index files whose statistics another shard reports.
     let borrowed: [UInt64]
-}
-
-/// A term search over the in-memory entries, the index files and the rows that are not indexed yet.
-struct IndexTermSearch {
-    /// The number of cursor steps between yields to other tasks on the event loop.
-    private static let stepsPerYield = 256
-
-    let command: IndexCommand
-    let index: TableIndex
-    private let cache: BlockCache
-    private let pacer: SearchPacer
-    private let time: any TimeSource
-    private let view: IndexView
-    private var found: IndexMatches
-    private let slice: ClusteringSlice
-
-    init(_ command: IndexCommand, _ index: TableIndex, _ table: TableStore, _ pacer: SearchPacer) {
-        self.command = command
-        self.index = index
-        self.cache = table.shard.cache
-        self.pacer = pacer
-        self.time = table.shard.host.time
-        self.view = table.indexView(index, command.rows(of: index.target))
-        self.found = IndexMatches(limit: max(1, command.placeLimit))
-        self.slice = command.rowKeySlice
-    }
-
-    mutating func run() async throws(StorageError) -> IndexResponse {
-        guard ByteOrder.precedes(slice.start, slice.end) else { return .places([], isComplete: true) }
-        for (number, terms) in command.terms.enumerated() {
-            guard !isOverdue, try await searchEntries(terms) else { return .tooMany }
-            // A pattern is compared with every term of the index.
-            if case .range(_, _, .some) = terms { await pacer.yield() }
-            if (number + 1) % IndexTermSearch.stepsPerYield == 0 { await pacer.yield() }
-        }
-        guard try await searchRows() else { return .notReady }
-        do throws(DecodingError) {
-            return try found.answer()
-        } catch { throw .decoding(error) }
-    }
-
-    private var isOverdue: Bool { time.monotonicNanoseconds >= command.deadlineNanoseconds }
-
-    /// Yields to other tasks on the event loop. Returns false if the deadline has passed.
-    private func yieldWithinDeadline() async -> Bool {
-        await pacer.yield()
-        return !isOverdue
-    }
-
-    /// Returns false if there are too many entries or the deadline has passed.
-    private mutating func searchEntries(_ terms: IndexTerms) async throws(StorageError) -> Bool {
-        for run in view.runs {
-            guard await searchRun(run, terms) else { return false }
-        }
-        let read = ReadCommand(partitions: terms.partitions, slices: [slice])
-        var sources: [any SourceCursor] = []
-        for (_, entries, tokens) in view.files where command.partitions.intersects(tokens) {
-            if case .one(let term) = terms, !entries.mightContain(IndexTerms.token(of: term), cache) { continue }
-            sources.append(entries.makeCursor(read, cache: cache))
-        }
-        var isSingleTerm = false
-        if case .one = terms { isSingleTerm = true }
-        let cursor = ReadCursor(sources: sources, isReversed: false)
-        var stepCount = 0
-        var rowKeyCount = 0
-        while true {
-            switch try cursor.step() {
-            case .end: return true
-            case .blocked: try await cursor.load()
-            case .partition: if !terms.matches(cursor.key) { cursor.skipPartition() }
-            case .row:
-                guard view.stripe.contains(rowKey: cursor.clustering) else { break }
-                found.add([UInt8](cursor.clustering))
-                rowKeyCount += 1
-                // The row keys of a single term are sorted.
-                if isSingleTerm, rowKeyCount > found.limit { return true }
-                if !isSingleTerm, rowKeyCount > command.entryLimit { return false }
-            }
-            stepCount += 1
-            if stepCount % IndexTermSearch.stepsPerYield == 0, await !yieldWithinDeadline() { return false }
-        }
-    }
-
-    /// Like `searchEntries`, for one in-memory run.
-    private mutating func searchRun(_ run: IndexRun, _ terms: IndexTerms) async -> Bool {
-        guard let start = RowKeyBound(slice.start) else { return true }
-        let end = RowKeyBound(slice.end)
-        var next: Int = run.lowerBound(terms.start)
-        var (rowKeyCount, skippedCount) = (0, 0)
-        while next < run.count {
-            let term: IndexRun.Item = run[next]
-            guard term.withTerm({ terms.reaches($0) }) else { return true }
-            guard term.withTerm({ terms.matches($0) }) else {
-                next = run.end(from: next)
-                skippedCount += 1
-                if skippedCount % IndexTermSearch.stepsPerYield == 0, await !yieldWithinDeadline() { return false }
-                continue
-            }
-            if term.compare(start) < 0 { next = run.index(of: start, from: next) }
-            while next < run.count, run[next].compareTerm(term) == 0 {
-                if let end, run[next].compare(end) >= 0 {
-                    next = run.end(from: next)
-                    break
-                }
-                // A run has an entry for each write, so it can contain adjacent duplicates.
-                if next > 0, run[next].compare(run[next - 1]) == 0 {
-                    #if PLANTS
-                    if InjectedBug.isEnabled(.indexCountsDuplicates) { rowKeyCount += 1 }
-                    #endif
-                    next += 1
-                    continue
-                }
-                found.add(run[next].rowKey)
-                next += 1
-                rowKeyCount += 1
-                // The row keys of a single term are sorted.
-                if rowKeyCount > found.limit, case .one = terms { return true }
-                if rowKeyCount > command.entryLimit { return false }
-                if rowKeyCount % IndexTermSearch.stepsPerYield == 0, await !yieldWithinDeadline() { return false }
-            }
-        }
-        return true
-    }
-
-    /// Scans the rows that are not indexed yet. Returns false if there are too many or the deadline has passed.
-    private mutating func searchRows() async throws(StorageError) -> Bool {
-        if view.rows.isEmpty { return true }
-        let cursor = ReadCursor(sources: view.rows, isReversed: false)
-        var (stepCount, rowKeyCount) = (0, 0)
-        var work: TermWorkBudget = TermWorkBudget()
-        while true {
-            let step: ReadCursor.Step = try cursor.step()
-            if step == .end { return true }
-            if step == .blocked { try await cursor.load() }
-            let terms: [[UInt8]] = try index.target.terms(of: cursor, at: step)
-            let comparisonCount: Int = terms.count * command.terms.count
-            // Skip an expensive comparison: the coordinator checks each row anyway, without comparing all pairs.
-            let isMatch: Bool =
-                comparisonCount > TermWorkBudget.unitsPerYield
-                || terms.contains { term in
-                    term.withUnsafeBytes { bytes in command.terms.contains { $0.matches(bytes) } }
-                }
-            if isMatch, found.add(index.target.rowKey(of: cursor), from: slice) { rowKeyCount += 1 }
-            // The rows are scanned in order.
-            if rowKeyCount > found.limit { return true }
-            stepCount += 1
-            if stepCount > command.entryLimit { return false }
-            if work.shouldYield(cursor, at: step, comparisonCount: comparisonCount), await !yieldWithinDeadline() {
-                return false
-            }
-            if stepCount % IndexTermSearch.stepsPerYield == 0, await !yieldWithinDeadline() { return false }
-        }
-    }
 }

@@ -103,8 +103,14 @@ struct VectorGroup {
         }
     }
 
+    func indexes(of rows: RowSet) -> [Int] {
+        var indexes: [Int] = []
+        visitRowKeys(0..<count) { if rows.admits($1) { indexes.append($0) } }
+        return indexes
+    }
+
     /// Calls `body` with the row keys of the vectors at `indexes`, which must be ascending.
-    func visitRowKeys(_ indexes: [Int], _ body: (Int, UnsafeRawBufferPointer) -> Void) {
+    func visitRowKeys(_ indexes: some Sequence<Int>, _ body: (Int, UnsafeRawBufferPointer) -> Void) {
         var (offset, index): (Int, Int) = (rowKeysOffset, 0)
         for number in indexes {
             while true {
@@ -133,7 +139,7 @@ struct VectorGroupWriter {
     private var scales: [UInt8] = []
     private var numbers: [UInt8] = []
     private var rowKeys: [UInt8] = []
-    private var count = 0
+    private(set) var count: Int = 0
 
     init(_ form: VectorGroup.Form) {
         self.form = form

@@ -8,6 +8,14 @@ struct DocumentList {
     private var offsets: [Int] = [0]
     private(set) var tokenCount: Int = 0
 
+    init() {}
+
+    /// A list without row keys, for building posting lists. Unknown lengths are zero.
+    init(lengths: [UInt32]) {
+        self.lengths = lengths
+        tokenCount = lengths.reduce(0) { $0 + Int($1) } / max(1, lengths.count { $0 > 0 }) * lengths.count
+    }
+
     var count: Int { lengths.count }
     var averageLength: Double { Double(tokenCount) / Double(max(1, count)) }
     var byteCount: Int { 4 * lengths.capacity + rowKeys.capacity + 8 * offsets.capacity }
@@ -32,11 +40,16 @@ struct DocumentList {
         }
     }
 
+    @inline(__always)
+    func withRowKey<Result>(of document: Int, _ body: (UnsafeRawBufferPointer) -> Result) -> Result {
+        rowKeys.withUnsafeBytes {
+            body(UnsafeRawBufferPointer(rebasing: $0[offsets[document]..<offsets[document + 1]]))
+        }
+    }
+
     func isInside(_ document: Int, _ slice: ClusteringSlice) -> Bool {
-        rowKeys.withUnsafeBytes { (all: UnsafeRawBufferPointer) -> Bool in
-            let rowKey: UnsafeRawBufferPointer = UnsafeRawBufferPointer(
-                rebasing: all[offsets[document]..<offsets[document + 1]])
-            return slice.start.withUnsafeBytes { ByteOrder.compare($0, rowKey) <= 0 }
+        withRowKey(of: document) { rowKey in
+            slice.start.withUnsafeBytes { ByteOrder.compare($0, rowKey) <= 0 }
                 && slice.end.withUnsafeBytes { ByteOrder.compare(rowKey, $0) < 0 }
         }
     }

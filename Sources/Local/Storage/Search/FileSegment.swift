@@ -6,7 +6,6 @@ final class FileSegment: TextSegment {
     /// The number of documents before a row key, and their total number of text tokens.
     private typealias Boundary = (document: Int, tokenCount: Int)
 
-    let isOrdered: Bool = true
     let summary: SegmentSummary
     private let file: SSTable
     private let segmentNumber: Int
@@ -47,7 +46,7 @@ final class FileSegment: TextSegment {
         return summaries
     }
 
-    private static func value(
+    static func value(
         _ key: [UInt8], _ row: [UInt8], of file: SSTable, _ cache: BlockCache
     ) async throws(StorageError) -> RetainedBytes? {
         let token: Token = IndexTerms.token(of: key)
@@ -86,7 +85,7 @@ final class FileSegment: TextSegment {
     }
 
     func forEachPostings(
-        withPrefix prefix: [UInt8], _ budget: inout TextSearchBudget, _ consumer: (UnsafeRawBufferPointer) -> Int
+        withPrefix prefix: [UInt8], _ budget: inout SearchBudget, _ consumer: (UnsafeRawBufferPointer) -> Int
     ) async throws(StorageError) {
         // No term is empty or longer than this.
         let last: [UInt8] = prefix + repeatElement(0xFF, count: StoredTerm.byteLimit + 2)
@@ -152,6 +151,26 @@ final class FileSegment: TextSegment {
 
     func rowKey(of document: Int, in slice: ClusteringSlice) async throws(StorageError) -> [UInt8]? {
         try await entry(of: document).rowKey
+    }
+
+    func documents(of rows: RowSet) async throws(StorageError) -> [UInt64]? {
+        var documents: [UInt64] = []
+        guard
+            try await RowLocator(file: file, key: TextEntries.key(segmentNumber), cache: cache).locate(
+                rows, &documents),
+            documents.allSatisfy({ $0 < summary.documentCount })
+        else { throw corruption }
+        return documents
+    }
+
+    func loadRowKeys(from document: Int) async throws(StorageError) -> Int {
+        _ = try await loadChunk(document / summary.documentsPerChunk)
+        return (document / summary.documentsPerChunk + 1) * summary.documentsPerChunk
+    }
+
+    func add(_ document: Int, in slice: ClusteringSlice, to found: inout IndexMatches) throws(StorageError) -> Bool {
+        guard let chunk = lastChunk?.chunk.bytes else { throw corruption }
+        return found.add(try entry(of: document, in: chunk).rowKey)
     }
 
     func decodedRowKey(of document: Int) async throws(StorageError) -> IndexedRowKey {

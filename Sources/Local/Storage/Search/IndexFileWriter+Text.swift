@@ -50,6 +50,8 @@ extension IndexFileWriter {
             try writer.addValue(TextEntries.chunk(range, of: documents), at: TextEntries.chunkRow(chunk))
             if chunk % 16 == 15 { try await drainAndYield(writer) }
         }
+        try RowLocator.write(
+            (0..<documents.count).map { (documents.withRowKey(of: $0) { RowNumber.of($0) }, UInt64($0)) }, to: writer)
         writer.endPartition()
         for (count, term) in await segment.sortedTerms().enumerated() {
             #if PLANTS

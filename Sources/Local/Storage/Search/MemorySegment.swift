@@ -15,7 +15,6 @@ final class MemorySegment: TextSegment {
         var listsByteCount: Int = 0
     }
 
-    let isOrdered: Bool = false
     private let analyzer: Analyzer
     private var content: Content = Content()
     /// The newest document for each row key hash. Nil if row keys never repeat.
@@ -87,12 +86,27 @@ final class MemorySegment: TextSegment {
         content.documents.isInside(document, slice) ? content.documents.rowKey(of: document) : nil
     }
 
+    func documents(of rows: RowSet) -> [UInt64]? { nil }
+
+    func isRow(of document: Int, in rows: RowSet) -> Bool {
+        content.documents.withRowKey(of: document) { rows.admits($0) }
+    }
+
+    func loadRowKeys(from document: Int) -> Int { document + 1_024 }
+
+    func add(_ document: Int, in slice: ClusteringSlice, to found: inout IndexMatches) -> Bool {
+        if content.documents.isInside(document, slice) {
+            _ = content.documents.withRowKey(of: document) { found.add($0) }
+        }
+        return true
+    }
+
     func postings(of term: [UInt8]) -> RetainedBytes? {
         number(of: term).map { RetainedBytes(copying: content.lists[$0].encoded(content.documents)) }
     }
 
     func forEachPostings(
-        withPrefix prefix: [UInt8], _ budget: inout TextSearchBudget, _ consumer: (UnsafeRawBufferPointer) -> Int
+        withPrefix prefix: [UInt8], _ budget: inout SearchBudget, _ consumer: (UnsafeRawBufferPointer) -> Int
     ) async {
         for term in 0..<content.terms.count {
             if budget.isAborted { return }

@@ -165,10 +165,31 @@ struct PostingCursor {
     /// The number of documents before the current one.
     var rank: Int { document == PostingCursor.end ? count : decodedBlock * PostingListBuilder.blockCount + index }
 
+    @inline(__always) var frequency: Int { unpack(frequencies, index) &+ 1 }
+    @inline(__always) var length: Int { unpack(lengths, index) }
+
+    /// Visits a list's postings in a range of documents, and returns the number of steps.
+    @inline(__always)
+    static func forEachPosting(
+        of list: UnsafeRawBufferPointer, in documents: Range<Int>, _ isCorrupt: inout Bool,
+        _ consumer: (borrowing PostingCursor) -> Void
+    ) -> Int {
+        withUnsafeTemporaryAllocation(of: UInt32.self, capacity: PostingListBuilder.blockCount) { buffer in
+            var cursor: PostingCursor = PostingCursor(list, buffer: unsafe buffer.baseAddress.unsafelyUnwrapped)
+            cursor.seek(documents.lowerBound)
+            while cursor.document < documents.upperBound {
+                consumer(cursor)
+                cursor.seek(cursor.document &+ 1)
+            }
+            isCorrupt = isCorrupt || cursor.isCorrupt
+            return cursor.count + 32
+        }
+    }
+
     /// The score of the current document.
     @inline(__always)
     var score: Double {
-        BM25.score(weight, unpack(frequencies, index) &+ 1, unpack(lengths, index), slope: slope)
+        BM25.score(weight, frequency, length, slope: slope)
     }
 
     @inline(__always)

@@ -14,21 +14,21 @@ struct PostingListBuilder {
 
     var count: Int { skips.count / PostingListBuilder.skipByteCount * PostingListBuilder.blockCount + tail.count }
 
-    /// Counts one occurrence in the newest document, and returns the builder's growth in bytes.
+    /// Counts occurrences in the newest document, and returns the builder's growth in bytes.
     ///
     /// Hot: once per indexed token.
     ///
     /// - Parameter documents: must contain all documents before this one.
     @inline(__always)
-    mutating func add(_ document: Int, _ documents: borrowing DocumentList) -> Int {
+    mutating func add(_ document: Int, _ documents: borrowing DocumentList, frequency: UInt64 = 1) -> Int {
         let last: Int = tail.count &- 1
         if last >= 0, tail[last] >> 32 == UInt64(truncatingIfNeeded: document) {
-            tail[last] &+= 1
+            tail[last] &+= frequency
             return 0
         }
         let before: Int = tail.capacity
         let packedByteCount: Int = tail.count == PostingListBuilder.blockCount ? pack(documents) : 0
-        tail.append(UInt64(truncatingIfNeeded: document) << 32 | 1)
+        tail.append(UInt64(truncatingIfNeeded: document) << 32 | frequency)
         return packedByteCount &+ 8 &* (tail.capacity &- before)
     }
 

@@ -13,7 +13,8 @@ final class SegmentMatcher {
 
     /// Returns nil if no document can match or the search was aborted.
     static func make(
-        _ clauses: [TextClause], _ segment: any TextSegment, _ documents: Range<Int>, _ budget: inout TextSearchBudget
+        _ clauses: [TextClause], _ rows: RowSet?, _ segment: any TextSegment, _ documents: Range<Int>,
+        _ budget: inout SearchBudget
     ) async throws(StorageError) -> SegmentMatcher? {
         var lists: [RetainedBytes] = []
         var bitmap: [UInt64]?
@@ -29,24 +30,26 @@ final class SegmentMatcher {
                 if bitmap?.allSatisfy({ $0 == 0 }) == true { return nil }
             }
         }
-        return SegmentMatcher(lists, bitmap)
+        guard let rows, let admitted = try await segment.documents(of: rows) else {
+            return SegmentMatcher(lists, bitmap)
+        }
+        await budget.count(4 * admitted.count + 128)
+        if admitted.isEmpty { return nil }
+        var both: [UInt64] = [UInt64](repeating: 0, count: (documents.upperBound + 63) / 64)
+        for document in admitted where document < documents.upperBound {
+            both[Int(document >> 6)] |= 1 &<< document & (bitmap?[Int(document >> 6)] ?? .max)
+        }
+        return SegmentMatcher(lists, both)
     }
 
     private static func union(
-        _ clause: TextClause, _ segment: any TextSegment, _ documents: Range<Int>, _ budget: inout TextSearchBudget
+        _ clause: TextClause, _ segment: any TextSegment, _ documents: Range<Int>, _ budget: inout SearchBudget
     ) async throws(StorageError) -> [UInt64] {
         var bitmap: [UInt64] = [UInt64](repeating: 0, count: (documents.upperBound + 63) / 64)
         var isCorrupt: Bool = false
         func add(_ list: UnsafeRawBufferPointer) -> Int {
-            withUnsafeTemporaryAllocation(of: UInt32.self, capacity: PostingListBuilder.blockCount) { buffer in
-                var cursor: PostingCursor = PostingCursor(list, buffer: unsafe buffer.baseAddress.unsafelyUnwrapped)
-                cursor.seek(documents.lowerBound)
-                while cursor.document < documents.upperBound {
-                    bitmap[cursor.document >> 6] |= 1 &<< UInt64(cursor.document & 63)
-                    cursor.seek(cursor.document &+ 1)
-                }
-                isCorrupt = isCorrupt || cursor.isCorrupt
-                return cursor.count + 32
+            PostingCursor.forEachPosting(of: list, in: documents, &isCorrupt) {
+                bitmap[$0.document >> 6] |= 1 &<< UInt64($0.document & 63)
             }
         }
         for term in clause.terms where !budget.isAborted {

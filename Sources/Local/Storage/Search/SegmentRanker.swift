@@ -52,7 +52,7 @@ struct SegmentRanker {
     /// - Parameter consumer: called with each document that reaches the threshold. It returns the new threshold.
     mutating func run(_ consumer: (Int, Float) -> Float) -> Int {
         let all: UnsafeMutableBufferPointer<PostingCursor> = cursors.all
-        let stepLimit: Int = TextSearchBudget.stepLimit
+        let stepLimit: Int = SearchBudget.stepLimit
         var stepCount: Int = 0
         while next < end, stepCount < stepLimit {
             var minimumScore: Double = Double(threshold) * SegmentRanker.margin

@@ -3,7 +3,7 @@ import Environment
 
 /// The layout of the segments in a full-text index file (docs/formats/sstable.md, Full-text indexes).
 ///
-///     key segment u16          row 01: the chunk table; rows 02 · number u32: chunks of documents
+///     key segment u16          row 01: the chunk table; rows 02 · number u32: chunks of documents; rows 03, 04: a `RowLocator`
 ///     key segment u16 · term   row 01: the posting list
 ///     key FFFF                 row 01: a summary of each segment
 enum TextEntries {

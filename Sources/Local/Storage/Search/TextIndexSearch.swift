@@ -17,13 +17,13 @@ struct TextIndexSearch {
     private let cache: BlockCache
     private let view: IndexView
     private let slice: ClusteringSlice
-    private var budget: TextSearchBudget
+    private var budget: SearchBudget
 
     init(_ command: IndexCommand, _ search: TextSearch, _ index: TableIndex, _ table: TableStore, _ pacer: SearchPacer)
     {
         (self.command, self.search, self.index) = (command, search, index)
         self.cache = table.shard.cache
-        self.budget = TextSearchBudget(command, table.shard.host.time, pacer)
+        self.budget = SearchBudget(command, table.shard.host.time, pacer)
         self.view = table.indexView(index, command.rows(of: index.target))
         self.slice = command.rowKeySlice
     }
@@ -113,13 +113,11 @@ struct TextIndexSearch {
     // MARK: Matching
 
     private mutating func matches(in sources: [[any TextSegment]]) async throws(StorageError) -> IndexResponse {
-        var found: IndexMatches = IndexMatches(limit: max(1, command.placeLimit))
+        var found: IndexMatches = IndexMatches(command)
         for segments in sources {
-            // One match beyond the limit shows that the result is incomplete.
-            var remainingCount: Int = found.limit + 1
-            for segment in segments where remainingCount > 0 {
+            for segment in segments {
                 guard !budget.isAborted else { return .tooMany }
-                try await addMatches(of: segment, to: &found, &remainingCount)
+                guard try await addMatches(of: segment, to: &found) else { break }
             }
         }
         do throws(DecodingError) {
@@ -127,21 +125,27 @@ struct TextIndexSearch {
         } catch { throw .decoding(error) }
     }
 
-    private mutating func addMatches(
-        of segment: any TextSegment, to found: inout IndexMatches, _ remainingCount: inout Int
-    ) async throws(StorageError) {
+    /// Returns false if no later segment of the same file is needed.
+    private mutating func addMatches(of segment: any TextSegment, to found: inout IndexMatches)
+        async throws(StorageError) -> Bool
+    {
         let documents: Range<Int> = try await segment.documents(in: slice)
         guard !documents.isEmpty,
-            let matcher = try await SegmentMatcher.make(search.clauses, segment, documents, &budget)
-        else { return }
-        var document: Int = matcher.firstMatch(from: documents.lowerBound)
-        while document < documents.upperBound, remainingCount > 0, !budget.isAborted {
-            if let rowKey = try await segment.rowKey(of: document, in: slice) { found.add(rowKey) }
-            if segment.isOrdered { remainingCount -= 1 }
-            document = matcher.firstMatch(from: document + 1)
-            await budget.count(16)
+            let matcher = try await SegmentMatcher.make(
+                search.clauses, command.combination.rows, segment, documents, &budget)
+        else { return true }
+        var (document, needsMore): (Int, Bool) = (matcher.firstMatch(from: documents.lowerBound), true)
+        while document < documents.upperBound, needsMore, !budget.isAborted {
+            let end: Int = min(documents.upperBound, try await segment.loadRowKeys(from: document))
+            var stepCount: Int = 32
+            while document < end, needsMore {
+                needsMore = try segment.add(document, in: slice, to: &found)
+                (document, stepCount) = (matcher.firstMatch(from: document + 1), stepCount + 8)
+            }
+            await budget.count(stepCount)
         }
         if matcher.isCorrupt { throw segment.corruption }
+        return needsMore
     }
 
     // MARK: Ranking
@@ -149,7 +153,7 @@ struct TextIndexSearch {
     private mutating func best(in segments: [any TextSegment], _ scoring: BM25) async throws(StorageError)
         -> IndexResponse
     {
-        let terms: [[UInt8]] = scoring.terms.map(StoredTerm.of)
+        let terms: [[UInt8]] = scoring.terms.map { $0.first == BM25.prefixMark ? $0 : StoredTerm.of($0) }
         var best: BestRows = BestRows(limit: max(1, command.placeLimit))
         for segment in segments {
             guard !budget.isAborted else { return .tooMany }
@@ -174,13 +178,17 @@ struct TextIndexSearch {
         let documents: Range<Int> = try await segment.documents(in: slice)
         guard !documents.isEmpty else { return nil }
         var matcher: SegmentMatcher?
-        if !search.clauses.isEmpty {
-            matcher = try await SegmentMatcher.make(search.clauses, segment, documents, &budget)
+        if case let rows = command.combination.completeRows, rows != nil || !search.clauses.isEmpty {
+            matcher = try await SegmentMatcher.make(search.clauses, rows, segment, documents, &budget)
             guard matcher != nil else { return nil }
         }
         var lists: [(list: RetainedBytes, weight: Double)] = []
         for (term, weight) in zip(terms, scoring.weights) {
-            if let list = try await segment.postings(of: term) { lists.append((list, weight)) }
+            let list: RetainedBytes? =
+                term.first == BM25.prefixMark
+                ? try await segment.postings(withPrefix: Array(term.dropFirst()), in: documents, &budget)
+                : try await segment.postings(of: term)
+            if let list { lists.append((list, weight)) }
             await budget.count(PostingListBuilder.blockCount)
         }
         guard !lists.isEmpty else { return nil }
@@ -206,9 +214,10 @@ struct TextIndexSearch {
     }
 
     private mutating func rank(_ segment: MemorySegment, _ ranker: inout SegmentRanker, _ best: inout BestRows) async {
-        let slice: ClusteringSlice = self.slice
+        let (slice, rows): (ClusteringSlice, RowSet?) = (self.slice, command.combination.completeRows)
         while !ranker.isAtEnd, !budget.isAborted {
             let stepCount: Int = ranker.run { (document: Int, score: Float) -> Float in
+                if let rows, !segment.isRow(of: document, in: rows) { return best.threshold }
                 if let rowKey = segment.rowKey(of: document, in: slice) { best.add(score, rowKey) }
                 return best.threshold
             }

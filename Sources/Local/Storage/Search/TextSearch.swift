@@ -61,10 +61,13 @@ public struct TextStatistics: Hashable, Sendable {
 /// A row key with its score in the index. The row's text may have changed since it was indexed.
 public struct RankedRowKey: Hashable, Sendable {
     package var score: Float
+    /// The sort key of a ranking by value, whose scores are all zero.
+    package var order: [UInt8]
     /// An encoded `IndexedRowKey`.
     package var rowKey: [UInt8]
 
-    package init(score: Float, rowKey: [UInt8]) {
+    package init(score: Float, order: [UInt8] = [], rowKey: [UInt8]) {
+        self.order = order
         self.score = score
         self.rowKey = rowKey
     }
@@ -76,7 +79,8 @@ public struct RankedRowKey: Hashable, Sendable {
         var seen: TermTable = TermTable()
         var best: [RankedRowKey] = []
         for ranked in rowKeys.sorted(by: {
-            $0.score == $1.score ? ByteOrder.precedes($0.rowKey, $1.rowKey) : $0.score > $1.score
+            if $0.score != $1.score { return $0.score > $1.score }
+            return $0.order.isEmpty ? ByteOrder.precedes($0.rowKey, $1.rowKey) : ByteOrder.precedes($0.order, $1.order)
         }) {
             if best.count == limit { break }
             if ranked.rowKey.withUnsafeBytes({ seen.add($0) }) == best.count { best.append(ranked) }
@@ -94,6 +98,8 @@ public struct RankedRowKey: Hashable, Sendable {
 package struct BM25: Hashable, Sendable {
     private static let k1: Double = 1.2
     private static let b: Double = 0.75
+    /// Precedes a prefix in `terms`, which counts as one term of weight 1. UTF-8 has no such byte.
+    static let prefixMark: UInt8 = 0xFF
 
     package let terms: [[UInt8]]
     /// For each term, its inverse document frequency times its repetitions in the query.
@@ -105,12 +111,13 @@ package struct BM25: Hashable, Sendable {
     }
 
     package init(_ query: TextQuery, _ statistics: TextStatistics) {
-        self.terms = query.terms
-        self.weights = zip(query.repetitions, statistics.frequencies).map { (repetitions: Int, frequency: Int) in
-            let nonMatchingCount: Double = max(0, Double(statistics.documentCount) - Double(frequency))
-            return Double(repetitions)
-                * ElementaryFunctions.logarithm(1 + (nonMatchingCount + 0.5) / (Double(frequency) + 0.5))
-        }
+        self.terms = query.terms + query.prefixes.map { [BM25.prefixMark] + $0 }
+        self.weights =
+            zip(query.repetitions, statistics.frequencies).map { (repetitions: Int, frequency: Int) in
+                let nonMatchingCount: Double = max(0, Double(statistics.documentCount) - Double(frequency))
+                return Double(repetitions)
+                    * ElementaryFunctions.logarithm(1 + (nonMatchingCount + 0.5) / (Double(frequency) + 0.5))
+            } + query.prefixes.map { _ in 1 }
         self.averageLength = max(1, Double(statistics.tokenCount) / Double(max(1, statistics.documentCount)))
     }
 

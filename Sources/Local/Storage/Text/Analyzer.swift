@@ -6,7 +6,7 @@ package final class Analyzer: Sendable {
     /// The stemmers and caches of one caller. `Sendable` is unchecked because the pool hands it to one caller at a time.
     private struct Filters: @unchecked Sendable {
         let first: CachedFilters
-        let later: CachedFilters
+        let later: [CachedFilters]
     }
 
     package let chain: AnalyzerChain
@@ -25,13 +25,37 @@ package final class Analyzer: Sendable {
         let text: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: fullText.prefix(byteLimit))
         let filters: Filters =
             pool.withLock { $0.popLast() }
-            ?? Filters(first: CachedFilters(chain.filters), later: CachedFilters(chain.laterFilters))
+            ?? Filters(first: CachedFilters(chain.filters), later: chain.stages.map { CachedFilters($0.filters) })
         defer { pool.withLock { $0.append(filters) } }
-        func emitExpanded(_ token: TextToken) { Analyzer.pass(token, through: filters.later, consumer) }
-        switch chain.expansion {
-        case nil: forEachWord(in: text, filters.first, consumer)
+        forEachToken(in: text, stageCount: chain.stages.count, filters, consumer)
+    }
+
+    private func forEachToken(
+        in text: UnsafeRawBufferPointer, stageCount: Int, _ filters: Filters, _ consumer: (TextToken) -> Void
+    ) {
+        guard stageCount > 0 else { return forEachWord(in: text, filters.first, consumer) }
+        let later: CachedFilters = filters.later[stageCount - 1]
+        func emitExpanded(_ token: TextToken) { Analyzer.pass(token, through: later, consumer) }
+        func forEachInput(_ body: (TextToken) -> Void) {
+            forEachToken(in: text, stageCount: stageCount - 1, filters, body)
+        }
+        switch chain.stages[stageCount - 1].expansion {
+        case .synonyms(let synonyms):
+            var replacer: SynonymReplacer = SynonymReplacer(synonyms)
+            forEachInput { replacer.add($0, emitExpanded) }
+            replacer.finish(emitExpanded)
+        case .folding:
+            forEachInput { (word: TextToken) in
+                var token: TextToken = word
+                WordFilter.asciiFolding.apply(to: [UInt8](word.term), nil).withUnsafeBytes {
+                    token.term = $0
+                    emitExpanded(token)
+                    (token.term, token.isOptional) = (word.term, true)
+                    if !$0.elementsEqual(word.term) { emitExpanded(token) }
+                }
+            }
         case .grams(let sizes):
-            forEachWord(in: text, filters.first) { (word: TextToken) in
+            forEachInput { (word: TextToken) in
                 sizes.forEachGram(of: word.term) { (range: Range<Int>, _: Int) in
                     var gram: TextToken = word
                     gram.term = UnsafeRawBufferPointer(rebasing: word.term[range])
@@ -40,7 +64,7 @@ package final class Analyzer: Sendable {
             }
         case .cjkBigrams(let keepsUnigrams):
             var bigrams: CJKBigrams = CJKBigrams(keepsUnigrams: keepsUnigrams)
-            forEachWord(in: text, filters.first) { bigrams.add($0, emitExpanded) }
+            forEachInput { bigrams.add($0, emitExpanded) }
             bigrams.finish(emitExpanded)
         }
     }
@@ -51,7 +75,7 @@ package final class Analyzer: Sendable {
         let lookahead: Int = 8
         withUnsafeTemporaryAllocation(of: TextToken.self, capacity: lookahead) { waiting in
             var count: Int = 0
-            chain.tokenizer.forEachToken(in: text) { (word: TextToken) in
+            chain.tokenizer.forEachToken(in: text, lengthLimit: chain.wordLengthLimit) { (word: TextToken) in
                 filters.prefetch(word.term)
                 if count >= lookahead { Analyzer.pass(unsafe waiting[count % lookahead], through: filters, consumer) }
                 unsafe waiting.initializeElement(at: count % lookahead, to: word)
@@ -76,7 +100,7 @@ package final class IndexAnalyzers: Sendable {
     package static let indexOption: String = "index_analyzer"
     package static let queryOption: String = "query_analyzer"
     /// Part of the ID of the index files. Change it whenever the terms for a text or the file layout change.
-    static let version: UInt64 = TextAnalysis.version ^ 0x7465_7874_0000_0100
+    static let version: UInt64 = TextAnalysis.version ^ 0x7465_7874_0000_0200
 
     package let index: Analyzer
     package let query: Analyzer
@@ -94,6 +118,14 @@ package final class IndexAnalyzers: Sendable {
     }
 
     private init(_ index: AnalyzerChain, _ query: AnalyzerChain) {
+        var index: AnalyzerChain = index
+        // Otherwise a search for a whole word that is longer than the grams would find nothing.
+        for (number, stage) in index.stages.enumerated()
+        where !query.stages.contains(where: { $0.expansion.kind == stage.expansion.kind }) {
+            guard case .grams(var sizes) = stage.expansion, sizes.isEdge else { continue }
+            sizes.keepsOriginal = true
+            index.stages[number].expansion = .grams(sizes)
+        }
         self.index = Analyzer(index)
         self.query = index == query ? self.index : Analyzer(query)
         self.prefixes = Analyzer(query.forPrefixes)
@@ -121,5 +153,5 @@ package final class IndexAnalyzers: Sendable {
 }
 
 extension WordFilter {
-    fileprivate var isStemmer: Bool { if case .stem = self { true } else { false } }
+    fileprivate var isStemmer: Bool { if case .stem = self { true } else { self == .porterStem } }
 }

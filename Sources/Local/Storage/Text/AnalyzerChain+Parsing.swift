@@ -6,7 +6,7 @@ extension AnalyzerChain {
     private static let tokenizerNames: String = "standard, whitespace, letter, keyword, ngram, edgengram"
     private static let filterNames: String =
         "lowercase, turkishlowercase, asciifolding, stop, porterstem, snowballporter, englishpossessive, elision, "
-        + "length, trim, ngram, edgengram, cjkbigram, cjkwidth"
+        + "length, trim, ngram, edgengram, cjkbigram, cjkwidth, apostrophe, truncate, synonym, synonymgraph"
 
     /// - Parameter text: the name of a built-in analyzer, or a JSON object.
     package static func parse(_ text: String, isForQueries: Bool) throws(InvalidValue) -> AnalyzerChain {
@@ -28,7 +28,9 @@ extension AnalyzerChain {
         var hasTokenizer: Bool = false
         for member in members {
             switch (member.name, member.value) {
-            case ("tokenizer", let value): (chain.tokenizer, hasTokenizer) = (try tokenizer(value), true)
+            case ("tokenizer", let value):
+                try chain.setTokenizer(value)
+                hasTokenizer = true
             case ("filters", .array(let values)): filters = values
             case ("charFilters", .array(let values)) where values.isEmpty: break
             case ("charFilters", _): throw InvalidValue("charFilters are not supported; leave the list empty")
@@ -46,9 +48,8 @@ extension AnalyzerChain {
         return chain
     }
 
-    private static func tokenizer(_ value: JSONValue) throws(InvalidValue) -> Tokenizer {
+    private mutating func setTokenizer(_ value: JSONValue) throws(InvalidValue) {
         var step: AnalyzerStep = try AnalyzerStep(value, kind: "tokenizer")
-        let tokenizer: Tokenizer
         switch step.name {
         case "standard": tokenizer = .standard
         case "whitespace": tokenizer = .whitespace
@@ -56,10 +57,15 @@ extension AnalyzerChain {
         case "keyword": tokenizer = .keyword
         case "ngram": tokenizer = .grams(try step.gramSizes(isEdge: false, default: 1...2))
         case "edgengram": tokenizer = .grams(try step.gramSizes(isEdge: true, default: 1...1))
-        default: throw InvalidValue("there is no tokenizer '\(step.name)'. The tokenizers are: \(tokenizerNames)")
+        default:
+            throw InvalidValue(
+                "there is no tokenizer '\(step.name)'. The tokenizers are: \(AnalyzerChain.tokenizerNames)")
+        }
+        if [.standard, .whitespace, .letter].contains(tokenizer) {
+            wordLengthLimit = try step.length(
+                tokenizer == .standard ? "maxTokenLength" : "maxTokenLen", default: wordLengthLimit)
         }
         try step.rejectUnknownArguments()
-        return tokenizer
     }
 
     private mutating func add(_ value: JSONValue) throws(InvalidValue) {
@@ -67,11 +73,15 @@ extension AnalyzerChain {
         switch step.name {
         case "lowercase": append(.lowercase)
         case "turkishlowercase": append(.turkishLowercase)
-        case "asciifolding": append(.asciiFolding)
+        case "asciifolding":
+            if try step.flag("preserveOriginal") { try expand(.folding) } else { append(.asciiFolding) }
+        case "apostrophe": append(.apostrophe)
+        case "truncate": append(.truncated(try step.length("prefixLength", default: 5)))
+        case "synonym", "synonymgraph": try expand(.synonyms(try step.synonyms()))
         case "cjkwidth": append(.narrowed)
         case "trim": append(.trimmed)
         case "englishpossessive": append(.possessive)
-        case "porterstem": append(.stem("porter"))
+        case "porterstem": append(.porterStem)
         case "snowballporter": append(.stem(try step.language()))
         case "stop": append(try step.stopFilter())
         case "elision": append(.elision(step.words("articles") ?? WordFilter.elidedWords(of: "french") ?? []))
@@ -88,10 +98,16 @@ extension AnalyzerChain {
     }
 
     private mutating func expand(_ requested: Expansion) throws(InvalidValue) {
-        let conflict: InvalidValue = InvalidValue("an analyzer can have only one of ngram, edgengram and cjkbigram")
-        if case .grams = tokenizer { throw conflict }
-        guard expansion == nil else { throw conflict }
-        expansion = requested
+        var kinds: [String] = stages.map(\.expansion.kind)
+        if case .grams(let sizes) = tokenizer { kinds.append(Expansion.grams(sizes).kind) }
+        if kinds.contains(requested.kind) { throw InvalidValue("an analyzer can have only one of \(requested.kind)") }
+        if case .synonyms = requested, let kind = kinds.first {
+            throw InvalidValue("synonyms must come before \(kind)")
+        }
+        if case .cjkBigrams = requested, let kind = kinds.first {
+            throw InvalidValue("cjkbigram cannot follow \(kind)")
+        }
+        stages.append(Stage(expansion: requested))
     }
 }
 
@@ -124,8 +140,26 @@ private struct AnalyzerStep {
         if let unknown = arguments.keys.min() { throw InvalidValue("\(name) has no argument '\(unknown)'") }
     }
 
-    mutating func flag(_ key: String) throws(InvalidValue) -> Bool {
-        guard let text = arguments.removeValue(forKey: key) else { return false }
+    mutating func length(_ key: String, default given: Int) throws(InvalidValue) -> Int {
+        guard let length = arguments.removeValue(forKey: key).map({ Int($0) }) ?? given,
+            (1...(1 << 20)).contains(length)
+        else {
+            throw InvalidValue("\(key) of \(name) must be an integer from 1 to \(1 << 20)")
+        }
+        return length
+    }
+
+    mutating func synonyms() throws(InvalidValue) -> Synonyms {
+        guard arguments.removeValue(forKey: "format") ?? "solr" == "solr" else {
+            throw InvalidValue("the format of \(name) must be solr")
+        }
+        return try Synonyms(
+            arguments.removeValue(forKey: "synonyms") ?? "", expands: try flag("expand", default: true),
+            ignoresCase: try flag("ignoreCase"))
+    }
+
+    mutating func flag(_ key: String, default given: Bool = false) throws(InvalidValue) -> Bool {
+        guard let text = arguments.removeValue(forKey: key) else { return given }
         guard let flag = Bool(text.lowercased()) else { throw InvalidValue("\(key) of \(name) must be true or false") }
         return flag
     }
@@ -177,7 +211,11 @@ private struct AnalyzerStep {
             let lines: [Substring] = text.split { $0 == "," || $0.isNewline }
             arguments["words"] = lines.map { $0.prefix { $0 != "|" } }.joined(separator: ",")
         }
-        let given: Set<[UInt8]> = words("words") ?? EnglishWords.stopWords
+        let builtIn: Set<[UInt8]>? =
+            arguments["words"] != nil && arguments["language"] == nil ? [] : StopWords.of(try language())
+        guard let given = builtIn?.union(words("words") ?? []) else {
+            throw InvalidValue("stop has no words for that language")
+        }
         guard try flag("ignoreCase") else { return .stop(given, ignoresCase: false) }
         return .stop(Set(given.map(WordFilter.lowercased)), ignoresCase: true)
     }

@@ -12,6 +12,8 @@ package struct TextAnalysis: Hashable, Sendable {
         case separated(by: Unicode.Scalar)
     }
 
+    private static let stopWords: Set<[UInt8]> = StopWords.of("english") ?? []
+
     var letters: Letters = .asWritten
     var words: Words = .whole
     /// Whether to apply Unicode Normalization Form C.
@@ -66,7 +68,7 @@ package struct TextAnalysis: Hashable, Sendable {
         var found: [[UInt8]] = []
         func addWord(_ part: ArraySlice<Int32>) {
             let points = [Int32](part)
-            if skipsStopWords, EnglishWords.stopWords.contains(CodePoints.encode(CodePoints.lowercase(points))) {
+            if skipsStopWords, TextAnalysis.stopWords.contains(CodePoints.encode(CodePoints.lowercase(points))) {
                 return
             }
             var word: [UInt8] = folded(points)

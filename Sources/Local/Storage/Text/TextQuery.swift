@@ -5,17 +5,19 @@ package final class TextQuery: Sendable {
     package static let maximumTokenCount: Int = 4_096
     package static let maximumPrefixCount: Int = 64
 
-    /// A word of a PREFIX query, with its term number as a complete word, because a stem can be shorter than the word.
+    /// A word of a PREFIX query, with its term numbers as a complete word: a stem can be shorter, and a synonym differs.
     private struct Prefix: Equatable {
         let bytes: [UInt8]
-        let term: Int?
+        let terms: [Int]
+        let isStopWord: Bool
     }
 
     package let mode: TextMatchMode
     private let analyzer: Analyzer
     private let table: TermTable
-    /// The tokens of the query, in order.
-    private let tokens: [(term: Int, position: Int)]
+    /// The terms of the query, in order.
+    private let tokens: [Int]
+    private let slots: QuerySlots
     private let prefixWords: [Prefix]
 
     package init(_ text: [UInt8], _ mode: TextMatchMode, _ analyzers: IndexAnalyzers) throws(InvalidValue) {
@@ -23,33 +25,45 @@ package final class TextQuery: Sendable {
             throw InvalidValue("it has more than \(analyzers.query.byteLimit) bytes")
         }
         var table: TermTable = TermTable()
-        var tokens: [(term: Int, position: Int)] = []
-        var terms: [Range<Int>: Int] = [:]
+        var (tokens, slots): ([Int], QuerySlots) = ([], QuerySlots())
+        var terms: [Range<Int>: [Int]] = [:]
         text.withUnsafeBytes { (bytes: UnsafeRawBufferPointer) in
             analyzers.query.forEachToken(in: bytes) { (token: TextToken) in
                 guard tokens.count <= TextQuery.maximumTokenCount else { return }
                 let term: Int = table.add(token.term)
-                tokens.append((term, token.position))
-                if mode == .prefix { terms[token.start..<token.end] = term }
+                tokens.append(term)
+                slots.add(token, term: term)
+                guard mode == .prefix, !token.isOptional else { return }
+                let range: Range<Int> = token.start..<token.end
+                terms[range] =
+                    token.branch == nil ? [term] : (terms[range] ?? []) + (token.branch?.length == 1 ? [term] : [])
             }
         }
         guard tokens.count <= TextQuery.maximumTokenCount else {
             throw InvalidValue("it has more than \(TextQuery.maximumTokenCount) terms")
         }
         self.prefixWords = mode == .prefix ? try TextQuery.prefixes(of: text, terms, analyzers.prefixes) : []
-        (self.mode, self.analyzer, self.table, self.tokens) = (mode, analyzers.index, table, tokens)
+        (self.mode, self.analyzer, self.table, self.tokens, self.slots) = (mode, analyzers.index, table, tokens, slots)
     }
 
     /// Omits stop words, which the index lacks, except for the last word, which may be incomplete.
     private static func prefixes(
-        of text: [UInt8], _ terms: [Range<Int>: Int], _ analyzer: Analyzer
+        of text: [UInt8], _ terms: [Range<Int>: [Int]], _ analyzer: Analyzer
     ) throws(InvalidValue) -> [Prefix] {
         var found: [Prefix] = []
+        var ranges: ArraySlice<Range<Int>> = terms.keys.sorted {
+            ($0.upperBound, $0.lowerBound) < ($1.upperBound, $1.lowerBound)
+        }[...]
         text.withUnsafeBytes { (bytes: UnsafeRawBufferPointer) in
             analyzer.forEachToken(in: bytes) { (token: TextToken) in
-                if let last = found.last, last.term == nil { found.removeLast() }
+                if let last = found.last, last.isStopWord { found.removeLast() }
                 guard found.count <= maximumPrefixCount else { return }
-                let prefix: Prefix = Prefix(bytes: [UInt8](token.term), term: terms[token.start..<token.end])
+                ranges = ranges.drop { $0.upperBound < token.end }
+                // A word can be part of a phrase that synonyms have replaced.
+                let own: [Int]? =
+                    terms[token.start..<token.end]
+                    ?? ranges.first.flatMap { $0.contains(token.start) ? terms[$0] : nil }
+                let prefix: Prefix = Prefix(bytes: [UInt8](token.term), terms: own ?? [], isStopWord: own == nil)
                 if !found.contains(prefix) { found.append(prefix) }
             }
         }
@@ -65,23 +79,25 @@ package final class TextQuery: Sendable {
 
     /// The number of occurrences of each of `terms` in the query.
     package var repetitions: [Int] {
-        tokens.reduce(into: [Int](repeating: 0, count: table.count)) { $0[$1.term] += 1 }
+        tokens.reduce(into: [Int](repeating: 0, count: table.count)) { $0[$1] += 1 }
     }
 
     /// The clauses of the index search. A query without terms has one empty clause, and matches nothing.
     package var clauses: [TextClause] {
         let clauses: [TextClause] =
             switch mode {
-            case .all, .phrase: terms.map { TextClause(terms: [$0]) }
+            case .all, .phrase: slots.requiredTerms.map { TextClause(terms: $0.map { table[$0] }) }
             case .any: [TextClause(terms: terms)]
-            case .prefix: prefixWords.map { TextClause(terms: $0.term.map { [table[$0]] } ?? [], prefix: $0.bytes) }
+            case .prefix: prefixWords.map { TextClause(terms: $0.terms.map { table[$0] }, prefix: $0.bytes) }
             }
         return clauses.isEmpty ? [TextClause(terms: [])] : clauses
     }
 
     package func matches(_ text: [UInt8]) -> Bool {
         switch mode {
-        case .all: return table.count > 0 && !frequencies(in: text).counts.contains(0)
+        case .all:
+            let counts: [Int] = frequencies(in: text).counts
+            return slots.areFilled { counts[$0] > 0 }
         case .any: return frequencies(in: text).counts.contains { $0 > 0 }
         case .phrase: return hasPhrase(text)
         case .prefix:
@@ -91,14 +107,18 @@ package final class TextQuery: Sendable {
         }
     }
 
-    /// Returns the frequency of each of `terms` in a text, and the text's token count.
+    /// Returns the frequency of each of `terms` and then of `prefixes` in a text, and the text's token count.
     package func frequencies(in text: [UInt8]) -> (counts: [Int], length: Int) {
-        var counts: [Int] = [Int](repeating: 0, count: table.count)
+        let prefixes: [[UInt8]] = self.prefixes
+        var counts: [Int] = [Int](repeating: 0, count: table.count + prefixes.count)
         var length: Int = 0
         let table: TermTable = self.table
         forEachToken(in: text) { (token: TextToken) in
             length &+= 1
             if let term = table.number(of: token.term) { counts[term] &+= 1 }
+            for index in prefixes.indices where token.term.starts(with: prefixes[index]) {
+                counts[table.count + index] &+= 1
+            }
         }
         return (counts, length)
     }
@@ -119,34 +139,16 @@ package final class TextQuery: Sendable {
     private func forEachPrefix(of token: TextToken, _ consumer: (Int) -> Void) {
         let term: Int? = table.number(of: token.term)
         for (index, prefix) in prefixWords.enumerated()
-        where token.term.starts(with: prefix.bytes) || term != nil && term == prefix.term {
+        where token.term.starts(with: prefix.bytes) || prefix.terms.contains(term ?? -1) {
             consumer(index)
         }
     }
 
-    /// Keeps a bitmap of the positions at which the phrase can start, so that repeated words cost little.
     private func hasPhrase(_ text: [UInt8]) -> Bool {
         var positions: [[Int]] = [[Int]](repeating: [], count: table.count)
         forEachToken(in: text) { (token: TextToken) in
             if let term = table.number(of: token.term) { positions[term].append(token.position) }
         }
-        guard let first = tokens.first, !positions.contains(where: \.isEmpty) else { return false }
-        var distances: [[Int]] = [[Int]](repeating: [], count: table.count)
-        for token in tokens { distances[token.term].append(token.position - first.position) }
-        let wordCount: Int = (positions.compactMap(\.last).max() ?? 0) / 64 + 1
-        var starts: [UInt64] = [UInt64](repeating: .max, count: wordCount)
-        for term in positions.indices.sorted(by: { positions[$0].count < positions[$1].count }) {
-            var present: [UInt64] = [UInt64](repeating: 0, count: wordCount + 1)
-            for position in positions[term] { present[position >> 6] |= 1 << UInt64(position & 63) }
-            for distance in distances[term] {
-                let (words, bits): (Int, UInt64) = (distance >> 6, UInt64(distance & 63))
-                for index in starts.indices where starts[index] != 0 {
-                    let low: Int = index + words
-                    starts[index] &= low < wordCount ? present[low] >> bits | present[low + 1] << (64 - bits) : 0
-                }
-            }
-            if starts.allSatisfy({ $0 == 0 }) { return false }
-        }
-        return true
+        return slots.isPhrase(in: positions)
     }
 }

@@ -7,27 +7,52 @@ package struct TextToken {
     /// The byte range of the text that the term came from.
     package var start: Int
     package var end: Int
+    var branch: Branch?
+    /// Whether the token only adds to a score, because another one at its position finds the same texts.
+    var isOptional: Bool = false
+
+    /// The place of a token among the synonyms that replace one phrase. Lengths count words.
+    struct Branch {
+        let number: UInt8
+        let offset: UInt8
+        let length: UInt8
+        let longest: UInt8
+    }
 }
 
 extension AnalyzerChain.Tokenizer {
     /// Calls `consumer` with each token, in the order of their positions. No token is empty.
     @inline(__always)
-    func forEachToken(in text: UnsafeRawBufferPointer, _ consumer: (TextToken) -> Void) {
+    func forEachToken(in text: UnsafeRawBufferPointer, lengthLimit: Int, _ consumer: (TextToken) -> Void) {
         var position: Int = 0
-        func emitWord(_ range: Range<Int>) {
+        func emit(_ range: Range<Int>) {
             let term: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: text[range])
             consumer(TextToken(term: term, position: position, start: range.lowerBound, end: range.upperBound))
             position &+= 1
+        }
+        func emitWord(_ range: Range<Int>) {
+            var start: Int = range.lowerBound
+            while start < range.upperBound {
+                var end: Int = range.upperBound
+                if end &- start > lengthLimit {
+                    end = start
+                    for _ in 0..<lengthLimit where end < range.upperBound {
+                        end = CodePoints.next(in: text, at: end).next
+                    }
+                }
+                emit(start..<end)
+                start = end
+            }
         }
         switch self {
         case .standard: WordBreak.forEachWord(inUTF8: text, emitWord)
         case .whitespace: Self.forEachRun(in: text, where: { !CodePoints.isWhitespace($0) }, emitWord)
         case .letter: Self.forEachRun(in: text, where: CodePoints.isLetterOrMark, emitWord)
-        case .keyword: if !text.isEmpty { emitWord(0..<text.count) }
+        case .keyword: if !text.isEmpty { emit(0..<text.count) }
         case .grams(let sizes):
             sizes.forEachGram(of: text) { (range: Range<Int>, index: Int) in
                 position = index
-                emitWord(range)
+                emit(range)
             }
         }
     }

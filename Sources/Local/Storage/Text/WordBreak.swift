@@ -14,10 +14,10 @@ enum WordBreak {
     /// Calls `consumer` with each word of a text, in order. A word must contain a letter or a digit.
     static func forEachWord(of text: [Int32], _ consumer: (ArraySlice<Int32>) -> Void) {
         let kinds: [WordBreak] = text.map { WordBreak($0) }
-        forEachWord(before: kinds.count, kindAt: { (kinds[$0], $0 + 1) }, { consumer(text[$0]) })
+        forEachWord(before: kinds.count, kindAt: { (kinds[$0], $0 + 1) }, { consumer(text[$0]) }, emojiEnd: { $0 })
     }
 
-    /// The UTF-8 variant. `consumer` receives the byte range of each word.
+    /// The UTF-8 variant. `consumer` receives the byte range of each word and emoji.
     @inline(__always)
     static func forEachWord(inUTF8 text: UnsafeRawBufferPointer, _ consumer: (Range<Int>) -> Void) {
         kindsInASCII.withUnsafeBufferPointer { (kinds: UnsafeBufferPointer<WordBreak>) in
@@ -27,7 +27,7 @@ enum WordBreak {
                 let (point, next): (Int32, Int) = CodePoints.next(in: text, at: offset)
                 return (WordBreak(point), next)
             }
-            forEachWord(before: text.count, kindAt: kind, consumer)
+            forEachWord(before: text.count, kindAt: kind, consumer) { Emoji.end(in: text, from: $0) }
         }
     }
 
@@ -36,12 +36,18 @@ enum WordBreak {
     /// - Parameter kindAt: the kind of the code point at an index, and the index of the next one.
     @inline(__always)
     private static func forEachWord(
-        before count: Int, kindAt: (Int) -> (kind: WordBreak, next: Int), _ consumer: (Range<Int>) -> Void
+        before count: Int, kindAt: (Int) -> (kind: WordBreak, next: Int), _ consumer: (Range<Int>) -> Void,
+        emojiEnd: (Int) -> Int
     ) {
         var start: Int = 0
         while start < count {
             var (last, end): (WordBreak, Int) = kindAt(start)
             var isWord: Bool = last.makesWord
+            if !isWord, case let next = emojiEnd(start), next > start {
+                consumer(start..<next)
+                start = next
+                continue
+            }
             while end < count {
                 var (kind, next): (WordBreak, Int) = kindAt(end)
                 // WB4: marks and format characters attach to the preceding character.

@@ -14,12 +14,17 @@ enum WordFilter: Hashable, Sendable {
     /// Keeps only tokens whose length in code points is within the range.
     case length(ClosedRange<Int>)
     case stem(String)
+    case porterStem
+    /// Removes the first apostrophe and what follows it.
+    case apostrophe
+    /// Keeps this many code points.
+    case truncated(Int)
 
     private static let apostrophes: [Int32] = [0x27, 0x2019, 0xFF07]
 
     var needsWholeWord: Bool {
         switch self {
-        case .stop, .length, .stem: true
+        case .stop, .length, .stem, .porterStem: true
         default: false
         }
     }
@@ -64,7 +69,10 @@ enum WordFilter: Hashable, Sendable {
     func applyToCodePoints(_ word: [UInt8], _ stemmer: Stemmer?) -> [UInt8] {
         guard var points = CodePoints.decode(word) else { return word }
         switch self {
-        case .lowercase: points = CodePoints.lowercase(points)
+        case .porterStem: points = PorterStemmer(points).word
+        case .apostrophe: points = Array(points.prefix { $0 != 0x27 && $0 != 0x2019 })
+        case .truncated(let count): points = Array(points.prefix(count))
+        case .lowercase: points = CodePoints.lowercase(points.map { $0 == 0x130 ? 0x69 : $0 })
         case .turkishLowercase:
             points = CodePoints.lowercase(points.map { $0 == 0x49 ? 0x131 : $0 == 0x130 ? 0x69 : $0 })
         // Folding leaves other scripts decomposed, and later steps need composed letters and syllables.

@@ -64,4 +64,10 @@ package enum PartitionKeyText {
         }
         return parts
     }
+
+    /// Returns the text for a log, which roles without access to the table can read. A masked key is shown as its token.
+    package static func logText(of key: [UInt8], _ columns: [ColumnDefinition]) -> String {
+        columns.contains { $0.mask != nil }
+            ? "token \(Token(ofKey: key.span.bytes).value)" : String(text(of: key, columns).prefix(256))
+    }
 }

@@ -31,8 +31,8 @@ package final class TombstoneLog: Sendable {
             "tombstones": "\(report.tombstoneCount)", "suppressed": "\(suppressed)",
         ]
         if !report.partitionKey.isEmpty {
-            let key: String = PartitionKeyText.text(of: report.partitionKey, report.table.partitionKey)
-            metadata["partition.key"] = "\(key.prefix(256))"
+            let key: String = PartitionKeyText.logText(of: report.partitionKey, report.table.partitionKey)
+            metadata["partition.key"] = "\(key)"
         }
         if let client = report.client { metadata["client.address"] = "\(client)" }
         if report.isFailure {

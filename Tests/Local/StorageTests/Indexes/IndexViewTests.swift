@@ -36,7 +36,7 @@ import Testing
             shard.directory.retire(index.remove(table.sstables.map(\.generation)), isReplaced: true)
             let command = IndexCommand(
                 index: index.id, terms: [.range(start: [], end: nil)], partitions: .all, placeLimit: 10)
-            var search = IndexTermSearch(command, index, table, SearchPacer(table.shard, shares: 1_000))
+            let search = IndexTermSearch(command, index, table, SearchPacer(table.shard, shares: 1_000))
             await shard.maintenance.indexBuilder.index(table.sstables, of: table)
             var counts: [Int] = [table.unindexedSSTables(index).count]
             if case .places(let rowKeys, isComplete: true, _) = try await search.run() { counts.append(rowKeys.count) }
@@ -131,7 +131,7 @@ import Testing
                 searches.append(IndexTermSearch(command, index, table, SearchPacer(table.shard, shares: 1_000)))
             }
             var counts: [Int] = []
-            for var search in searches {
+            for search in searches {
                 if case .places(let rowKeys, _, _) = try await search.run() { counts.append(rowKeys.count) }
             }
             return counts

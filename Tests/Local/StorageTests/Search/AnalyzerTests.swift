@@ -85,7 +85,7 @@ import Testing
 
     @Test func aMissingStemmerIsRefused() {
         let error = #expect(throws: InvalidValue.self) {
-            try AnalyzerChain(tokenizer: .standard, laterFilters: [.stem("klingon")]).checkStemmers()
+            try AnalyzerChain(tokenizer: .standard, filters: [.stem("klingon")]).checkStemmers()
         }
         #expect(error?.message.contains("no stemmer for klingon") == true)
     }

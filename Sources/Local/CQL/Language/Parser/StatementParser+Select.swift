@@ -1,3 +1,4 @@
+import DataModel
 /// SELECT.
 extension StatementParser {
     mutating func selectStatement() throws(CQLSyntaxError) -> SelectStatement {
@@ -9,7 +10,7 @@ extension StatementParser {
             table = try tableName()
             try expect(.rightParenthesis)
         }
-        let whereClause = try optionalWhereClause()
+        let whereClause = try optionalWhereClause(allowsOr: !readsChanges)
         var groupBy: [Selector] = []
         if accept(.group) {
             try expect(.by)
@@ -27,16 +28,18 @@ extension StatementParser {
             perPartitionLimit = try integerTerm()
         }
         let limit = accept(.limit) ? try integerTerm() : nil
+        let offset: Term? = limit != nil && !readsChanges && accept(words: "offset") ? try integerTerm() : nil
         let allowsFiltering = accept(.allow)
         if allowsFiltering { try expect(.filtering) }
         return SelectStatement(
             table: table, isJSON: head.isJSON, isDistinct: head.isDistinct, selection: head.selection,
             whereClause: whereClause, groupBy: groupBy, orderBy: orderBy, perPartitionLimit: perPartitionLimit,
-            limit: limit, allowsFiltering: allowsFiltering, timeout: try usingTimeout(), readsChanges: readsChanges)
+            limit: limit, allowsFiltering: allowsFiltering, timeout: try usingTimeout(), readsChanges: readsChanges,
+            offset: offset)
     }
 
-    mutating func optionalWhereClause() throws(CQLSyntaxError) -> WhereClause {
-        accept(.where) ? try relations() : WhereClause()
+    mutating func optionalWhereClause(allowsOr: Bool = false) throws(CQLSyntaxError) -> WhereClause {
+        accept(.where) ? try relations(allowsOr: allowsOr) : WhereClause()
     }
 
     private struct SelectHead {
@@ -91,14 +94,18 @@ extension StatementParser {
             try expect(.of)
             nearestTo = try term()
         }
-        var rankedBy: Term?
-        if nearestTo == nil, isAt(.identifier), content(current) == "bm25" {
-            advance()
+        var (rankedBy, weight, isPrefix): (Term?, Term?, Bool) = (nil, nil, false)
+        if nearestTo == nil, accept(words: "bm25") {
             try expect(.of)
+            isPrefix = isAt(.identifier) && content(current) == "prefix" && textMatchMode() == .prefix
             rankedBy = try term()
+            if accept(words: "weight") { weight = try term() }
         }
         let isDescending: Bool = accept(.desc)
         if !isDescending { _ = accept(.asc) }
-        return Ordering(column: column, nearestTo: nearestTo, rankedBy: rankedBy, isDescending: isDescending)
+        var ordering: Ordering = Ordering(
+            column: column, nearestTo: nearestTo, rankedBy: rankedBy, isDescending: isDescending)
+        (ordering.isPrefix, ordering.weight) = (isPrefix, weight)
+        return ordering
     }
 }

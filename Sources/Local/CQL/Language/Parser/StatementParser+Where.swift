@@ -3,17 +3,44 @@ import DataModel
 /// WHERE and IF.
 extension StatementParser {
     /// Reads what follows WHERE.
-    mutating func relations() throws(CQLSyntaxError) -> WhereClause {
-        var relations: [Relation] = []
-        var indexExpressions: [IndexExpression] = []
+    mutating func relations(allowsOr: Bool = false) throws(CQLSyntaxError) -> WhereClause {
+        var alternatives: [WhereClause] = []
+        repeat { alternatives.append(try conjunction(allowsOr: allowsOr)) } while allowsOr && accept(.or)
+        if alternatives.count == 1 { return alternatives[0] }
+        var clause: WhereClause = WhereClause()
+        clause.disjunctions = [Disjunction(alternatives: alternatives, precedingRelationCount: 0)]
+        return clause
+    }
+
+    private mutating func conjunction(allowsOr: Bool) throws(CQLSyntaxError) -> WhereClause {
+        var clause: WhereClause = WhereClause()
         repeat {
+            let count: Int = clause.relations.count
             if isAt(.identifier), peek(1).kind == .leftParenthesis, content(current) == "expr" {
-                indexExpressions.append(try indexExpression(after: relations.count))
+                clause.indexExpressions.append(try indexExpression(after: count))
+            } else if isAt(.leftParenthesis), !isAtColumnTuple {
+                try descend()
+                advance()
+                let inner: WhereClause = try relations(allowsOr: allowsOr)
+                guard inner.indexExpressions.isEmpty else { throw noViableAlternative() }
+                try expect(.rightParenthesis)
+                leave()
+                clause.relations += inner.relations
+                clause.disjunctions += inner.disjunctions.map {
+                    Disjunction(
+                        alternatives: $0.alternatives, precedingRelationCount: count + $0.precedingRelationCount)
+                }
             } else {
-                relations.append(try relation())
+                clause.relations.append(try relation())
             }
         } while accept(.and)
-        return WhereClause(relations: relations, indexExpressions: indexExpressions)
+        guard clause.indexExpressions.isEmpty || clause.disjunctions.isEmpty else { throw noViableAlternative() }
+        return clause
+    }
+
+    private var isAtColumnTuple: Bool {
+        (isName(peek(1)) || peek(1).kind == .emptyQuotedName)
+            && (peek(2).kind == .comma || peek(2).kind == .rightParenthesis)
     }
 
     private mutating func indexExpression(after relationCount: Int) throws(CQLSyntaxError) -> IndexExpression {
@@ -32,18 +59,7 @@ extension StatementParser {
             let columns = try columnTuple()
             return Relation(.token(columns), try rangePredicate())
         }
-        if isAt(.leftParenthesis) {
-            let isTuple = isName(peek(1)) || peek(1).kind == .emptyQuotedName
-            if isTuple, peek(2).kind == .comma || peek(2).kind == .rightParenthesis {
-                return Relation(.columns(try columnTuple()), try tuplePredicate())
-            }
-            try descend()
-            advance()
-            let inner = try relation()
-            try expect(.rightParenthesis)
-            leave()
-            return inner
-        }
+        if isAt(.leftParenthesis) { return Relation(.columns(try columnTuple()), try tuplePredicate()) }
         let column = try columnName()
         guard accept(.leftBracket) else { return Relation(.column(column), try columnPredicate()) }
         let key = try term()
@@ -87,7 +103,7 @@ extension StatementParser {
     }
 
     /// Reads the word after `:`, if there is one. The same word before a parenthesis or a dot names a function.
-    private mutating func textMatchMode() -> TextMatchMode {
+    mutating func textMatchMode() -> TextMatchMode {
         guard isAt(.identifier) || isAt(.all), peek(1).kind != .leftParenthesis, peek(1).kind != .dot,
             let mode = TextMatchMode(rawValue: content(current).lowercased())
         else { return .all }

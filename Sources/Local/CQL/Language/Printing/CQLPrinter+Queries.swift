@@ -13,6 +13,7 @@ extension CQLPrinter {
         if !statement.orderBy.isEmpty { text += " ORDER BY " + list(statement.orderBy, ordering) }
         if let limit = statement.perPartitionLimit { text += " PER PARTITION LIMIT " + term(limit) }
         if let limit = statement.limit { text += " LIMIT " + term(limit) }
+        if let offset = statement.offset { text += " OFFSET " + term(offset) }
         if statement.allowsFiltering { text += " ALLOW FILTERING" }
         return text + using(UsingClause(timeout: statement.timeout))
     }
@@ -25,7 +26,8 @@ extension CQLPrinter {
     private func ordering(_ ordering: Ordering) -> String {
         var text = name(ordering.column)
         if let vector = ordering.nearestTo { text += " ANN OF " + term(vector) }
-        if let query = ordering.rankedBy { text += " BM25 OF " + term(query) }
+        if let query = ordering.rankedBy { text += " BM25 OF " + (ordering.isPrefix ? "PREFIX " : "") + term(query) }
+        if let weight = ordering.weight { text += " WEIGHT " + term(weight) }
         return ordering.isDescending ? text + " DESC" : text
     }
 
@@ -38,6 +40,10 @@ extension CQLPrinter {
         for (count, expression) in clause.indexExpressions.enumerated() {
             let insertionIndex = min(expression.precedingRelationCount + count, parts.count)
             parts.insert("expr(" + name(expression.index) + ", " + term(expression.term) + ")", at: insertionIndex)
+        }
+        for (count, disjunction) in clause.disjunctions.enumerated() {
+            let text: String = disjunction.alternatives.map(relations).joined(separator: " OR ")
+            parts.insert("(" + text + ")", at: min(disjunction.precedingRelationCount + count, parts.count))
         }
         return parts.joined(separator: " AND ")
     }

@@ -16,6 +16,8 @@ package struct SelectStatement: Hashable, Sendable {
     package let timeout: Term?
     /// Whether the statement reads `changes(table)`.
     package var readsChanges: Bool = false
+    /// The number of ranked rows to skip.
+    package var offset: Term?
 }
 
 /// The columns that a SELECT or a view selects.
@@ -43,6 +45,8 @@ package struct Ordering: Hashable, Sendable {
     package let nearestTo: Term?
     /// The text after BM25 OF.
     package let rankedBy: Term?
+    package var isPrefix: Bool = false
+    package var weight: Term?
     package let isDescending: Bool
 
     package init(column: String, nearestTo: Term? = nil, rankedBy: Term? = nil, isDescending: Bool = false) {

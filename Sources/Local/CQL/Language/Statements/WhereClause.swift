@@ -1,16 +1,25 @@
 package import DataModel
 
-/// Everything after WHERE: relations and custom index expressions, all of which must hold.
+/// Everything after WHERE: relations, disjunctions and custom index expressions, all of which must hold.
 package struct WhereClause: Hashable, Sendable {
-    package let relations: [Relation]
-    package let indexExpressions: [IndexExpression]
+    package var relations: [Relation]
+    package var indexExpressions: [IndexExpression]
+    /// Only a SELECT from a table can have any.
+    package var disjunctions: [Disjunction] = []
 
     package init(relations: [Relation] = [], indexExpressions: [IndexExpression] = []) {
         self.relations = relations
         self.indexExpressions = indexExpressions
     }
 
-    package var isEmpty: Bool { relations.isEmpty && indexExpressions.isEmpty }
+    package var isEmpty: Bool { relations.isEmpty && indexExpressions.isEmpty && disjunctions.isEmpty }
+}
+
+/// Two or more clauses joined by OR.
+package struct Disjunction: Hashable, Sendable {
+    package let alternatives: [WhereClause]
+    /// As in `IndexExpression`.
+    package let precedingRelationCount: Int
 }
 
 /// `expr(index, term)`: a custom expression that only the named index interprets.

@@ -1,7 +1,7 @@
 import Environment
 
-/// Yields periodically during a text search, and aborts the search at its deadline or expansion limit.
-struct TextSearchBudget {
+/// Yields periodically during an index search, and aborts the search at its deadline or expansion limit.
+struct SearchBudget {
     /// The number of postings between yields, which take a fraction of a millisecond.
     static var stepLimit: Int { internalLimit(32_768, small: 16) }
     /// In a single-partition search, reading the rows is cheaper than expanding prefixes to more terms than this.
@@ -22,13 +22,13 @@ struct TextSearchBudget {
         self.isAborted = time.monotonicNanoseconds >= deadlineNanoseconds
         self.expansionsLeft = command.entryLimit
         if case .one = command.partitions {
-            expansionsLeft = min(expansionsLeft, TextSearchBudget.partitionExpansionLimit)
+            expansionsLeft = min(expansionsLeft, SearchBudget.partitionExpansionLimit)
         }
     }
 
     mutating func count(_ steps: Int) async {
         stepCount += steps
-        guard stepCount >= TextSearchBudget.stepLimit else { return }
+        guard stepCount >= SearchBudget.stepLimit else { return }
         stepCount = 0
         await pacer.yield()
         if time.monotonicNanoseconds >= deadlineNanoseconds { isAborted = true }

@@ -1,0 +1,66 @@
+import DataModel
+import Primitives
+
+/// How many entries a lookup has on one shard. It guides a search, and never changes its result.
+package struct MatchEstimate: Sendable {
+    package var count: Int = 0
+    package var isExact: Bool = false
+    /// The number of rows on the shard, or of partitions if the index refers to those.
+    package var total: Int = 1
+
+    package init() {}
+
+    package var share: Double { min(1, Double(max(1, count)) / Double(total)) }
+}
+
+extension TableStore {
+    /// Counts matches up to the limit of the command's filter, and extrapolates beyond it.
+    package func estimate(_ lookup: IndexLookup, _ command: IndexCommand) async throws(StorageError) -> MatchEstimate {
+        var estimate: MatchEstimate = MatchEstimate()
+        guard let index = indexes.first(where: { $0.id == lookup.index }) else { return estimate }
+        let stored: Int = sstables.reduce(0) { sum, file in
+            sum
+                + file.table.scale(
+                    index.target.namesPartitions ? file.table.statistics.partitionCount : file.table.statistics.rowCount
+                )
+        }
+        estimate.total = max(
+            1,
+            memtables.reduce(stored) {
+                $0 + (index.target.namesPartitions ? $1.statistics.partitionCount : $1.statistics.rowCount)
+            })
+        let search: CombinedSearch = CombinedSearch(table: self, pacer: SearchPacer(shard, shares: command.shares))
+        let rows: RowSet = try await search.rows(of: [lookup], command)
+        let (limit, tokens): (Int, ClosedRange<Token>) = (command.combination.filterLimit, command.partitions.tokens)
+        (estimate.count, estimate.isExact) = (rows.count, rows.isComplete)
+        guard let end = rows.end else { return estimate }
+        var count: Double = Double(estimate.total)
+        if !lookup.isInRingOrder {
+            if unindexedSSTables(index).isEmpty { count = try await entryCount(of: lookup.terms, index) }
+        } else if case let first = tokens.lowerBound.ordinal, end > first {
+            count = Double(limit) * Double(tokens.upperBound.ordinal - first) / Double(end - first)
+        } else if end > 0 {
+            // All counted matches are in the first partition.
+            count = Double(8 * limit)
+        }
+        estimate.count = max(limit + 1, Int(min(count, Double(estimate.total))))
+        return estimate
+    }
+
+    private func entryCount(of terms: [IndexTerms], _ index: TableIndex) async throws(StorageError) -> Double {
+        var count: Double = 0
+        for case .range(let start, let end, _) in terms.prefix(8) {
+            for run in memtables.flatMap({ $0.index(index.id)?.runs ?? [] }) {
+                count += Double(max(0, (end.map { run.lowerBound($0) } ?? run.count) - run.lowerBound(start)))
+            }
+            let (first, last): (Token, Token) = (
+                IndexTerms.token(of: start), end.map { IndexTerms.token(of: $0) } ?? .maximum
+            )
+            for file in sstables.compactMap({ index.files[$0.generation] }) where first <= last {
+                let byteCount: Int = try await file.byteCount(in: first...last, shard.cache)
+                count += Double(byteCount) / Double(file.byteCount) * Double(file.statistics.rowCount)
+            }
+        }
+        return count
+    }
+}

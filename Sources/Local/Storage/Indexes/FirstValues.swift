@@ -1,0 +1,59 @@
+import DataModel
+import Primitives
+
+/// Collects the rows with the lowest or highest values of an index, for ORDER BY.
+struct FirstValues: EntryCollector {
+    private let limit: Int
+    private let filter: RowSet?
+    private let isDescending: Bool
+    private var found: [RankedRowKey] = []
+    /// The sort key of the last row, once there are `limit`.
+    private var bound: [UInt8]?
+    private var trimCount: Int
+    private var rejectedCount: Int = 0
+
+    init(_ command: IndexCommand) {
+        (limit, filter, isDescending) = (
+            max(1, command.placeLimit), command.combination.rows, command.combination.goal == .descending
+        )
+        trimCount = limit
+    }
+
+    mutating func add(_ term: UnsafeRawBufferPointer, _ rowKey: UnsafeRawBufferPointer) -> EntryStep {
+        let isAdmitted: Bool = filter?.admits(rowKey) ?? true
+        // Some rejected entries are compared too, or a source without matches would be read to its end.
+        if !isAdmitted { rejectedCount &+= 1 }
+        guard isAdmitted || rejectedCount & 63 == 0 else { return .nextEntry }
+        let order: [UInt8] = FirstValues.order([UInt8](term), [UInt8](rowKey), isDescending: isDescending)
+        if let bound, ByteOrder.precedes(bound, order) { return .nextSource }
+        if isAdmitted { found.append(RankedRowKey(score: 0, order: order, rowKey: [UInt8](rowKey))) }
+        guard found.count >= trimCount else { return .nextEntry }
+        (found, trimCount) = (RankedRowKey.best(found, limit: limit), limit + limit / 2 + 1)
+        if found.count == limit { bound = found[limit - 1].order }
+        return .nextEntry
+    }
+
+    func answer() -> IndexResponse { .ranked(RankedRowKey.best(found, limit: limit)) }
+
+    fileprivate static func order(_ term: [UInt8], _ rowKey: [UInt8], isDescending: Bool) -> [UInt8] {
+        var order: [UInt8] = []
+        order.reserveCapacity(2 * term.count + 2 + rowKey.count)
+        for byte in term {
+            order.append(byte)
+            if byte == 0 { order.append(0xFF) }
+        }
+        order += [0, 0]
+        order += rowKey
+        return isDescending ? order.map { ~$0 } : order
+    }
+}
+
+extension IndexTarget {
+    /// Returns the sort key of a row. Its first `IndexTerm.byteLimit` bytes equal those of the row's index entry.
+    package func order(of value: [UInt8], at rowKey: [UInt8], isDescending: Bool) -> [UInt8]? {
+        let analyzed: [UInt8] = analysis?.words(of: value).first ?? value
+        var writer: ByteWriter = ByteWriter(capacity: analyzed.count + 8)
+        guard writeTerm(of: analyzed.span.bytes, to: &writer) else { return nil }
+        return FirstValues.order(Array(writer.array().dropFirst()), rowKey, isDescending: isDescending)
+    }
+}

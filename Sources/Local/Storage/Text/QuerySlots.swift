@@ -1,0 +1,80 @@
+/// The words of a search text. Each slot is a word, or a phrase with its synonyms, of which a text must have one.
+struct QuerySlots: Sendable {
+    /// One way to fill a slot.
+    private struct Choice {
+        let number: UInt8
+        let length: Int
+        var tokens: [(term: Int, offset: Int)] = []
+    }
+
+    private struct Slot {
+        let position: Int
+        let length: Int
+        var choices: [Choice] = []
+    }
+
+    private var slots: [Slot] = []
+
+    mutating func add(_ token: TextToken, term: Int) {
+        if token.isOptional { return }
+        let branch: TextToken.Branch = token.branch ?? TextToken.Branch(number: 0, offset: 0, length: 1, longest: 1)
+        let start: Int = token.position - Int(branch.offset)
+        if slots.last?.position != start { slots.append(Slot(position: start, length: Int(branch.longest))) }
+        let last: Int = slots.count - 1
+        let index: Int = slots[last].choices.firstIndex { $0.number == branch.number } ?? slots[last].choices.count
+        if index == slots[last].choices.count {
+            slots[last].choices.append(Choice(number: branch.number, length: Int(branch.length)))
+        }
+        slots[last].choices[index].tokens.append((term, Int(branch.offset)))
+    }
+
+    /// Distinct groups of terms. A text that fills all slots has a term of each group.
+    var requiredTerms: [[Int]] {
+        var seen: Set<[Int]> = []
+        return slots.flatMap { (slot: Slot) -> [[Int]] in
+            (0..<slot.choices.reduce(0) { max($0, $1.tokens.count) }).prefix(slot.choices.count > 1 ? 4 : .max).map {
+                index in
+                slot.choices.map { $0.tokens[min(index, $0.tokens.count - 1)].term }
+            }
+        }.filter { seen.insert($0).inserted }
+    }
+
+    func areFilled(by hasTerm: (Int) -> Bool) -> Bool {
+        !slots.isEmpty && slots.allSatisfy { $0.choices.contains { $0.tokens.allSatisfy { hasTerm($0.term) } } }
+    }
+
+    /// Whether the slots are filled in order. Keeps a bitmap of the positions at which the phrase can continue, so that
+    /// repeated words cost little.
+    ///
+    /// - Parameter positions: those of each term in a text.
+    func isPhrase(in positions: [[Int]]) -> Bool {
+        guard areFilled(by: { !positions[$0].isEmpty }) else { return false }
+        let none: [UInt64] = [UInt64](repeating: 0, count: (positions.compactMap(\.last).max() ?? 0) / 64 + 2)
+        var (starts, next): ([UInt64], Int) = (none.map { ~$0 }, slots[0].position)
+        var frequent: [Int: [UInt64]] = [:]
+        for slot in slots {
+            starts = QuerySlots.shifted(starts, by: slot.position - next)
+            var ends: [UInt64] = none
+            for choice in slot.choices {
+                var found: [UInt64] = starts
+                for (term, offset) in choice.tokens {
+                    let present: [UInt64] =
+                        frequent[term] ?? positions[term].reduce(into: none) { $0[$1 >> 6] |= 1 &<< UInt64($1) }
+                    if positions[term].count > none.count { frequent[term] = present }
+                    found = zip(found, QuerySlots.shifted(present, by: -offset)).map { $0 & $1 }
+                }
+                ends = zip(ends, QuerySlots.shifted(found, by: choice.length)).map { $0 | $1 }
+            }
+            if ends == none { return false }
+            (starts, next) = (ends, slot.position + slot.length)
+        }
+        return true
+    }
+
+    private static func shifted(_ bits: [UInt64], by distance: Int) -> [UInt64] {
+        if distance == 0 { return bits }
+        let (words, rest): (Int, UInt64) = (distance >> 6, UInt64(distance & 63))
+        func word(_ index: Int) -> UInt64 { bits.indices.contains(index) ? bits[index] : 0 }
+        return bits.indices.map { word($0 - words) << rest | word($0 - words - 1) >> (64 - rest) }
+    }
+}
