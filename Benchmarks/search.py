@@ -6,45 +6,21 @@ English, in one thread.
 """
 
 import importlib
-import itertools
 import pathlib
 import sqlite3
 import tempfile
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
+from corpus import zipf_texts
 from indexes import ROWS, Client, number, settle, size
 from probe import ids, node_megabytes, node_seconds, rate, report
 
-numpy: Any = importlib.import_module("numpy")
 tantivy: Any = importlib.import_module("tantivy")
 
 WANTED: int = 10
 QUERY_COUNT: int = 300
-WORD_COUNT: int = 200_000
-# The most frequent words are left out of queries, as stop words would be.
-STOP_WORD_COUNT: int = 33
-
-
-def draw() -> tuple[list[str], list[str]]:
-    """The documents and the queries."""
-    random: Any = numpy.random.default_rng(1)
-    syllables: list[str] = [a + b for a in "bdfgklmnprtvz" for b in "aiou"]
-    spellings: Iterator[str] = (
-        "".join(parts) + "k" for length in range(1, 5) for parts in itertools.product(syllables, repeat=length)
-    )
-    words: Any = numpy.array(list(itertools.islice(spellings, WORD_COUNT)), dtype=object)
-    shares: Any = numpy.cumsum(1 / numpy.arange(1, WORD_COUNT + 1))
-    documents: list[str] = []
-    queries: list[str] = []
-    for length in random.lognormal(4.2, 0.6, ROWS).astype(int) + 5:
-        ranks: Any = numpy.searchsorted(shares, random.random(length) * shares[-1])
-        documents.append(" ".join(words[ranks]))
-        rare: Any = ranks[ranks >= STOP_WORD_COUNT]
-        if len(queries) < QUERY_COUNT and len(rare) >= 4:
-            queries.append(" ".join(words[rare[: 1 + len(queries) % 4]]))
-    return documents, queries
 
 
 def measure(
@@ -124,7 +100,7 @@ def measure_sqlite(documents: list[str], queries: list[str], path: pathlib.Path)
 
 def main() -> None:
     """Runs all three on the same documents."""
-    documents, queries = draw()
+    documents, queries = zipf_texts(ROWS, QUERY_COUNT)
     own: list[set[int]] = measure_martlet(documents, queries)
     with tempfile.TemporaryDirectory() as folder:
         other: list[set[int]] = measure_tantivy(documents, queries, pathlib.Path(folder, "tantivy"))

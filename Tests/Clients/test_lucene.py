@@ -207,7 +207,7 @@ OLDER_SNOWBALL = {
 OTHER_RULES = {
     "dutch": r"\b(fiets|bromfiets|ei|kind)\b",  # Lucene overrides four stems
     "irish": r"\b([hnt]\b|(?-i:[nt][AEIOUÁÉÍÓÚ]))",  # Lucene removes the prefixes of h-, n-, t- and nAthair
-    "italian": r"\b(quest|quell|pell|(a|da|de|ne|su)?gl)['’]",  # only Martlet elides the first two, Lucene the rest
+    "italian": r"\b(quest|quell)['’]",  # only Martlet elides these
 }
 # Lucene's analyzers for these languages have other stemmers, some with a normalizer. They are compared with a chain of
 # the filters given here, Lucene's stop words and the Snowball stemmer.
@@ -215,7 +215,7 @@ OTHER_STEMMER = {
     **dict.fromkeys(["arabic", "german", "portuguese", "spanish", *WITHOUT_SNOWBALL], []),
     "english": ["englishpossessive"],
     "french": ["elision"],
-    "italian": [step("elision", articles="c,l,all,dall,dell,nell,sull,coll,un,m,t,s,v,d")],
+    "italian": [step("elision", articles="c,l,all,dall,dell,nell,sull,coll,pell,gl,agl,dagl,degl,negl,sugl,un,m,t,s,v,d")],
 }
 
 

@@ -13,8 +13,8 @@ struct History {
     /// Whether timestamps only increase, so that purging tombstones changes no result.
     let hasRisingTimestamps: Bool
     let hasViews: Bool
-    /// The column with a full-text index.
-    let searchColumn: ModelColumn?
+    /// Two columns with a full-text index and one with an index to order by, or none.
+    let searchColumns: [ModelColumn]
     let events: [Event]
 }
 
@@ -44,7 +44,7 @@ struct HistoryGenerator {
     private let hasViews: Bool
     private var views: [ModelView] = []
     private let hasSearch: Bool
-    private var searchColumn: ModelColumn?
+    private(set) var searchColumns: [ModelColumn] = []
 
     init(seed: UInt64, hasViews: Bool, hasSearch: Bool = false) {
         self.hasSearch = hasSearch
@@ -59,8 +59,8 @@ struct HistoryGenerator {
 
     mutating func history() -> History {
         drawTable()
-        if hasSearch { searchColumn = drawSearchColumn() }
-        if let searchColumn { table.columns.append(searchColumn) }
+        if hasSearch { searchColumns = drawSearchColumns() }
+        table.columns += searchColumns
         let first: ModelTable = table
         var events: [History.Event] = []
         while events.count < HistoryGenerator.length {
@@ -80,15 +80,16 @@ struct HistoryGenerator {
             if pools.random.oneIn(5), let change = schemaChange() { events.append(.statement(change)) }
             if usesExplicitTimestamps, pools.random.oneIn(30) { events += dropAndAdd().map(History.Event.statement) }
             for _ in 0..<(1 + pools.random.below(20)) {
-                if let searchColumn, !pools.random.oneIn(8) {
-                    events.append(.statement(.select(search(in: searchColumn))))
+                if hasSearch, !pools.random.oneIn(8) {
+                    events.append(.statement(.select(search())))
                 } else {
                     events.append(.statement(.select(hasViews ? viewQuery() : query())))
                 }
             }
         }
         return History(
-            table: first, hasRisingTimestamps: !usesExplicitTimestamps, hasViews: hasViews, searchColumn: searchColumn,
+            table: first, hasRisingTimestamps: !usesExplicitTimestamps, hasViews: hasViews,
+            searchColumns: searchColumns,
             events: events)
     }
 
@@ -140,8 +141,9 @@ struct HistoryGenerator {
         case 0..<4:
             return .addColumn(add(table.clustering.isEmpty || !pools.random.oneIn(4) ? .regular : .static, count: 3))
         case 4..<7:
-            guard table.regulars.count > 1, !hasViews else { return nil }
-            let column: ModelColumn = pools.pick((table.regulars + table.statics).filter { $0 != searchColumn })
+            guard table.regulars.count(where: { !searchColumns.contains($0) }) > 1, !hasViews else { return nil }
+            let column: ModelColumn = pools.pick(
+                (table.regulars + table.statics).filter { !searchColumns.contains($0) })
             table.columns.removeAll { $0 == column }
             return .dropColumn(column, timestamp: nil)
         case 7..<9:
@@ -154,8 +156,8 @@ struct HistoryGenerator {
 
     /// Drops a column up to a recent timestamp, and adds it again.
     private mutating func dropAndAdd() -> [ModelStatement] {
-        guard table.regulars.count > 1, !hasViews else { return [] }
-        let column: ModelColumn = pools.pick((table.regulars + table.statics).filter { $0 != searchColumn })
+        guard table.regulars.count(where: { !searchColumns.contains($0) }) > 1, !hasViews else { return [] }
+        let column: ModelColumn = pools.pick((table.regulars + table.statics).filter { !searchColumns.contains($0) })
         return [.dropColumn(column, timestamp: Int64(writeCount / 6 * 10_000)), .addColumn(column)]
     }
 

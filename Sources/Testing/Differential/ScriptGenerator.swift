@@ -49,7 +49,7 @@ struct ScriptGenerator {
     }
 
     mutating func draw() -> Script {
-        createTextIndex()
+        for column in history.searchColumns { createSearchIndex(on: column) }
         for _ in 0..<pools.pick([0, 2, 20]) { addIndex() }
         for event in history.events {
             switch event {
@@ -58,7 +58,9 @@ struct ScriptGenerator {
             }
             if pools.random.oneIn(maintenanceOneIn) { maintain() }
             if pools.random.oneIn(60) { addIndex() }
-            if history.searchColumn != nil, pools.random.oneIn(100) { createTextIndex() }
+            if !history.searchColumns.isEmpty, pools.random.oneIn(100) {
+                createSearchIndex(on: pools.pick(history.searchColumns))
+            }
             if pools.random.oneIn(200), !indexes.isEmpty { dropIndexes(on: pools.pick(indexes).column) }
             if script.replicationFactor > 1, pools.random.oneIn(25) {
                 for case .kill(let node) in script.steps { staleNode = node }
@@ -100,11 +102,10 @@ struct ScriptGenerator {
     }
 
     /// Recreates the index, so that searches encounter rows that are not indexed yet.
-    private mutating func createTextIndex() {
-        guard let column = history.searchColumn else { return }
-        script.steps.append(.neutral("DROP INDEX IF EXISTS words"))
-        script.steps.append(
-            .neutral("CREATE INDEX words ON t (\(column.name)) USING 'sai' WITH OPTIONS = \(ModelSearch.options)"))
+    private mutating func createSearchIndex(on column: ModelColumn) {
+        let options: String = column == history.searchColumns.last ? "" : " WITH OPTIONS = \(ModelSearch.options)"
+        script.steps.append(.neutral("DROP INDEX IF EXISTS by_\(column.name)"))
+        script.steps.append(.neutral("CREATE INDEX by_\(column.name) ON t (\(column.name)) USING 'sai'\(options)"))
     }
 
     private mutating func addIndex() {
@@ -112,7 +113,7 @@ struct ScriptGenerator {
         let column: ModelColumn = pools.pick(
             columns.filter { $0.kind != .partitionKey || history.table.partitionKey.count > 1 })
         let kind: String = pools.pick(indexKinds)
-        if column == history.searchColumn || indexes.contains(where: { $0.column == column }) { return }
+        if history.searchColumns.contains(column) || indexes.contains(where: { $0.column == column }) { return }
         if kind == ScriptGenerator.sasi, !column.type.isScalar || column.kind == .partitionKey { return }
         var target: String = column.name
         switch column.type {

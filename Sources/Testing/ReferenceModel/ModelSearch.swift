@@ -8,6 +8,7 @@ package enum ModelSearch: String, Sendable, CaseIterable {
     package static let stopWords: [String] = ["the", "of"]
     package static let options: String = """
         {'index_analyzer': '{"tokenizer": {"name": "standard"}, "filters": [{"name": "lowercase"}, \
+        {"name": "synonym", "args": {"synonyms": "sky => air"}}, \
         {"name": "stop", "args": {"words": "\(stopWords.joined(separator: ","))"}}]}'}
         """
 
@@ -31,12 +32,16 @@ package enum ModelSearch: String, Sendable, CaseIterable {
         }
     }
 
-    /// Returns how often a word occurs in a text. Among texts of equal length, BM25 ranks by this count.
-    static func frequency(of word: ModelValue, in text: ModelValue) -> Int {
-        words(of: text).count { words(of: word) == [$0] && !stopWords.contains($0) }
+    /// Returns how often a word or a prefix occurs in a text.
+    static func frequency(of word: ModelValue, in text: ModelValue, isPrefix: Bool) -> Int {
+        words(of: text).count {
+            (isPrefix ? $0.utf8.starts(with: word.bytes) : words(of: word) == [$0]) && !stopWords.contains($0)
+        }
     }
 
     private static func words(of text: ModelValue) -> [String] {
-        String(decoding: text.bytes, as: UTF8.self).lowercased().split { !$0.isLetter }.map(String.init)
+        String(decoding: text.bytes, as: UTF8.self).lowercased().split { !$0.isLetter }.map {
+            $0 == "sky" ? "air" : String($0)
+        }
     }
 }

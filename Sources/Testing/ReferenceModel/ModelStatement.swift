@@ -62,12 +62,16 @@ package enum ModelRelation: Sendable {
     case containsKey(ModelColumn, ModelValue)
     case entry(ModelColumn, key: ModelValue, value: ModelValue)
     case search(ModelColumn, ModelSearch, ModelValue)
+    case differs(ModelColumn, ModelValue)
+    /// An OR of ANDs.
+    case any([[ModelRelation]])
 
     package var columns: [ModelColumn] {
         switch self {
         case .compare(let column, _, _), .among(let column, _), .contains(let column, _), .containsKey(let column, _),
-            .entry(let column, _, _), .search(let column, _, _):
+            .entry(let column, _, _), .search(let column, _, _), .differs(let column, _):
             [column]
+        case .any: []
         case .tuple(let columns, _, _), .token(let columns, _, _): columns
         }
     }
@@ -78,6 +82,8 @@ package enum ModelRelation: Sendable {
         guard values.count == columns.count else { return false }
         return switch self {
         case .compare(_, let comparison, let value): comparison.holds(values, [value])
+        case .differs(_, let value): values[0] != value
+        case .any(let alternatives): alternatives.contains { $0.allSatisfy { $0.holds(for: row) } }
         case .among(_, let candidates): candidates.contains(values[0])
         case .tuple(_, let comparison, let bound): comparison.holds(values, bound)
         case .token(_, let comparison, let token): comparison.holds([.bigint(ModelToken.of(values))], [.bigint(token)])
@@ -168,8 +174,8 @@ package struct ModelQuery: Sendable {
     package var groups: [ModelColumn] = []
     /// The first clustering column, if ORDER BY reverses it.
     package var reversed: ModelColumn?
-    /// ORDER BY column BM25 OF word, where all texts have the same number of terms.
-    package var ranking: (column: ModelColumn, word: ModelValue)?
+    package var ranking: ModelRanking?
+    package var offset: Int?
     package var perPartitionLimit: Int?
     package var limit: Int?
     package var allowsFiltering: Bool = false

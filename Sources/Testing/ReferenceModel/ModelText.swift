@@ -109,10 +109,24 @@ package struct ModelText {
         if let column = query.reversed {
             text += " ORDER BY \(column.name) \(column.kind == .descending ? "ASC" : "DESC")"
         }
-        if let (column, word) = query.ranking { text += " ORDER BY \(column.name) BM25 OF \(term(word))" }
+        if let ranking = query.ranking { text += " ORDER BY " + self.text(of: ranking) }
         if let limit = query.perPartitionLimit { text += " PER PARTITION LIMIT " + term(.int(Int32(limit))) }
         if let limit = query.limit { text += " LIMIT " + term(.int(Int32(limit))) }
+        if let offset = query.offset { text += " OFFSET " + term(.int(Int32(offset))) }
         return text + (query.allowsFiltering ? " ALLOW FILTERING" : "")
+    }
+
+    private mutating func text(of ranking: ModelRanking) -> String {
+        switch ranking {
+        case .word(let column, let word): return "\(column.name) BM25 OF \(term(word))"
+        case .prefix(let column, let prefix): return "\(column.name) BM25 OF PREFIX \(term(prefix))"
+        case .value(let column, let isDescending): return column.name + (isDescending ? " DESC" : "")
+        case .weighted(let first, let second, let word):
+            // Repeating a word multiplies its score. A power of two leaves it exact, so that rounding removes the other score.
+            let repeated: ModelValue = .text(Array(repeatElement(word.bytes + [0x20], count: 64).joined()))
+            return
+                "\(first.name) BM25 OF \(term(repeated)) WEIGHT 524288, \(second.name) BM25 OF \(term(word)) WEIGHT 0.000001"
+        }
     }
 
     private mutating func clause(_ relations: [ModelRelation]) -> String {
@@ -123,6 +137,10 @@ package struct ModelText {
         let names: String = ModelText.names(relation.columns)
         return switch relation {
         case .compare(_, let comparison, let value): "\(names) \(comparison.rawValue) \(term(value))"
+        case .differs(_, let value): "\(names) != \(term(value))"
+        case .any(let alternatives):
+            "(" + alternatives.map { $0.map { text(of: $0) }.joined(separator: " AND ") }.joined(separator: " OR ")
+                + ")"
         case .among(_, let values): "\(names) IN (\(ModelText.commaSeparated(values.map { term($0) })))"
         case .tuple(_, let comparison, let values):
             "(\(names)) \(comparison.rawValue) (\(ModelText.commaSeparated(values.map { term($0) })))"

@@ -10,12 +10,10 @@ extension ReferenceModel {
             let matches: [VisibleRow] = rows.filter { row in query.relations.allSatisfy { $0.holds(for: row.values) } }
             return query.reversed == nil ? matches : matches.reversed()
         }
-        if let (column, word) = query.ranking {
-            let counted: [(row: VisibleRow, count: Int)] = inTokenOrder(matchesByPartition).map { (row: VisibleRow) in
-                (row, row.values[column.name].map { ModelSearch.frequency(of: word, in: $0) } ?? 0)
-            }
-            return counted.filter { $0.count > 0 }.sorted { $0.count > $1.count }.prefix(query.limit ?? .max)
-                .map { ranked in selectors.map { value(of: $0, in: [ranked.row]) } }
+        if let ranking = query.ranking {
+            return ranking.sorted(inTokenOrder(matchesByPartition)).dropFirst(query.offset ?? 0).prefix(
+                query.limit ?? .max
+            ).map { row in selectors.map { value(of: $0, in: [row]) } }
         }
         if query.groups.isEmpty, selectors.contains(where: \.isAggregate) {
             return [selectors.map { value(of: $0, in: Array(matchesByPartition.joined())) }]

@@ -37,7 +37,7 @@ struct RankedTextRead {
             }
             let lasts: [RankedRowKey?] = lists.map { $0.count == count ? $0.last : nil }
             let floors: [Float] = lasts.map { $0?.score ?? 0 }
-            let horizon: [UInt8]? = lasts.compactMap { $0?.rowKey }.max(by: ByteOrder.precedes).map {
+            let horizon: [UInt8]? = lasts.compactMap { $0?.rowKey }.min(by: ByteOrder.precedes).map {
                 bound(floors, $0)
             }
             let limit: Int = isSingle || horizon == nil ? .max : 6 * rounds.count

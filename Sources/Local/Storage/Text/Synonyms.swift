@@ -98,7 +98,9 @@ struct SynonymReplacer {
                         number: UInt8(number), offset: UInt8(offset), length: UInt8(output.count),
                         longest: UInt8(length))
                 }
-                output[offset].withUnsafeBytes {
+                // As in Lucene, a phrase that stays beside its synonyms keeps its case.
+                let isOriginal: Bool = outputs.count > 1 && output[...] == words[..<count]
+                (isOriginal ? waiting[offset].term : output[offset]).withUnsafeBytes {
                     token.term = $0
                     consumer(token)
                 }

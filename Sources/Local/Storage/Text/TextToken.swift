@@ -31,18 +31,8 @@ extension AnalyzerChain.Tokenizer {
             position &+= 1
         }
         func emitWord(_ range: Range<Int>) {
-            var start: Int = range.lowerBound
-            while start < range.upperBound {
-                var end: Int = range.upperBound
-                if end &- start > lengthLimit {
-                    end = start
-                    for _ in 0..<lengthLimit where end < range.upperBound {
-                        end = CodePoints.next(in: text, at: end).next
-                    }
-                }
-                emit(start..<end)
-                start = end
-            }
+            if range.count <= lengthLimit { return emit(range) }
+            for piece in pieces(of: range, in: text, lengthLimit) { emit(piece) }
         }
         switch self {
         case .standard: WordBreak.forEachWord(inUTF8: text, emitWord)
@@ -55,6 +45,27 @@ extension AnalyzerChain.Tokenizer {
                 emit(range)
             }
         }
+    }
+
+    /// Splits a long word. As in Lucene, each piece is the first word among the next `limit` code points.
+    @inline(never)
+    private func pieces(of word: Range<Int>, in text: UnsafeRawBufferPointer, _ limit: Int) -> [Range<Int>] {
+        var (pieces, start): ([Range<Int>], Int) = ([], word.lowerBound)
+        while start < word.upperBound {
+            var (end, count): (Int, Int) = (start, 0)
+            while end < word.upperBound, count < limit {
+                (end, count) = (CodePoints.next(in: text, at: end).next, count + 1)
+            }
+            var first: Range<Int>? = self == .standard ? nil : 0..<(end - start)
+            if first == nil {
+                WordBreak.forEachWord(inUTF8: UnsafeRawBufferPointer(rebasing: text[start..<end])) {
+                    first = first ?? $0
+                }
+            }
+            if let first, first.lowerBound == 0 { pieces.append(start..<(start + first.count)) }
+            start = first.map { start + ($0.lowerBound == 0 ? $0.count : $0.lowerBound) } ?? end
+        }
+        return pieces
     }
 
     private static func forEachRun(

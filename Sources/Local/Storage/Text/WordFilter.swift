@@ -34,7 +34,7 @@ enum WordFilter: Hashable, Sendable {
         let words: String? =
             switch language {
             case "french": "c d j l m n qu s t jusqu lorsqu puisqu quoiqu"
-            case "italian": "c d l m s t v un all dall dell nell sull coll quest quell"
+            case "italian": "c d l m s t v un all dall dell nell sull coll pell gl agl dagl degl negl sugl quest quell"
             case "catalan": "d l m n s t"
             case "irish": "b d m"
             default: nil

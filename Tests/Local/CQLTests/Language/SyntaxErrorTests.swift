@@ -93,7 +93,7 @@ import Testing
     }
 
     @Test(arguments: [
-        "SELECT * FROM t WHERE", "SELECT * FROM t WHERE a = 1 OR b = 2", "SELECT * FROM t WHERE a IN 1",
+        "SELECT * FROM t WHERE", "DELETE FROM t WHERE a = 1 OR b = 2", "SELECT * FROM t WHERE a IN 1",
         "SELECT * FROM t WHERE (a, b) = 1", "SELECT * FROM t WHERE (a, b) IN (1, 2)", "SELECT a b FROM t",
         "SELECT * FROM t ORDER v", "SELECT * FROM t LIMIT 1 PER PARTITION LIMIT 2", "SELECT f(*) FROM t",
         "SELECT a, FROM t", "SELECT * FROM a.b.c", "SELECT m[] FROM t", "SELECT m[..] FROM t", "SELECT token FROM t",

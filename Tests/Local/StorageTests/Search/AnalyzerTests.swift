@@ -20,6 +20,18 @@ import Testing
 
     @Test(arguments: [
         ("STANDARD", "The swift's 3.14 Wi-Fi", "the|swift's|3.14|wi|fi"),
+        ("turkish", "İstanbul'da ve Ankara’nın", "istanbul|ankar"), ("standard", "İzmir 👍🏽🇩🇪", "izmir|👍🏽|🇩🇪"),
+        ("german", "die Häuser", "haus"),
+        (
+            json("whitespace", #"{"name": "porterstem"}"#), "us possibly trekking hoping generalization",
+            "us|possibl|trek|hope|gener"
+        ),
+        (json("whitespace", #"{"name": "stop", "args": {"language": "french", "words": "nid"}}"#), "le nid the", "the"),
+        (
+            json(
+                "whitespace", #"{"name": "asciifolding", "args": {"preserveOriginal": true}}"#, #"{"name": "truncate"}"#
+            ), "éclair nid", "eclai|éclai|nid"
+        ),
         ("simple", "R2D2's Nest", "r|d|s|nest"),
         ("whitespace", " A-b\tc\u{3000}d\u{A0}e ", "A-b|c|d\u{A0}e"),
         ("keyword", "A b", "A b"), ("lowercase", "A b", "a b"), ("ngram", "Abc", "a|ab|abc|b|bc|c"),

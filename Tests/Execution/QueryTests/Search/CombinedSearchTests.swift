@@ -1,0 +1,131 @@
+import CQL
+import Primitives
+import Testing
+
+@Suite struct CombinedSearchTests {
+    private static func shop(_ options: String = "'index_analyzer': 'standard'") throws -> NodeUnderTest {
+        try NodeUnderTest(
+            "CREATE TABLE t (k int PRIMARY KEY, a int, name text, other int, title text, body text, v vector<float, 2>)",
+            "CREATE INDEX ON t (a) USING 'sai'", "CREATE INDEX ON t (name) USING 'sai'",
+            "CREATE INDEX ON t (title) USING 'sai' WITH OPTIONS = {\(options)}",
+            "CREATE INDEX ON t (body) USING 'sai' WITH OPTIONS = {\(options)}",
+            "CREATE INDEX ON t (v) USING 'sai' WITH OPTIONS = {'similarity_function': 'euclidean', 'source_model': 'bert'}"
+        )
+    }
+
+    @Test func rankingsFindRowsWhoseColumnsAreInDifferentSSTables() throws {
+        let node = try Self.shop()
+        var random = SeededGenerator(seed: 1)
+        func text(_: Int) -> String {
+            "'" + (0...random.below(9)).map { _ in "w\(random.below(12))" }.joined(separator: " ") + "'"
+        }
+        let columns: [(String, (Int) -> String)] = [
+            ("v", { "[\($0), 0]" }), ("title", text), ("a", { "\($0 % 50)" }), ("body", text),
+            ("name", { "'n\($0 % 3)'" }),
+        ]
+        for (column, value) in columns {
+            for k in 0..<600 {
+                try node.run("UPDATE t SET \(column) = \(value(k)) WHERE k = \(k)")
+                if k == 500 { try node.flush() }
+            }
+        }
+        func scores(_ column: String) throws -> [Double] {
+            try (0..<600).map {
+                Double(Float(try node.rows("SELECT bm25(\(column), 'w1 w2') FROM t WHERE k = \($0)")[0]) ?? .nan)
+            }
+        }
+        let sums = zip(try scores("title"), try scores("body")).map { Float(2.5 * $0 + $1) }
+        let ring = try node.rows("SELECT k FROM t").compactMap { Int($0) }
+        let filters: [(String, (Int) -> Bool)] = [
+            ("a IN (7, 8) AND name = 'n1'", { [7, 8].contains($0 % 50) && $0 % 3 == 1 }), ("a != 3", { $0 % 50 != 3 }),
+            (
+                "a = 1 OR a > 40 AND (name = 'n0' OR a = 49)",
+                { [1, 49].contains($0 % 50) || $0 % 50 > 40 && $0 % 3 == 0 }
+            ),
+        ]
+        for (filter, holds) in filters {
+            let matches = ring.filter(holds)
+            let orders: [(String, [Int])] = [
+                ("v ANN OF [0, 0]", matches.sorted()), ("a DESC", matches.sorted { $0 % 50 < $1 % 50 }.reversed()),
+                (
+                    "title BM25 OF 'w1 w2' WEIGHT 2.5, body BM25 OF 'w1 w2'",
+                    matches.filter { sums[$0] > 0 }.sorted { sums[$0] > sums[$1] }
+                ),
+            ]
+            for (order, expected) in orders {
+                let pages = try [0, 3].flatMap {
+                    try node.rows("SELECT k FROM t WHERE \(filter) ORDER BY \(order) LIMIT 3 OFFSET \($0)")
+                }
+                #expect(pages == expected.prefix(6).map { "\($0)" }, "\(filter) by \(order)")
+            }
+        }
+        let plan = try node.rows("EXPLAIN SELECT k FROM t WHERE name = 'n1' AND (a = 1 OR body : 'w1')").joined()
+        #expect(
+            ["Intersect indexes", "Unite indexes", "t_a_idx", "t_name_idx", "t_body_idx"].allSatisfy {
+                plan.contains($0)
+            })
+    }
+
+    @Test func longValuesAreOrderedWhole() throws {
+        let node = try Self.shop()
+        for k in 10..<60 {
+            try node.run("UPDATE t SET name = '\(String(repeating: "x", count: 1_000))\(k)' WHERE k = \(k)")
+        }
+        try node.flush()
+        #expect(try node.rows("SELECT k FROM t ORDER BY name LIMIT 2") == ["10", "11"])
+        #expect(try node.rows("SELECT k FROM t ORDER BY name DESC LIMIT 2") == ["59", "58"])
+    }
+
+    @Test(arguments: ["'index_analyzer': 'standard', 'query_analyzer'", "'index_analyzer'"])
+    func synonymsAreAlternatives(option: String) throws {
+        let filter = #"{"name": "synonym", "args": {"synonyms": "couch, sofa\nnyc, new york"}}"#
+        let node = try Self.shop(#"\#(option): '{"tokenizer": {"name": "standard"}, "filters": [\#(filter)]}'"#)
+        for (k, text) in ["red couch nyc sale", "red sofa new york sale", "new sofa sale", "sale nyc"].enumerated() {
+            try node.run("UPDATE t SET body = '\(text)' WHERE k = \(k)")
+        }
+        for (search, expected) in [
+            ("'couch'", "012"), ("'sofa nyc'", "01"), ("'new york'", "013"), ("PHRASE 'couch nyc sale'", "01"),
+            ("PHRASE 'new york sale'", "01"),
+            ("PHRASE 'sofa sale'", "2"), ("PREFIX 'couch re'", "01"),
+        ] {
+            #expect(try node.rows("SELECT k FROM t WHERE body : \(search)").sorted().joined() == expected, "\(search)")
+        }
+    }
+
+    @Test func aTypedPrefixIsRankedWithTheWholeWordFirst() throws {
+        let node = try Self.shop()
+        for (k, text) in ["art of a longer kind", "artist", "an artist paints", "cart"].enumerated() {
+            try node.run("UPDATE t SET body = '\(text)' WHERE k = \(k)")
+        }
+        for clause in ["WHERE body : PREFIX 'Art' ORDER BY body BM25 OF 'art'", "ORDER BY body BM25 OF PREFIX 'art'"] {
+            #expect(try node.rows("SELECT k FROM t \(clause) LIMIT 9") == ["0", "1", "2"])
+        }
+    }
+
+    @Test func aNameThatIsLongerThanItsGramsIsFound() throws {
+        let filter = #"{"name": "edgengram", "args": {"minGramSize": 1, "maxGramSize": 10}}"#
+        let node = try Self.shop(
+            #"'query_analyzer': 'whitespace', 'index_analyzer': '{"tokenizer": {"name": "standard"}, "filters": [\#(filter)]}'"#
+        )
+        try node.run("UPDATE t SET body = 'Christopher Miller' WHERE k = 1")
+        #expect(try node.rows("SELECT k FROM t WHERE body : 'Christopher Mil'") == ["1"])
+    }
+
+    @Test func invalidCombinationsAreRefused() throws {
+        let node = try Self.shop()
+        for (statement, reason) in [
+            ("SELECT k FROM t WHERE a = 1 OR other = 1", "ALLOW FILTERING"),
+            ("SELECT k FROM t WHERE other != 1", "ALLOW FILTERING"),
+            ("SELECT k FROM t WHERE a = 1 OR token(k) > 0", "OR cannot contain"),
+            ("SELECT k FROM t WHERE token(k) != 0", "Unsupported"),
+            ("DELETE FROM t WHERE k = 1 AND (k = 2 OR k = 3)", "OR"), ("DELETE FROM t WHERE k != 1", "Unsupported"),
+            ("SELECT k FROM t LIMIT 1 OFFSET 1", "OFFSET needs"),
+            ("SELECT k FROM t ORDER BY a LIMIT 1 OFFSET -1", "between 0 and"),
+            ("SELECT k FROM t ORDER BY a", "must have a limit"),
+            ("SELECT k FROM t ORDER BY body BM25 OF 'a' WEIGHT 0 LIMIT 1", "WEIGHT"),
+        ] {
+            let error = #expect(throws: (any Error).self) { try node.run(statement) }
+            #expect("\(error as Any)".contains(reason), "\(statement)")
+        }
+    }
+}
