@@ -54,11 +54,19 @@ extension IndexChoices {
 
     /// Ties keep the order of the plan.
     fileprivate var sortedByShare: IndexChoices {
-        map { (conjunct: Conjunct<IndexChoice>) -> (conjunct: Conjunct<IndexChoice>, share: Double) in
-            guard case .any(let alternatives) = conjunct else { return (conjunct, conjunct.share) }
-            let sorted: Conjunct<IndexChoice> = .any(alternatives.map(\.sortedByShare))
-            return (sorted, sorted.drivers.reduce(0) { $0 + $1.estimate.share })
-        }.sorted { $0.share < $1.share }.map(\.conjunct)
+        map { (conjunct: Conjunct<IndexChoice>) -> (conjunct: Conjunct<IndexChoice>, cost: Double) in
+            var sorted: Conjunct<IndexChoice> = conjunct
+            if case .any(let alternatives) = conjunct { sorted = .any(alternatives.map(\.sortedByShare)) }
+            // Each AND within an OR can cost round trips of its own.
+            if sorted.leaves.count > ShardReader.choiceLimit { sorted = .any(sorted.drivers.map { [.one($0)] }) }
+            // Every search reads all entries of a range, so a large one lists the keys only as a last resort.
+            return (
+                sorted,
+                sorted.drivers.reduce(0) {
+                    $0 + $1.estimate.share + ($1.lookup.isInRingOrder || $1.estimate.count < 20_000 ? 0 : 1)
+                }
+            )
+        }.sorted { $0.cost < $1.cost }.map(\.conjunct)
     }
 }
 
@@ -74,11 +82,16 @@ extension SelectPlan {
 
 extension ShardReader {
     /// The maximum number of restrictions that are estimated, and of those joined by AND that are searched.
-    private static var choiceLimit: Int { 16 }
+    fileprivate static var choiceLimit: Int { 16 }
     private static var estimateTimeoutNanoseconds: UInt64 { 500_000_000 }
 
     /// Whether all replicas can combine indexes.
     var combinesIndexes: Bool { coordination.view.messages.formats >= .indexFilters }
+
+    func ownedTokens(of table: CompiledTable) -> TokenRanges {
+        let owned: TokenRanges? = try? proxy.placements.entry(of: table).tokens(ofLocal: coordination.view.local)
+        return owned.flatMap { $0.isEmpty ? nil : $0 } ?? .all
+    }
 
     /// - Parameter countLimit: the number of matches to count, even if there is nothing to decide.
     func indexChoices(_ plan: SelectPlan, _ bindings: Bindings, _ partitions: PartitionRange, countLimit: Int? = nil)
@@ -100,10 +113,11 @@ extension ShardReader {
             var search: IndexCommand = IndexCommand(index: 0, terms: [], partitions: partitions, placeLimit: 0)
             search.combination.filterLimit = countLimit ?? internalLimit(128, small: 3)
             search.deadlineNanoseconds = host.time.monotonicNanoseconds &+ ShardReader.estimateTimeoutNanoseconds
+            let owned: TokenRanges = ownedTokens(of: plan.table)
             for position in choices.indices.prefix(ShardReader.choiceLimit) {
                 // If the local data is corrupt, other replicas can still answer.
                 choices[position].estimate =
-                    (try? await table.estimate(choices[position].lookup, search)) ?? MatchEstimate()
+                    (try? await table.estimate(choices[position].lookup, search, owned: owned)) ?? MatchEstimate()
             }
         }
         return shape.prefix(ShardReader.choiceLimit).compactMap { $0.relaxed { choices[$0] } }.sortedByShare

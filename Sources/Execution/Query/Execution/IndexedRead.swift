@@ -173,12 +173,19 @@ final class IndexedRead: @unchecked Sendable {
         if others.isEmpty { return search }
         let (ratio, shardCount): (Int, Int) = (CandidateRounds.entriesPerRow, reader.group.slices.count)
         let expected: Int = 1 + max(matchCount / shardCount, drivers.reduce(0) { $0 + $1.estimate.count })
-        let limit: Int = min(RowSet.maximumCount, ratio * (1 + max(placeLimit, matchCount) / shardCount))
-        search.combination.filter =
-            others.keeping {
-                $0.estimate.count <= ratio * expected && ($0.lookup.isInRingOrder || $0.estimate.count <= limit)
-            }.indexFilter
-        if search.combination.filter != nil { search.combination.filterLimit = limit }
+        let affordable: Int = min(RowSet.maximumCount, ratio * (1 + max(placeLimit, matchCount) / shardCount))
+        let kept: IndexChoices = others.keeping {
+            $0.estimate.count <= ratio * expected && ($0.lookup.isInRingOrder || $0.estimate.count <= affordable)
+        }
+        // Enough entries to fill the page if the conditions are independent, and more for each row that was read in vain.
+        let share: Double = max(1e-9, kept.share * drivers.reduce(0) { $0 + $1.estimate.share })
+        let needed: Int? = kept.flatMap(\.leaves).map {
+            $0.lookup.isInRingOrder
+                ? Int(Double(3 * (16 + placeLimit / shardCount)) * $0.estimate.share / share) : affordable
+        }.max()
+        search.combination.filter = kept.indexFilter
+        search.combination.filterLimit =
+            needed.map { min(affordable, $0 + ratio * max(0, matchCount - read.run.rowCount) / shardCount) } ?? 0
         return search
     }
 

@@ -14,11 +14,18 @@ final class PlacementCache {
         let placement: Placement
         /// The ranges of a scan, ascending. Adjacent ranges with the same replicas, in any order, are merged.
         private(set) lazy var scanRanges: [PlacedRange] = PlacementCache.merged(placement.scanRanges)
+        private var owned: TokenRanges?
         private var partialPlans: [[NodeID]: ReplicaPlan] = [:]
 
         init(_ table: CompiledTable, _ placement: Placement) {
             self.table = table
             self.placement = placement
+        }
+
+        func tokens(ofLocal node: NodeID) -> TokenRanges {
+            let tokens: TokenRanges = owned ?? TokenRanges(placement.ranges(of: node))
+            owned = tokens
+            return tokens
         }
 
         /// Returns a plan that reads from a subset of a settled replica set.

@@ -69,7 +69,7 @@ final class SelectRead: @unchecked Sendable {
         }
         var ranking: RowRanking? = try plan.annOrdering.map { .nearest(try $0.vector(bindings), $0.index.column) }
         if textRead == nil, let texts = bindings.texts?.ranking { ranking = .best(texts) }
-        let offset: Int = try SelectRead.offset(plan, bindings)
+        let offset: Int = try SelectRead.offset(plan, bindings, limit: limit)
         self.resultLimit = limit + offset
         self.run = SelectRun(
             plan: plan, bindings: bindings, ranking: ranking ?? plan.order.valueOrdering.map { .value($0) },
@@ -198,13 +198,20 @@ final class SelectRead: @unchecked Sendable {
 
     private static let offsetLimit: Int = 10_000
 
-    private static func offset(_ plan: SelectPlan, _ bindings: Bindings) throws(CQLError) -> Int {
+    private static func offset(_ plan: SelectPlan, _ bindings: Bindings, limit: Int) throws(CQLError) -> Int {
         guard let value = try plan.order.offset?.evaluate(bindings) else { return 0 }
         if case .unset = value { return 0 }
         guard let bytes = value.bytes, bytes.count == 4, case let offset = bytes.reduce(0, { $0 << 8 | Int($1) }),
             offset <= offsetLimit
         else {
             throw .invalid(message: "OFFSET must be between 0 and \(offsetLimit)")
+        }
+        // Deeper rankings would give other fused scores, so pages would overlap.
+        if plan.isHybrid, offset > 0, limit + offset > fusedCount {
+            throw .invalid(
+                message:
+                    "In a hybrid search, LIMIT plus OFFSET must be at most \(fusedCount). Use a larger LIMIT without OFFSET"
+            )
         }
         return offset
     }

@@ -54,7 +54,9 @@ struct CandidateSearch: @unchecked Sendable {
 
     private func readAll(_ commands: [ReadCommand], mayUseIndex: Bool) async throws {
         read.run.discardSortBuffer()
-        var choices: IndexChoices = choices
+        var choices: IndexChoices = choices.keeping {
+            !plan.restrictions.namesPartitions || $0.lookup.isInRingOrder || $0.estimate.isExact
+        }
         if mayUseIndex, case .best(let ranking)? = read.run.ranking {
             let scored: Conjunct<IndexChoice> = ranking.scoredRows
             if reader.combinesIndexes || scored.leaves.count == 1 { choices.append(scored) }
@@ -87,10 +89,14 @@ struct CandidateSearch: @unchecked Sendable {
         let areAllIndexed: Bool =
             plan.indexes.flatMap(\.leaves).reduce(0) { $0 + $1.checks.count } >= filters.count
             && !filters.contains { $0.check.textCondition?.mode == .phrase }
+        let shardCount: Int = Int(
+            (Double(reader.group.slices.count) / max(1e-4, reader.ownedTokens(of: plan.table).share)).rounded())
+        let isUnited: Bool = plan.order.valueOrdering != nil || ![.one, .localOne].contains(context.consistency)
+        let capacity: Int = max(1, RowSet.maximumCount / 4 * 3 / (isUnited ? shardCount : 1))
         return CandidateRounds(
             choices.filter { applied == nil || $0.leaf?.lookup != applied?.lookup },
             wantedCount: areAllIndexed ? rowCount : 2 * rowCount + internalLimit(40, small: 0),
-            shardCount: reader.group.slices.count, usesFilters: reader.combinesIndexes)
+            shardCount: shardCount, capacity: reader.combinesIndexes ? capacity : 0)
     }
 
     /// Returns the best entries of all replicas, or nil if the index cannot be searched.

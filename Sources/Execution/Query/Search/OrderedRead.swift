@@ -15,9 +15,11 @@ struct OrderedRead {
         var reader: CandidateReader = CandidateReader(
             search: search, command: command, namesPartitions: ordering.index.target.namesPartitions, rowCount: rowCount
         )
-        while rounds.advance() {
+        var terms: [IndexTerms] = search.applied?.lookup.terms ?? [.range(start: [], end: nil)]
+        var skipsStale: Bool = false
+        while rounds.advance() || skipsStale {
             var request: IndexCommand = IndexCommand(
-                index: ordering.index.target.id, terms: search.applied?.lookup.terms ?? [.range(start: [], end: nil)],
+                index: ordering.index.target.id, terms: terms,
                 partitions: command.partitions, placeLimit: rounds.count)
             request.combination = rounds.combination
             request.combination.goal = ordering.isDescending ? .descending : .ascending
@@ -33,7 +35,7 @@ struct OrderedRead {
                 }
                 request.entryLimit = max(
                     listsPartitions ? request.entryLimit : 0,
-                    rows.count * CandidateRounds.entriesPerRow / search.reader.group.slices.count)
+                    rows.count * CandidateRounds.entriesPerRow / rounds.shardCount)
                 if !listsPartitions, rows.count <= 2 * rowCount { return rows.count == 0 }
             }
             guard let entries = try await search.entries(request, of: ordering.index, command) else { return false }
@@ -45,6 +47,12 @@ struct OrderedRead {
             {
                 return true
             }
+            // The old values of a queue gather at the end that is read. Passing them costs less than reading the table.
+            guard search.plan.restrictions.filters.allSatisfy({ $0.column === ordering.index.column }),
+                let last = entries.last
+            else { continue }
+            let rest: [IndexTerms] = terms.compactMap { $0.rest(from: last, isDescending: ordering.isDescending) }
+            (terms, skipsStale) = (rest, rest != terms)
         }
         return false
     }

@@ -21,7 +21,9 @@ extension ReadProxy {
             )
         else { return search }
         var united: IndexCommand = search
-        united.combination.filter = try await rows(of: search, context, send).map { .rows($0) }
+        united.combination.filter = try await rows(of: search, context, send).map {
+            .rows($0.isComplete || search.isInOrder ? $0 : .all)
+        }
         return united.combination.filter == nil ? nil : united
     }
 

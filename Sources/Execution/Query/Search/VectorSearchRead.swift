@@ -18,11 +18,12 @@ struct VectorSearchRead {
         guard target.column != nil, vector.count / 4 <= Int(UInt16.max) else { return false }
         var rounds: CandidateRounds = search.rounds(rowCount)
         var seen: Set<IndexedRowKey> = []
-        var divisor: Int = search.reader.group.slices.count
+        var divisor: Int = rounds.shardCount
         while rounds.advance() {
             // Every shard returns this many, and some are stale. A failed round suggests that few shards have the nearest.
-            let count: Int = rowCount + rowCount / 4 + 4 + max(0, rounds.count - rowCount) / divisor
-            divisor = max(1, divisor / 2)
+            let share: Int = max(min(rowCount, 100), rounds.count / divisor)
+            let count: Int = share + share / 4 + 4
+            divisor = max(1, divisor / 4)
             var request: IndexCommand = IndexCommand(
                 index: target.id, terms: [], partitions: command.partitions, placeLimit: count)
             (request.nearestTo, request.combination) = (vector, rounds.combination)

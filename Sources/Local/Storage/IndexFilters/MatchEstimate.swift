@@ -1,4 +1,4 @@
-import DataModel
+package import DataModel
 import Primitives
 
 /// How many entries a lookup has on one shard. It guides a search, and never changes its result.
@@ -15,7 +15,9 @@ package struct MatchEstimate: Sendable {
 
 extension TableStore {
     /// Counts matches up to the limit of the command's filter, and extrapolates beyond it.
-    package func estimate(_ lookup: IndexLookup, _ command: IndexCommand) async throws(StorageError) -> MatchEstimate {
+    package func estimate(_ lookup: IndexLookup, _ command: IndexCommand, owned: TokenRanges) async throws(StorageError)
+        -> MatchEstimate
+    {
         var estimate: MatchEstimate = MatchEstimate()
         guard let index = indexes.first(where: { $0.id == lookup.index }) else { return estimate }
         let stored: Int = sstables.reduce(0) { sum, file in
@@ -37,14 +39,25 @@ extension TableStore {
         var count: Double = Double(estimate.total)
         if !lookup.isInRingOrder {
             if unindexedSSTables(index).isEmpty { count = try await entryCount(of: lookup.terms, index) }
-        } else if case let first = tokens.lowerBound.ordinal, end > first {
-            count = Double(limit) * Double(tokens.upperBound.ordinal - first) / Double(end - first)
+        } else if end > tokens.lowerBound.ordinal {
+            let counted: Double = size(of: owned.clamped(to: tokens.lowerBound...Token(ordinal: end)))
+            count = Double(limit) * size(of: owned.clamped(to: tokens)) / max(1, counted)
         } else if end > 0 {
             // All counted matches are in the first partition.
             count = Double(8 * limit)
         }
         estimate.count = max(limit + 1, Int(min(count, Double(estimate.total))))
         return estimate
+    }
+
+    /// The number of this shard's tokens in some ranges.
+    private func size(of ranges: TokenRanges) -> Double {
+        let (offsets, shift): (ClosedRange<UInt64>, UInt64) = (shard.stripe.offsets, 64 - TokenStripe.periodBitCount)
+        func rank(_ token: Token) -> Double {
+            Double(token.ordinal >> shift) * Double(offsets.count)
+                + Double(min(max(token.ordinal & (1 << shift - 1), offsets.lowerBound), offsets.upperBound))
+        }
+        return ranges.runs.reduce(0) { $0 + rank($1.upperBound) - rank($1.lowerBound) }
     }
 
     private func entryCount(of terms: [IndexTerms], _ index: TableIndex) async throws(StorageError) -> Double {

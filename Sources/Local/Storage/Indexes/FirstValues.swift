@@ -57,3 +57,17 @@ extension IndexTarget {
         return FirstValues.order(Array(writer.array().dropFirst()), rowKey, isDescending: isDescending)
     }
 }
+
+extension IndexTerms {
+    /// Returns the terms from that of an ordered entry on, or nil if there are none.
+    package func rest(from entry: RankedRowKey, isDescending: Bool) -> IndexTerms? {
+        var (escaped, term): (ArraySlice<UInt8>, [UInt8]) = (entry.order.dropLast(entry.rowKey.count + 2), [])
+        while let byte = escaped.popFirst() {
+            term.append(isDescending ? ~byte : byte)
+            if term.last == 0 { escaped = escaped.dropFirst() }
+        }
+        let first: [UInt8] = isDescending || ByteOrder.precedes(term, start) ? start : term
+        let last: [UInt8]? = isDescending && end.map({ ByteOrder.precedes(term, $0) }) != false ? term + [0] : end
+        return last.map({ ByteOrder.precedes(first, $0) }) == false ? nil : .range(start: first, end: last)
+    }
+}

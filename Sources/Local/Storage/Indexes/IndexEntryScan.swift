@@ -35,11 +35,15 @@ struct IndexEntryScan<Collector: EntryCollector> {
     private let ordinals: (first: UInt64, last: UInt64)
     private let stripe: TokenStripe
     private let isReversed: Bool
+    /// One in this many entries outside `slice` counts. A single partition is soon cheaper to read without the index.
+    private let skipsPerEntry: Int
+    private var skipCount: Int = 0
 
     init(_ collector: Collector, _ command: IndexCommand, _ stripe: TokenStripe, _ budget: SearchBudget) {
         (self.collector, self.budget, self.stripe, slice) = (collector, budget, stripe, command.rowKeySlice)
         ordinals = (RowKeyBound(slice.start)?.ordinal ?? .max, RowKeyBound(slice.end)?.ordinal ?? .max)
         isReversed = command.combination.goal == .descending
+        skipsPerEntry = if case .one = command.partitions { 1 } else { 64 }
     }
 
     var isAborted: Bool { budget.isAborted || remainingCount < 0 }
@@ -49,13 +53,19 @@ struct IndexEntryScan<Collector: EntryCollector> {
     mutating func visit(_ term: UnsafeRawBufferPointer, _ rowKey: UnsafeRawBufferPointer) -> EntryStep {
         guard let token = IndexedRowKey.token(in: rowKey), stripe.contains(token) else { return .nextEntry }
         if token.ordinal <= ordinals.first, slice.start.withUnsafeBytes({ ByteOrder.compare(rowKey, $0) < 0 }) {
-            return .nextEntry
+            return skip(.nextEntry)
         }
         if token.ordinal >= ordinals.last, slice.end.withUnsafeBytes({ ByteOrder.compare(rowKey, $0) >= 0 }) {
-            return isReversed ? .nextEntry : .nextTerm
+            return skip(isReversed ? .nextEntry : .nextTerm)
         }
         remainingCount &-= 1
         return remainingCount < 0 ? .nextSource : collector.add(term, rowKey)
+    }
+
+    private mutating func skip(_ step: EntryStep) -> EntryStep {
+        skipCount &+= 1
+        if skipCount == skipsPerEntry { (skipCount, remainingCount) = (0, remainingCount &- 1) }
+        return step
     }
 
     // MARK: Runs
@@ -75,6 +85,7 @@ struct IndexEntryScan<Collector: EntryCollector> {
             stepCount &+= 1
             let item: IndexRun.Item = run[index]
             if let start, item.compare(start) < 0 {
+                _ = skip(.nextEntry)
                 unread = run.index(of: start, from: index)..<unread.upperBound
                 continue
             }
@@ -157,6 +168,7 @@ struct IndexEntryScan<Collector: EntryCollector> {
         if segment.rowCount == 1 { return visit(segment.key, BlockRow(at: segment.restartPointer(0)).suffix) }
         if isReversed { rows.beginBackwards(segment, before: slice.end) }
         guard isReversed ? rows.previous() : rows.seek(segment, slice.start) else {
+            _ = skip(.nextEntry)
             return segment.rowCount == 0 ? .nextEntry : nil
         }
         repeat {

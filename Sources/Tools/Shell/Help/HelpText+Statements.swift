@@ -13,6 +13,8 @@ extension HelpText {
             """
             A selector is a column, a function call or arithmetic on them. Without the
             partition key or an indexed column in WHERE, all partitions are scanned.
+            WHERE also takes OR and parentheses. ORDER BY an indexed column needs a
+            LIMIT, which OFFSET <number> can follow.
             To read a change feed, see HELP CHANGES.
 
               SELECT at, who FROM visits WHERE page = '/' AND at > '2025-01-01' LIMIT 10;
