@@ -50,14 +50,14 @@ def descriptions() -> list[str]:
 
 
 def embeddings(texts: list[str], cache: pathlib.Path) -> Any:
-    """Computes them once, which takes a few minutes. Needs onnxruntime, tokenizers and huggingface_hub."""
+    """Computes them once, which takes a few minutes. Needs onnxruntime, tokenizers<1 and huggingface_hub."""
     if cache.exists() and len(stored := numpy.load(cache)) == len(texts):
         return stored
     download: Any = importlib.import_module("huggingface_hub").hf_hub_download
     tokenizer: Any = importlib.import_module("tokenizers").Tokenizer.from_file(download(MODEL, "tokenizer.json"))
     tokenizer.no_padding()
     model: Any = importlib.import_module("onnxruntime").InferenceSession(download(MODEL, "onnx/model.onnx"))
-    tokens: list[list[int]] = [encoding.ids for encoding in tokenizer.encode_batch(texts)]
+    tokens: list[list[int]] = [list(tokenizer.encode(text).ids) for text in texts]
     vectors: Any = numpy.zeros((len(texts), 384), dtype="f4")
     for length in set(map(len, tokens)):
         rows: list[int] = [row for row, ids in enumerate(tokens) if len(ids) == length]

@@ -103,8 +103,9 @@ def comparable(text, analyzer):
     if "standard" in names:
         # Lucene 8 follows Unicode 9, in which these Armenian marks end a word.
         text = re.sub("[\u055a-\u055c\u055e]", "", text)
-    if "letter" in names:
+    if "letter" in names or "maxTokenLength" in analyzer["tokenizer"]["args"]:
         # Lucene splits a word at a combining mark, such as a Hindi vowel sign. Martlet keeps the word whole.
+        # For the same reason, no piece of a long word begins with a mark.
         text = "".join(each for each in text if not unicodedata.category(each).startswith("M"))
     if names & {"lowercase", "turkishlowercase"}:
         # Martlet folds the final sigma, so that a Greek word matches its uppercase form.
@@ -222,6 +223,8 @@ OTHER_STEMMER = {
 def language_texts(language, more=()):
     texts = [*messages(LANGUAGES[language]), *EDGE_CASES, *more]
     texts = [comparable(text, chain("standard", "lowercase")) for text in texts]
+    # Some stemmers take quadratic time, so Martlet does not stem words of more than 255 bytes.
+    texts = without_words("é{128}", texts)
     return without_words(OLDER_SNOWBALL.get(language), texts)
 
 

@@ -120,10 +120,13 @@ final class SelectRead: @unchecked Sendable {
     /// Counts the memory that a run holds, and waits until it may take more.
     func reserveMemory(for run: SelectRun) async throws(CQLError) {
         guard run.reportMemory(), let permit = run.permit else { return }
+        if run.sortBuffer.byteCount > permit.byteLimit { run.sortAndTrim() }
         guard run.rows.count + run.sortBuffer.byteCount <= permit.byteLimit else {
+            let advice: String =
+                plan.isRanked ? "use a smaller LIMIT or OFFSET or fewer columns" : "use a smaller page size"
             throw .invalid(
                 message:
-                    "The result is larger than \(permit.byteLimit) bytes; use a smaller page size, or raise memory_budget"
+                    "The result is larger than \(permit.byteLimit) bytes; \(advice), or raise memory_budget"
             )
         }
         try await waitForMemory()

@@ -13,7 +13,9 @@ struct SortBuffer {
     }
 
     /// Whether so many rows are beyond the limit that dropping them justifies a sort.
-    func isWorthTrimming(to limit: Int) -> Bool { (rows.count - internalLimit(1_000, small: 1)) / 2 > limit }
+    func isWorthTrimming(to limit: Int) -> Bool {
+        (rows.count - (byteCount > 1 << 20 ? 0 : internalLimit(1_000, small: 1))) / 2 > limit
+    }
 
     /// Sorts the rows and drops those beyond the limit. Equal rows keep their read order.
     mutating func sort(isReversed: Bool, keeping limit: Int) {

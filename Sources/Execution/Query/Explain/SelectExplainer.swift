@@ -55,7 +55,7 @@ struct SelectExplainer {
                     ? "highest BM25 scores by column "
                         + plan.order.textOrderings.map(\.text.index.column.name).joined(separator: " + ") : nil,
                 plan.order.valueOrdering.map {
-                    "\($0.isDescending ? "highest" : "lowest") values of index \($0.index.definition.name)"
+                    "\($0.isDescending ? "highest" : "lowest") values of column \($0.index.column.name)"
                 },
                 plan.annOrdering.map { "nearest neighbors by column \($0.index.column.name)" },
             ]
@@ -98,7 +98,8 @@ struct SelectExplainer {
                 }
                 guard let choice = conjunct.leaf, case let count = choice.estimate.count else { continue }
                 let detail: String =
-                    "\(choice.index.definition.name): \(choice.estimate.isExact ? "" : "about ")\(count) \(count == 1 ? "row" : "rows") on this shard"
+                    "\(choice.index.definition.name): \(choice.estimate.isExact ? "" : "about ")\(count) "
+                    + "\(count == 1 ? "row" : "rows") on this shard"
                     + (used.contains(choice.lookup) ? "" : "; not used while checking the rows costs less")
                 explanation.add(.init(depth: depth, name: "Index lookup", detail: detail, rowCount: count))
             }

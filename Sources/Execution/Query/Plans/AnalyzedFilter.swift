@@ -19,9 +19,10 @@ struct AnalyzedFilter: Sendable {
         self.query = try filter.check.textCondition?.query(bindings)
         guard let analysis = filter.analysis else { return }
         switch filter.check {
-        case .compare(_, let expression), .contains(let expression, _), .containsKey(let expression, _):
+        case .compare(_, let expression), .contains(let expression, _), .containsKey(let expression, _),
+            .notContains(let expression, _), .notContainsKey(let expression, _):
             accepted = [analysis.words(of: try filter.required(expression, bindings))]
-        case .isIn(let membership):
+        case .isIn(let membership), .isNotIn(let membership):
             accepted = Set(try membership.values(bindings, named: filter.column.name).map { analysis.words(of: $0) })
         case .like(let expression):
             let pattern = try LikePattern(try filter.required(expression, bindings))
@@ -48,7 +49,10 @@ struct AnalyzedFilter: Sendable {
         case .like: words(of: value, analysis, &cache).contains { patterns?.matches($0) ?? false }
         case .contains: try contains(value, analysis, inKeys: false)
         case .containsKey: try contains(value, analysis, inKeys: true)
-        default: accepted.contains(words(of: value, analysis, &cache)) != filter.isInequality
+        case .notContains: try !contains(value, analysis, inKeys: false)
+        case .notContainsKey: try !contains(value, analysis, inKeys: true)
+        case .isNotIn, .compare(.notEqual, _): !accepted.contains(words(of: value, analysis, &cache))
+        default: accepted.contains(words(of: value, analysis, &cache))
         }
     }
 

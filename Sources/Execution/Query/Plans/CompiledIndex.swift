@@ -52,9 +52,11 @@ package final class CompiledIndex: Sendable {
     func analysis(for condition: Filter) -> TextAnalysis? {
         guard condition.column === column, !definition.isFullText, let analysis = target.analysis else { return nil }
         switch (condition.check, definition.part) {
-        case (.compare(.equal, _), .whole), (.compare(.notEqual, _), .whole), (.isIn, .whole):
+        case (.compare(.equal, _), .whole), (.compare(.notEqual, _), .whole), (.isIn, .whole), (.isNotIn, .whole):
             return analysis.splitsText ? nil : analysis
-        case (.like, .whole), (.contains, .values), (.containsKey, .keys): return analysis
+        case (.like, .whole), (.contains, .values), (.containsKey, .keys), (.notContains, .values),
+            (.notContainsKey, .keys):
+            return analysis
         default: return nil
         }
     }

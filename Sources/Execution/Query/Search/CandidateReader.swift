@@ -23,7 +23,7 @@ struct CandidateReader {
     ///   - horizon: the bound of all other rows, or nil if there are none.
     mutating func read(_ candidates: [Candidate], horizon: [UInt8]?, limit: Int = .max) async throws -> Bool {
         var unread: ArraySlice<Candidate> = candidates.filter { !seen.contains($0.rowKey) }[...]
-        var batchCount: Int = max(rowCount, internalLimit(32, small: 1))
+        let batchCount: Int = max(rowCount, min(limit, unread.count) / 6, internalLimit(20, small: 1))
         while let bound = [unread.first?.bound, horizon].compactMap(\.self).min(by: ByteOrder.precedes),
             search.read.run.bufferedRowCount(upTo: bound) < rowCount
         {
@@ -34,7 +34,7 @@ struct CandidateReader {
             let batch: [[UInt8]] = unread.prefix(batchCount).map(\.rowKey).sorted(by: ByteOrder.precedes)
             let rowKeys: [IndexedRowKey] = try batch.map { try IndexedRowKey($0.span.bytes) }
             try await search.readCandidates(command.rows(at: rowKeys, namesPartitions: namesPartitions))
-            (unread, batchCount) = (unread.dropFirst(batchCount), 2 * batchCount)
+            unread = unread.dropFirst(batchCount)
             seen.formUnion(batch)
         }
         return true

@@ -1,6 +1,6 @@
-import Storage
 import CQL
 import DataModel
+import Storage
 
 /// ORDER BY with ANN OF, BM25 OF or both, or with an indexed column.
 extension SelectPlanner {
@@ -33,6 +33,12 @@ extension SelectPlanner {
         guard order.valueOrdering != nil || orderings.allSatisfy(\.isRanking) else {
             throw .invalid(message: "\(kind) ordering does not support any other ordering")
         }
+        if let column = order.valueOrdering?.index.column, column.type == .inet, column.kind != .clustering {
+            throw .invalid(
+                message:
+                    "ORDER BY does not support the inet column \(column.name), whose ranges have another order than its index"
+            )
+        }
         if statement.isDistinct, !table.clustering.isEmpty, order.valueOrdering?.index.target.namesPartitions == false {
             throw .invalid(message: "SELECT DISTINCT can be ordered only by a static or partition key column")
         }
@@ -61,6 +67,9 @@ extension SelectPlanner {
             throw .invalid(message: "\(subject) requires all restricted column(s) to be indexed")
         }
         guard statement.limit != nil else {
+            if order.valueOrdering != nil {
+                throw .invalid(message: "ORDER BY an indexed column must have a limit. Add LIMIT")
+            }
             throw .invalid(
                 message: "Top-K queries must have a limit specified and the limit must be less than the query page size"
             )

@@ -22,7 +22,7 @@ struct VectorSearchRead {
         while rounds.advance() {
             // Every shard returns this many, and some are stale. A failed round suggests that few shards have the nearest.
             let share: Int = max(min(rowCount, 100), rounds.count / divisor)
-            let count: Int = share + share / 4 + 4
+            let count: Int = min(CandidateRounds.maximumCount, share + share / 4 + 4)
             divisor = max(1, divisor / 4)
             var request: IndexCommand = IndexCommand(
                 index: target.id, terms: [], partitions: command.partitions, placeLimit: count)

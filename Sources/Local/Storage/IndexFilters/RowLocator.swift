@@ -52,10 +52,20 @@ struct RowLocator {
         _ wanted: Range<Int>, of rows: RowSet, in page: UnsafeRawBufferPointer, _ positions: inout [UInt64]
     ) {
         let count: Int = page.count / 16
+        guard count > 0 else { return }
         var next: Int = 0
+        // The numbers are evenly spread, so a cautious interpolation saves most cache misses.
+        let gap: UInt64 = max(
+            1, (page.littleEndian64(at: 8 * count - 8) &- page.littleEndian64(at: 0)) / UInt64(count - count / 8))
         @inline(__always)
         func append(from first: UInt64, through last: UInt64) {
-            while next &+ 64 < count, RowNumber.last(page.littleEndian64(at: 8 &* (next &+ 64))) < first { next &+= 64 }
+            while next < count, case let current = page.littleEndian64(at: 8 &* next), current < first,
+                (first &- current) / 16 > gap
+            {
+                let guess: Int = next &+ Int(min(UInt64(count &- 1 &- next), (first &- current) / gap &- 8))
+                guard guess > next, RowNumber.last(page.littleEndian64(at: 8 &* guess)) < first else { break }
+                next = guess
+            }
             while next &+ 8 < count, RowNumber.last(page.littleEndian64(at: 8 &* (next &+ 8))) < first { next &+= 8 }
             while next < count, case let number = page.littleEndian64(at: 8 &* next), number <= last {
                 if RowNumber.last(number) >= first { positions.append(page.littleEndian64(at: 8 &* (count &+ next))) }

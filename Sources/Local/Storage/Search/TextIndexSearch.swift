@@ -48,7 +48,7 @@ struct TextIndexSearch {
         }
         switch search.goal {
         case .matches: return isComplete ? try await matches(in: sources) : .notReady
-        case .best(let scoring): return isComplete ? try await best(in: sources.flatMap(\.self), scoring) : .notReady
+        case .best(let scoring): return isComplete ? try await best(in: sources, scoring) : .notReady
         case .statistics(let terms, let tokens):
             var statistics: TextStatistics = TextStatistics(termCount: terms.count)
             statistics.isPartial = !isComplete
@@ -65,7 +65,8 @@ struct TextIndexSearch {
     /// Returns, for each index file, the segments that intersect the searched partitions, in order.
     private func fileSegments() async throws(StorageError) -> [[any TextSegment]] {
         var sources: [[any TextSegment]] = []
-        for (generation, file, tokens) in view.files {
+        // The largest file comes first, since its results bound those of the others best.
+        for (generation, file, tokens) in view.files.sorted(by: { $0.entries.byteCount > $1.entries.byteCount }) {
             if case .statistics = search.goal, view.borrowed.contains(generation) { continue }
             let summaries: [SegmentSummary] = try await index.summaries(of: generation, file, cache)
             sources.append(
@@ -150,22 +151,32 @@ struct TextIndexSearch {
 
     // MARK: Ranking
 
-    private mutating func best(in segments: [any TextSegment], _ scoring: BM25) async throws(StorageError)
+    private mutating func best(in sources: [[any TextSegment]], _ scoring: BM25) async throws(StorageError)
         -> IndexResponse
     {
         let terms: [[UInt8]] = scoring.terms.map { $0.first == BM25.prefixMark ? $0 : StoredTerm.of($0) }
         var best: BestRows = BestRows(limit: max(1, command.placeLimit))
-        for segment in segments {
-            guard !budget.isAborted else { return .tooMany }
-            guard var ranker = try await ranker(of: segment, terms, scoring, threshold: best.threshold) else {
-                continue
+        for segments in sources {
+            // The segments of a file are ranked together, so that only the row keys of its final top documents are read.
+            var documents: BestDocuments = BestDocuments(limit: best.limit, threshold: best.threshold)
+            for (number, segment) in segments.enumerated() {
+                guard !budget.isAborted else { return .tooMany }
+                guard var ranker = try await ranker(of: segment, terms, scoring, threshold: documents.threshold) else {
+                    continue
+                }
+                if let memory = segment as? MemorySegment {
+                    await rank(memory, &ranker, &best)
+                } else {
+                    await rank(segment: number, &ranker, &documents)
+                }
+                if ranker.isCorrupt { throw segment.corruption }
             }
-            if let memory = segment as? MemorySegment {
-                await rank(memory, &ranker, &best)
-            } else {
-                try await rank(ordered: segment, &ranker, &best)
+            for (document, score) in documents.all.sorted(by: { $0.document < $1.document }) {
+                if let rowKey = try await segments[document >> 32].rowKey(of: document & 0xFFFF_FFFF, in: slice) {
+                    best.add(score, rowKey)
+                }
+                await budget.count(64)
             }
-            if ranker.isCorrupt { throw segment.corruption }
             best.trim()
         }
         return .ranked(best.all)
@@ -195,21 +206,14 @@ struct TextIndexSearch {
         return SegmentRanker(lists, averageLength: scoring.averageLength, matcher, documents, threshold: threshold)
     }
 
-    /// Ranks an ordered segment, and reads the row keys of only the final top documents.
-    private mutating func rank(
-        ordered segment: any TextSegment, _ ranker: inout SegmentRanker, _ best: inout BestRows
-    ) async throws(StorageError) {
-        var documents: BestDocuments = BestDocuments(limit: best.limit, threshold: best.threshold)
+    /// Ranks a segment of a file. Its number becomes the upper half of each document's.
+    private mutating func rank(segment: Int, _ ranker: inout SegmentRanker, _ documents: inout BestDocuments) async {
         while !ranker.isAtEnd, !budget.isAborted {
             let stepCount: Int = ranker.run { (document: Int, score: Float) -> Float in
-                documents.add(document, score)
+                documents.add(segment << 32 | document, score)
                 return documents.threshold
             }
             await budget.count(stepCount)
-        }
-        for (document, score) in documents.all.sorted(by: { $0.document < $1.document }) {
-            if let rowKey = try await segment.rowKey(of: document, in: slice) { best.add(score, rowKey) }
-            await budget.count(64)
         }
     }
 

@@ -77,7 +77,7 @@ extension AnalyzerChain {
             if try step.flag("preserveOriginal") { try expand(.folding) } else { append(.asciiFolding) }
         case "apostrophe": append(.apostrophe)
         case "truncate": append(.truncated(try step.length("prefixLength", default: 5)))
-        case "synonym", "synonymgraph": try expand(.synonyms(try step.synonyms()))
+        case "synonym", "synonymgraph": try expand(.synonyms(try step.synonyms(tokenizer)))
         case "cjkwidth": append(.narrowed)
         case "trim": append(.trimmed)
         case "englishpossessive": append(.possessive)
@@ -149,12 +149,12 @@ private struct AnalyzerStep {
         return length
     }
 
-    mutating func synonyms() throws(InvalidValue) -> Synonyms {
+    mutating func synonyms(_ tokenizer: AnalyzerChain.Tokenizer) throws(InvalidValue) -> Synonyms {
         guard arguments.removeValue(forKey: "format") ?? "solr" == "solr" else {
             throw InvalidValue("the format of \(name) must be solr")
         }
         return try Synonyms(
-            arguments.removeValue(forKey: "synonyms") ?? "", expands: try flag("expand", default: true),
+            arguments.removeValue(forKey: "synonyms") ?? "", tokenizer, expands: try flag("expand", default: true),
             ignoresCase: try flag("ignoreCase"))
     }
 

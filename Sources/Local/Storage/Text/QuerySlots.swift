@@ -10,16 +10,30 @@ struct QuerySlots: Sendable {
     private struct Slot {
         let position: Int
         let length: Int
+        let choiceCount: Int
         var choices: [Choice] = []
+
+        /// Whether a later filter has removed one of the synonyms as a stop word.
+        var isOptional: Bool { choices.count < choiceCount }
     }
 
+    /// Leaves room for the stop words with which a synonym can begin.
+    static let firstPosition: Int = 64
+
     private var slots: [Slot] = []
+    private var hasPhrases: Bool = false
+
+    private var required: [Slot] { slots.allSatisfy(\.isOptional) ? slots : slots.filter { !$0.isOptional } }
 
     mutating func add(_ token: TextToken, term: Int) {
         if token.isOptional { return }
-        let branch: TextToken.Branch = token.branch ?? TextToken.Branch(number: 0, offset: 0, length: 1, longest: 1)
+        let branch: TextToken.Branch =
+            token.branch ?? TextToken.Branch(number: 0, offset: 0, length: 1, longest: 1, lastNumber: 0)
+        hasPhrases = hasPhrases || branch.length > 1
         let start: Int = token.position - Int(branch.offset)
-        if slots.last?.position != start { slots.append(Slot(position: start, length: Int(branch.longest))) }
+        if slots.last?.position != start {
+            slots.append(Slot(position: start, length: Int(branch.longest), choiceCount: Int(branch.lastNumber) + 1))
+        }
         let last: Int = slots.count - 1
         let index: Int = slots[last].choices.firstIndex { $0.number == branch.number } ?? slots[last].choices.count
         if index == slots[last].choices.count {
@@ -31,7 +45,7 @@ struct QuerySlots: Sendable {
     /// Distinct groups of terms. A text that fills all slots has a term of each group.
     var requiredTerms: [[Int]] {
         var seen: Set<[Int]> = []
-        return slots.flatMap { (slot: Slot) -> [[Int]] in
+        return required.flatMap { (slot: Slot) -> [[Int]] in
             (0..<slot.choices.reduce(0) { max($0, $1.tokens.count) }).prefix(slot.choices.count > 1 ? 4 : .max).map {
                 index in
                 slot.choices.map { $0.tokens[min(index, $0.tokens.count - 1)].term }
@@ -40,21 +54,38 @@ struct QuerySlots: Sendable {
     }
 
     func areFilled(by hasTerm: (Int) -> Bool) -> Bool {
-        !slots.isEmpty && slots.allSatisfy { $0.choices.contains { $0.tokens.allSatisfy { hasTerm($0.term) } } }
+        !slots.isEmpty && required.allSatisfy { $0.choices.contains { $0.tokens.allSatisfy { hasTerm($0.term) } } }
+    }
+
+    /// Clears the frequencies of the terms that are only a part of a synonym.
+    func ignoreIncompleteSynonyms(_ counts: inout [Int]) {
+        guard hasPhrases else { return }
+        var (complete, incomplete): (Set<Int>, [Int]) = ([], [])
+        for choice in slots.flatMap(\.choices) {
+            let terms: [Int] = choice.tokens.map(\.term)
+            if choice.length == 1 || terms.allSatisfy({ counts[$0] > 0 }) {
+                complete.formUnion(terms)
+            } else {
+                incomplete += terms
+            }
+        }
+        for term in incomplete where !complete.contains(term) { counts[term] = 0 }
     }
 
     /// Whether the slots are filled in order. Keeps a bitmap of the positions at which the phrase can continue, so that
     /// repeated words cost little.
     ///
-    /// - Parameter positions: those of each term in a text.
-    func isPhrase(in positions: [[Int]]) -> Bool {
+    /// - Parameters:
+    ///   - positions: those of each term in a text. They start at `firstPosition`.
+    ///   - gaps: by term, the positions that are skipped where it ends one of the text's shorter synonyms.
+    func isPhrase(in positions: [[Int]], gaps: [Int: [Range<Int>]]) -> Bool {
         guard areFilled(by: { !positions[$0].isEmpty }) else { return false }
         let none: [UInt64] = [UInt64](repeating: 0, count: (positions.compactMap(\.last).max() ?? 0) / 64 + 2)
         var (starts, next): ([UInt64], Int) = (none.map { ~$0 }, slots[0].position)
         var frequent: [Int: [UInt64]] = [:]
         for slot in slots {
             starts = QuerySlots.shifted(starts, by: slot.position - next)
-            var ends: [UInt64] = none
+            var ends: [UInt64] = slot.isOptional ? QuerySlots.shifted(starts, by: 1) : none
             for choice in slot.choices {
                 var found: [UInt64] = starts
                 for (term, offset) in choice.tokens {
@@ -63,7 +94,12 @@ struct QuerySlots: Sendable {
                     if positions[term].count > none.count { frequent[term] = present }
                     found = zip(found, QuerySlots.shifted(present, by: -offset)).map { $0 & $1 }
                 }
-                ends = zip(ends, QuerySlots.shifted(found, by: choice.length)).map { $0 | $1 }
+                found = QuerySlots.shifted(found, by: choice.length)
+                for gap in choice.tokens.last.flatMap({ gaps[$0.term] }) ?? []
+                where found[gap.lowerBound >> 6] &>> gap.lowerBound & 1 != 0 {
+                    ends[gap.upperBound >> 6] |= 1 &<< UInt64(gap.upperBound)
+                }
+                ends = zip(ends, found).map { $0 | $1 }
             }
             if ends == none { return false }
             (starts, next) = (ends, slot.position + slot.length)

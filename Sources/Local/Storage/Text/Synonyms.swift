@@ -14,12 +14,13 @@ struct Synonyms: Hashable, Sendable {
     private(set) var width: Int = 1
 
     /// - Parameter expands: whether equivalent phrases are replaced by all of them, or only by the first.
-    init(_ rules: String, expands: Bool, ignoresCase: Bool) throws(InvalidValue) {
+    init(_ rules: String, _ tokenizer: AnalyzerChain.Tokenizer, expands: Bool, ignoresCase: Bool) throws(InvalidValue) {
         self.ignoresCase = ignoresCase
         for line in rules.split(whereSeparator: \.isNewline) where line.first(where: { !$0.isWhitespace }) ?? "#" != "#"
         {
             let sides: [[Phrase]] = Synonyms.sides(
-                of: ignoresCase ? WordFilter.lowercased(Array(line.utf8)) : Array(line.utf8))
+                of: ignoresCase ? WordFilter.lowercased(Array(line.utf8)) : Array(line.utf8)
+            ).map { $0.map { Synonyms.tokens(of: $0, tokenizer) } }
             guard sides.count == 2 || sides.count == 1 && sides[0].count > 1,
                 sides.joined().allSatisfy({ (1...Synonyms.maximumPhraseLength).contains($0.count) })
             else {
@@ -40,6 +41,14 @@ struct Synonyms: Hashable, Sendable {
         if width > Synonyms.maximumWidth {
             throw InvalidValue("the synonyms of a phrase can have at most \(Synonyms.maximumWidth) words")
         }
+    }
+
+    private static func tokens(of words: Phrase, _ tokenizer: AnalyzerChain.Tokenizer) -> Phrase {
+        var tokens: Phrase = []
+        Array(words.joined(separator: [0x20])).withUnsafeBytes { text in
+            tokenizer.forEachToken(in: text, lengthLimit: .max) { tokens.append([UInt8]($0.term)) }
+        }
+        return tokens
     }
 
     /// A backslash escapes a comma or an arrow.
@@ -96,7 +105,7 @@ struct SynonymReplacer {
                 if match != nil {
                     token.branch = TextToken.Branch(
                         number: UInt8(number), offset: UInt8(offset), length: UInt8(output.count),
-                        longest: UInt8(length))
+                        longest: UInt8(length), lastNumber: UInt8(outputs.count - 1))
                 }
                 // As in Lucene, a phrase that stays beside its synonyms keeps its case.
                 let isOriginal: Bool = outputs.count > 1 && output[...] == words[..<count]

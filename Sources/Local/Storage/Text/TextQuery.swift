@@ -36,7 +36,7 @@ package final class TextQuery: Sendable {
                 guard mode == .prefix, !token.isOptional else { return }
                 let range: Range<Int> = token.start..<token.end
                 terms[range] =
-                    token.branch == nil ? [term] : (terms[range] ?? []) + (token.branch?.length == 1 ? [term] : [])
+                    token.branch == nil ? [term] : (terms[range] ?? []) + [term]
             }
         }
         guard tokens.count <= TextQuery.maximumTokenCount else {
@@ -101,9 +101,11 @@ package final class TextQuery: Sendable {
         case .any: return frequencies(in: text).counts.contains { $0 > 0 }
         case .phrase: return hasPhrase(text)
         case .prefix:
-            var found: Set<Int> = []
-            forEachToken(in: text) { (token: TextToken) in forEachPrefix(of: token) { found.insert($0) } }
-            return !found.isEmpty && found.count == prefixWords.count
+            let counts: [Int] = frequencies(in: text).counts
+            return !prefixWords.isEmpty
+                && prefixWords.indices.allSatisfy {
+                    counts[table.count + $0] > 0 || prefixWords[$0].terms.contains { counts[$0] > 0 }
+                }
         }
     }
 
@@ -120,6 +122,7 @@ package final class TextQuery: Sendable {
                 counts[table.count + index] &+= 1
             }
         }
+        slots.ignoreIncompleteSynonyms(&counts)
         return (counts, length)
     }
 
@@ -145,10 +148,16 @@ package final class TextQuery: Sendable {
     }
 
     private func hasPhrase(_ text: [UInt8]) -> Bool {
+        var gaps: [Int: [Range<Int>]] = [:]
         var positions: [[Int]] = [[Int]](repeating: [], count: table.count)
         forEachToken(in: text) { (token: TextToken) in
-            if let term = table.number(of: token.term) { positions[term].append(token.position) }
+            guard let term = table.number(of: token.term) else { return }
+            let position: Int = QuerySlots.firstPosition + token.position
+            positions[term].append(position)
+            if let branch = token.branch, branch.offset + 1 == branch.length, branch.length < branch.longest {
+                gaps[term, default: []].append((position + 1)..<(position + 1 + Int(branch.longest - branch.length)))
+            }
         }
-        return slots.isPhrase(in: positions)
+        return slots.isPhrase(in: positions, gaps: gaps)
     }
 }

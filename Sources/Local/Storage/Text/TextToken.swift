@@ -17,6 +17,7 @@ package struct TextToken {
         let offset: UInt8
         let length: UInt8
         let longest: UInt8
+        let lastNumber: UInt8
     }
 }
 

@@ -14,6 +14,15 @@ struct RestoredAccess {
         (rules, overwrites) = (live, request.overwrites)
         for (name, role) in saved.roles.sorted(by: { $0.key < $1.key }) {
             var role: Role = role
+            if let reused = role.datacenters.first(where: {
+                request.datacenters[$0] == "" && request.datacenters.values.contains($0)
+            }),
+                !role.datacenters.contains(where: { request.datacenters[$0] == reused })
+            {
+                throw BackupError.invalid(
+                    "The role \(name) has access to \(reused), which is left out, and would gain it to the new datacenter of that name."
+                )
+            }
             // No datacenter would mean all of them, so one that is left out keeps its name.
             if !request.datacenters.isEmpty {
                 role.datacenters = Set(

@@ -78,7 +78,8 @@ import Testing
 
     @Test(arguments: ["'index_analyzer': 'standard', 'query_analyzer'", "'index_analyzer'"])
     func synonymsAreAlternatives(option: String) throws {
-        let filter = #"{"name": "synonym", "args": {"synonyms": "couch, sofa\nnyc, new york"}}"#
+        let filter =
+            #"{"name": "synonym", "args": {"synonyms": "couch, sofa, day-bed\nnyc, new york\nin, inch"}}, {"name": "stop"}"#
         let node = try Self.shop(#"\#(option): '{"tokenizer": {"name": "standard"}, "filters": [\#(filter)]}'"#)
         for (k, text) in ["red couch nyc sale", "red sofa new york sale", "new sofa sale", "sale nyc"].enumerated() {
             try node.run("UPDATE t SET body = '\(text)' WHERE k = \(k)")
@@ -86,7 +87,8 @@ import Testing
         for (search, expected) in [
             ("'couch'", "012"), ("'sofa nyc'", "01"), ("'new york'", "013"), ("PHRASE 'couch nyc sale'", "01"),
             ("PHRASE 'new york sale'", "01"),
-            ("PHRASE 'sofa sale'", "2"), ("PREFIX 'couch re'", "01"),
+            ("PHRASE 'sofa sale'", "2"), ("ANY 'nyc'", "013"), ("PREFIX 'nyc sa'", "013"), ("'sale in nyc'", "013"),
+            ("'day bed'", "012"), ("PREFIX 'couch re'", "01"),
         ] {
             #expect(try node.rows("SELECT k FROM t WHERE body : \(search)").sorted().joined() == expected, "\(search)")
         }
@@ -127,5 +129,28 @@ import Testing
             let error = #expect(throws: (any Error).self) { try node.run(statement) }
             #expect("\(error as Any)".contains(reason), "\(statement)")
         }
+    }
+
+    @Test func aPhraseContinuesAfterAShortSynonymInTheText() throws {
+        let filter = #"{"name": "synonym", "args": {"synonyms": "nyc, new york"}}"#
+        let node = try Self.shop(
+            #"'query_analyzer': 'standard', 'index_analyzer': '{"tokenizer": {"name": "standard"}, "filters": [\#(filter)]}'"#
+        )
+        try node.run("UPDATE t SET body = 'nyc pizza' WHERE k = 1")
+        let counts = try ["nyc", "new york", "new"].map {
+            try node.rows("SELECT k FROM t WHERE body : PHRASE '\($0) pizza'").count
+        }
+        #expect(counts == [1, 1, 0])
+    }
+
+    @Test func negationsAndOrderFollowTheComparisonOfTheIndex() throws {
+        let node = try NodeUnderTest(
+            "CREATE TABLE t (k int PRIMARY KEY, s text, ip inet)", "CREATE INDEX ON t (ip) USING 'sai'",
+            "CREATE INDEX ON t (s) USING 'sai' WITH OPTIONS = {'case_sensitive': false}",
+            "UPDATE t SET s = 'a', ip = '200.1.1.1' WHERE k = 1", "UPDATE t SET s = 'B', ip = '2001::1' WHERE k = 2")
+        for clause in ["WHERE s != 'A'", "WHERE s NOT IN ('A') ALLOW FILTERING", "ORDER BY s DESC LIMIT 1"] {
+            #expect(try node.rows("SELECT k FROM t \(clause)") == ["2"], "\(clause)")
+        }
+        #expect(throws: CQLError.self) { try node.run("SELECT k FROM t ORDER BY ip LIMIT 1") }
     }
 }

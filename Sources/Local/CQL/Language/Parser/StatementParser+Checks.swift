@@ -30,7 +30,7 @@ extension StatementParser {
             }
             return CheckDeclaration(subject: subject, column: column, comparison: try comparison(), term: try term())
         }
-        if subject == .json, comparisonOperator(current.kind) == nil {
+        if subject == .json, current.comparison == nil {
             return CheckDeclaration(subject: .json, column: nil, comparison: nil, term: nil)
         }
         return CheckDeclaration(subject: .value, column: name, comparison: try comparison(), term: try term())

@@ -153,7 +153,7 @@ extension StatementParser {
         }
         let left: Term = try term()
         if isAt(.is) { return .isNull(left, try nullTest()) }
-        if comparisonOperator(current.kind) != nil { return .compare(left, try comparison(), try term()) }
+        if current.comparison != nil { return .compare(left, try comparison(), try term()) }
         if accept(.not) { return .not(try membership(of: left)) }
         return isAt(.in) || isAt(.contains)
             ? try membership(of: left) : .compare(left, .equal, .literal(.boolean(true)))
@@ -187,7 +187,7 @@ extension StatementParser {
             {
                 return true
             }
-            if comparisonOperator(lexeme.kind) != nil {
+            if lexeme.comparison != nil {
                 let isAfterType: Bool = [.list, .set, .map, .tuple, .frozen, .vector].contains(
                     peek(distance - 1).keyword)
                 return !isAfterType || peek(distance - 2).kind == .dot

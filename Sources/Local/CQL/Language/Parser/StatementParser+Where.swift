@@ -25,11 +25,7 @@ extension StatementParser {
                 guard inner.indexExpressions.isEmpty else { throw noViableAlternative() }
                 try expect(.rightParenthesis)
                 leave()
-                clause.relations += inner.relations
-                clause.disjunctions += inner.disjunctions.map {
-                    Disjunction(
-                        alternatives: $0.alternatives, precedingRelationCount: count + $0.precedingRelationCount)
-                }
+                clause.append(inner)
             } else {
                 clause.relations.append(try relation())
             }
@@ -155,21 +151,9 @@ extension StatementParser {
     }
 
     mutating func comparison() throws(CQLSyntaxError) -> ComparisonOperator {
-        guard let comparison = comparisonOperator(current.kind) else { throw noViableAlternative() }
+        guard let comparison = current.comparison else { throw noViableAlternative() }
         advance()
         return comparison
-    }
-
-    func comparisonOperator(_ kind: Lexeme.Kind) -> ComparisonOperator? {
-        switch kind {
-        case .equal: .equal
-        case .notEqual: .notEqual
-        case .less: .less
-        case .lessOrEqual: .lessOrEqual
-        case .greater: .greater
-        case .greaterOrEqual: .greaterOrEqual
-        default: nil
-        }
     }
 
     /// Reads the optional IF clause of an UPDATE or DELETE.
@@ -184,7 +168,7 @@ extension StatementParser {
 
     /// Whether this lexeme after EXISTS makes EXISTS a column name.
     private func continuesCondition(_ lexeme: Lexeme) -> Bool {
-        if lexeme.kind == .leftBracket || lexeme.kind == .dot || comparisonOperator(lexeme.kind) != nil { return true }
+        if lexeme.kind == .leftBracket || lexeme.kind == .dot || lexeme.comparison != nil { return true }
         return lexeme.keyword == .in || lexeme.keyword == .contains
     }
 
@@ -208,5 +192,19 @@ extension StatementParser {
     private mutating func partPredicate() throws(CQLSyntaxError) -> Predicate {
         if accept(.in) { return .isIn(try membershipValues()) }
         return .compare(try comparison(), try term())
+    }
+}
+
+extension Lexeme {
+    var comparison: ComparisonOperator? {
+        switch kind {
+        case .equal: .equal
+        case .notEqual: .notEqual
+        case .less: .less
+        case .lessOrEqual: .lessOrEqual
+        case .greater: .greater
+        case .greaterOrEqual: .greaterOrEqual
+        default: nil
+        }
     }
 }

@@ -12,6 +12,15 @@ package struct WhereClause: Hashable, Sendable {
         self.indexExpressions = indexExpressions
     }
 
+    /// Adds the relations and disjunctions of a clause in parentheses.
+    mutating func append(_ inner: WhereClause) {
+        let count: Int = relations.count
+        relations += inner.relations
+        disjunctions += inner.disjunctions.map {
+            Disjunction(alternatives: $0.alternatives, precedingRelationCount: count + $0.precedingRelationCount)
+        }
+    }
+
     package var isEmpty: Bool { relations.isEmpty && indexExpressions.isEmpty && disjunctions.isEmpty }
 }
 
