@@ -27,7 +27,10 @@ struct RankedTextRead {
                 var request: IndexCommand = IndexCommand(
                     index: scorer.index.target.id, terms: [], partitions: command.partitions, placeLimit: count)
                 (request.text, request.combination) = (
-                    TextSearch(.best(scorer.scoring), clauses: search.applied?.lookup.clauses ?? []), rounds.combination
+                    TextSearch(
+                        .best(scorer.scoring),
+                        clauses: (search.applied?.lookup.clauses ?? []) + scorer.query.scoredClauses),
+                    rounds.combination
                 )
                 guard
                     let entries = scorer.scoring.terms.isEmpty

@@ -21,7 +21,7 @@ struct VectorSearchRead {
         var divisor: Int = rounds.shardCount
         while rounds.advance() {
             // Every shard returns this many, and some are stale. A failed round suggests that few shards have the nearest.
-            let share: Int = max(min(rowCount, 100), rounds.count / divisor)
+            let share: Int = max(min(rowCount, 100), rounds.count / divisor) + min(24, max(0, rounds.count - rowCount))
             let count: Int = min(CandidateRounds.maximumCount, share + share / 4 + 4)
             divisor = max(1, divisor / 4)
             var request: IndexCommand = IndexCommand(

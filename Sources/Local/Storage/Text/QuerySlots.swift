@@ -10,29 +10,31 @@ struct QuerySlots: Sendable {
     private struct Slot {
         let position: Int
         let length: Int
-        let choiceCount: Int
+        let start: Int
+        let original: UInt8?
         var choices: [Choice] = []
 
-        /// Whether a later filter has removed one of the synonyms as a stop word.
-        var isOptional: Bool { choices.count < choiceCount }
+        /// Whether a later filter has removed the typed word as a stop word, and left only its synonyms.
+        var isOptional: Bool { original != nil && !choices.contains { $0.number == original } }
     }
 
     /// Leaves room for the stop words with which a synonym can begin.
     static let firstPosition: Int = 64
 
     private var slots: [Slot] = []
-    private var hasPhrases: Bool = false
+    private(set) var hasPhrases: Bool = false
 
     private var required: [Slot] { slots.allSatisfy(\.isOptional) ? slots : slots.filter { !$0.isOptional } }
 
     mutating func add(_ token: TextToken, term: Int) {
         if token.isOptional { return }
         let branch: TextToken.Branch =
-            token.branch ?? TextToken.Branch(number: 0, offset: 0, length: 1, longest: 1, lastNumber: 0)
+            token.branch ?? TextToken.Branch(number: 0, offset: 0, length: 1, longest: 1, original: nil)
         hasPhrases = hasPhrases || branch.length > 1
         let start: Int = token.position - Int(branch.offset)
         if slots.last?.position != start {
-            slots.append(Slot(position: start, length: Int(branch.longest), choiceCount: Int(branch.lastNumber) + 1))
+            slots.append(
+                Slot(position: start, length: Int(branch.longest), start: token.start, original: branch.original))
         }
         let last: Int = slots.count - 1
         let index: Int = slots[last].choices.firstIndex { $0.number == branch.number } ?? slots[last].choices.count
@@ -52,6 +54,17 @@ struct QuerySlots: Sendable {
             }
         }.filter { seen.insert($0).inserted }
     }
+
+    /// Groups of terms, if a synonym has several words. A text that fills any slot has a term of each group.
+    var termsOfAnySlot: [[Int]] {
+        let choices: [Choice] = hasPhrases ? slots.flatMap(\.choices) : []
+        return (0..<min(4, choices.reduce(0) { max($0, $1.length) })).map { index in
+            choices.flatMap { $0.length == 1 ? $0.tokens[...] : $0.tokens.prefix(index + 1).suffix(1) }.map(\.term)
+        }
+    }
+
+    /// The byte offsets of the stop words that have synonyms.
+    var optionalStarts: Set<Int> { Set(slots.filter(\.isOptional).map(\.start)) }
 
     func areFilled(by hasTerm: (Int) -> Bool) -> Bool {
         !slots.isEmpty && required.allSatisfy { $0.choices.contains { $0.tokens.allSatisfy { hasTerm($0.term) } } }

@@ -97,6 +97,7 @@ struct SynonymReplacer {
         let outputs: [Synonyms.Phrase] =
             match.flatMap { synonyms.replacements[Array(words[..<$0])] } ?? [[waiting[0].term]]
         let (count, length): (Int, Int) = (match ?? 1, outputs.reduce(0) { max($0, $1.count) })
+        let original: UInt8? = outputs.firstIndex { $0[...] == words[..<count] }.map { UInt8($0) }
         var token: TextToken = waiting[0].token
         token.end = waiting[count - 1].token.end
         for offset in 0..<length {
@@ -105,10 +106,10 @@ struct SynonymReplacer {
                 if match != nil {
                     token.branch = TextToken.Branch(
                         number: UInt8(number), offset: UInt8(offset), length: UInt8(output.count),
-                        longest: UInt8(length), lastNumber: UInt8(outputs.count - 1))
+                        longest: UInt8(length), original: original)
                 }
                 // As in Lucene, a phrase that stays beside its synonyms keeps its case.
-                let isOriginal: Bool = outputs.count > 1 && output[...] == words[..<count]
+                let isOriginal: Bool = outputs.count > 1 && UInt8(number) == original
                 (isOriginal ? waiting[offset].term : output[offset]).withUnsafeBytes {
                     token.term = $0
                     consumer(token)

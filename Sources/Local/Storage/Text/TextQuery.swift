@@ -27,11 +27,14 @@ package final class TextQuery: Sendable {
         var table: TermTable = TermTable()
         var (tokens, slots): ([Int], QuerySlots) = ([], QuerySlots())
         var terms: [Range<Int>: [Int]] = [:]
+        var (tokenCount, synonyms): (Int, Set<[Int]>) = (0, [])
         text.withUnsafeBytes { (bytes: UnsafeRawBufferPointer) in
             analyzers.query.forEachToken(in: bytes) { (token: TextToken) in
-                guard tokens.count <= TextQuery.maximumTokenCount else { return }
+                tokenCount += 1
+                guard tokenCount <= TextQuery.maximumTokenCount else { return }
                 let term: Int = table.add(token.term)
-                tokens.append(term)
+                // A term counts once, however many synonyms of a phrase have it.
+                if token.branch == nil || synonyms.insert([token.start, term]).inserted { tokens.append(term) }
                 slots.add(token, term: term)
                 guard mode == .prefix, !token.isOptional else { return }
                 let range: Range<Int> = token.start..<token.end
@@ -39,16 +42,17 @@ package final class TextQuery: Sendable {
                     token.branch == nil ? [term] : (terms[range] ?? []) + [term]
             }
         }
-        guard tokens.count <= TextQuery.maximumTokenCount else {
+        guard tokenCount <= TextQuery.maximumTokenCount else {
             throw InvalidValue("it has more than \(TextQuery.maximumTokenCount) terms")
         }
-        self.prefixWords = mode == .prefix ? try TextQuery.prefixes(of: text, terms, analyzers.prefixes) : []
+        self.prefixWords =
+            mode == .prefix ? try TextQuery.prefixes(of: text, terms, slots.optionalStarts, analyzers.prefixes) : []
         (self.mode, self.analyzer, self.table, self.tokens, self.slots) = (mode, analyzers.index, table, tokens, slots)
     }
 
     /// Omits stop words, which the index lacks, except for the last word, which may be incomplete.
     private static func prefixes(
-        of text: [UInt8], _ terms: [Range<Int>: [Int]], _ analyzer: Analyzer
+        of text: [UInt8], _ terms: [Range<Int>: [Int]], _ stopWords: Set<Int>, _ analyzer: Analyzer
     ) throws(InvalidValue) -> [Prefix] {
         var found: [Prefix] = []
         var ranges: ArraySlice<Range<Int>> = terms.keys.sorted {
@@ -63,7 +67,9 @@ package final class TextQuery: Sendable {
                 let own: [Int]? =
                     terms[token.start..<token.end]
                     ?? ranges.first.flatMap { $0.contains(token.start) ? terms[$0] : nil }
-                let prefix: Prefix = Prefix(bytes: [UInt8](token.term), terms: own ?? [], isStopWord: own == nil)
+                let prefix: Prefix = Prefix(
+                    bytes: [UInt8](token.term), terms: own ?? [],
+                    isStopWord: own == nil || stopWords.contains(token.start))
                 if !found.contains(prefix) { found.append(prefix) }
             }
         }
@@ -87,10 +93,15 @@ package final class TextQuery: Sendable {
         let clauses: [TextClause] =
             switch mode {
             case .all, .phrase: slots.requiredTerms.map { TextClause(terms: $0.map { table[$0] }) }
-            case .any: [TextClause(terms: terms)]
+            case .any: [TextClause(terms: terms)] + scoredClauses
             case .prefix: prefixWords.map { TextClause(terms: $0.terms.map { table[$0] }, prefix: $0.bytes) }
             }
         return clauses.isEmpty ? [TextClause(terms: [])] : clauses
+    }
+
+    /// Clauses that keep a text with only a part of a synonym from being a candidate.
+    package var scoredClauses: [TextClause] {
+        mode == .any ? slots.termsOfAnySlot.map { TextClause(terms: $0.map { table[$0] }) } : []
     }
 
     package func matches(_ text: [UInt8]) -> Bool {
@@ -128,7 +139,13 @@ package final class TextQuery: Sendable {
 
     /// Calls `consumer` with the byte range of each matching token, and the number of its term or prefix.
     package func forEachOccurrence(in text: [UInt8], _ consumer: (Range<Int>, Int) -> Void) {
+        let counts: [Int]? = slots.hasPhrases ? frequencies(in: text).counts : nil
         forEachToken(in: text) { (token: TextToken) in
+            if let counts, let term = table.number(of: token.term), counts[term] == 0,
+                !prefixWords.contains(where: { token.term.starts(with: $0.bytes) })
+            {
+                return
+            }
             if mode == .prefix { return forEachPrefix(of: token) { consumer(token.start..<token.end, $0) } }
             if let term = table.number(of: token.term) { consumer(token.start..<token.end, term) }
         }
@@ -148,16 +165,20 @@ package final class TextQuery: Sendable {
     }
 
     private func hasPhrase(_ text: [UInt8]) -> Bool {
-        var gaps: [Int: [Range<Int>]] = [:]
         var positions: [[Int]] = [[Int]](repeating: [], count: table.count)
+        // The last token that the filters have left of each shorter synonym, by its start and number.
+        var lasts: [Int: (term: Int, gap: Range<Int>)] = [:]
         forEachToken(in: text) { (token: TextToken) in
-            guard let term = table.number(of: token.term) else { return }
-            let position: Int = QuerySlots.firstPosition + token.position
-            positions[term].append(position)
-            if let branch = token.branch, branch.offset + 1 == branch.length, branch.length < branch.longest {
-                gaps[term, default: []].append((position + 1)..<(position + 1 + Int(branch.longest - branch.length)))
+            let (term, position): (Int?, Int) = (
+                table.number(of: token.term), QuerySlots.firstPosition + token.position
+            )
+            if let term { positions[term].append(position) }
+            guard let branch = token.branch, branch.length < branch.longest else { return }
+            lasts[token.start << 8 | Int(branch.number)] = term.map {
+                ($0, (position + 1)..<(position + 1 + Int(branch.longest - branch.length)))
             }
         }
-        return slots.isPhrase(in: positions, gaps: gaps)
+        return slots.isPhrase(
+            in: positions, gaps: lasts.values.reduce(into: [:]) { $0[$1.term, default: []].append($1.gap) })
     }
 }

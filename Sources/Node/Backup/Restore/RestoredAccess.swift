@@ -14,21 +14,7 @@ struct RestoredAccess {
         (rules, overwrites) = (live, request.overwrites)
         for (name, role) in saved.roles.sorted(by: { $0.key < $1.key }) {
             var role: Role = role
-            if let reused = role.datacenters.first(where: {
-                request.datacenters[$0] == "" && request.datacenters.values.contains($0)
-            }),
-                !role.datacenters.contains(where: { request.datacenters[$0] == reused })
-            {
-                throw BackupError.invalid(
-                    "The role \(name) has access to \(reused), which is left out, and would gain it to the new datacenter of that name."
-                )
-            }
-            // No datacenter would mean all of them, so one that is left out keeps its name.
-            if !request.datacenters.isEmpty {
-                role.datacenters = Set(
-                    role.datacenters.map { old in request.datacenters[old].flatMap { $0.isEmpty ? nil : $0 } ?? old }
-                ).sorted()
-            }
+            try RestoredAccess.renameDatacenters(of: &role, request)
             if !role.datacenters.isEmpty, !role.datacenters.contains(where: datacenters.contains) {
                 let problem: String =
                     "The role \(name) may log in only to \(role.datacenters.joined(separator: ", ")), which this cluster lacks."
@@ -119,5 +105,23 @@ struct RestoredAccess {
     private func check<Value: Equatable>(_ what: String, _ live: Value?, _ saved: Value) throws {
         guard let live, live != saved, !overwrites else { return }
         throw BackupError.invalid("The \(what) differs from the one in the backup. Use overwrite = true to replace it.")
+    }
+
+    private static func renameDatacenters(of role: inout Role, _ request: BackupRequest) throws {
+        if let reused = role.datacenters.first(where: {
+            request.datacenters[$0] == "" && request.datacenters.values.contains($0)
+        }),
+            !role.datacenters.contains(where: { request.datacenters[$0] == reused })
+        {
+            throw BackupError.invalid(
+                "The role \(role.name) has access to \(reused), which is left out, and would gain it to the new datacenter of that name."
+            )
+        }
+        // No datacenter would mean all of them, so one that is left out keeps its name.
+        if !request.datacenters.isEmpty {
+            role.datacenters = Set(
+                role.datacenters.map { old in request.datacenters[old].flatMap { $0.isEmpty ? nil : $0 } ?? old }
+            ).sorted()
+        }
     }
 }

@@ -88,7 +88,7 @@ import Testing
             ("'couch'", "012"), ("'sofa nyc'", "01"), ("'new york'", "013"), ("PHRASE 'couch nyc sale'", "01"),
             ("PHRASE 'new york sale'", "01"),
             ("PHRASE 'sofa sale'", "2"), ("ANY 'nyc'", "013"), ("PREFIX 'nyc sa'", "013"), ("'sale in nyc'", "013"),
-            ("'day bed'", "012"), ("PREFIX 'couch re'", "01"),
+            ("'day bed'", "012"), ("'sale inch'", ""), ("PREFIX 'sofa in sa'", "012"), ("PREFIX 'couch re'", "01"),
         ] {
             #expect(try node.rows("SELECT k FROM t WHERE body : \(search)").sorted().joined() == expected, "\(search)")
         }

@@ -176,6 +176,8 @@ import Testing
         let (result, events) = try traced("SELECT k FROM t ORDER BY body BM25 OF 'z' LIMIT 3", cluster)
         let rows: [String] = if case .rows(let rows) = result.kind { NodeUnderTest.texts(rows) } else { [] }
         #expect(rows == ["1"])
-        #expect(events.prefix { $0 != "Scoring all rows that have a term" }.count { $0.contains("is not ready") } == 1)
+        #expect(
+            events.prefix { $0 != "Ranking all rows that the indexes match" }.count { $0.contains("is not ready") } == 1
+        )
     }
 }
