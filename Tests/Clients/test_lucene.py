@@ -216,7 +216,9 @@ OTHER_STEMMER = {
     **dict.fromkeys(["arabic", "german", "portuguese", "spanish", *WITHOUT_SNOWBALL], []),
     "english": ["englishpossessive"],
     "french": ["elision"],
-    "italian": [step("elision", articles="c,l,all,dall,dell,nell,sull,coll,pell,gl,agl,dagl,degl,negl,sugl,un,m,t,s,v,d")],
+    "italian": [
+        step("elision", articles="c,l,all,dall,dell,nell,sull,coll,pell,gl,agl,dagl,degl,negl,sugl,un,m,t,s,v,d")
+    ],
 }
 
 
