@@ -101,8 +101,8 @@ extension AnalyzerChain {
         var kinds: [String] = stages.map(\.expansion.kind)
         if case .grams(let sizes) = tokenizer { kinds.append(Expansion.grams(sizes).kind) }
         if kinds.contains(requested.kind) { throw InvalidValue("an analyzer can have only one of \(requested.kind)") }
-        if case .synonyms = requested, let kind = kinds.first {
-            throw InvalidValue("synonyms must come before \(kind)")
+        if case .synonyms = requested, !kinds.isEmpty {
+            throw InvalidValue("synonyms must come before grams and preserveOriginal, and do not work with cjkbigram")
         }
         if case .cjkBigrams = requested, let kind = kinds.first {
             throw InvalidValue("cjkbigram cannot follow \(kind)")

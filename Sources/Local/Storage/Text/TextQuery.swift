@@ -19,10 +19,15 @@ package final class TextQuery: Sendable {
     private let tokens: [Int]
     private let slots: QuerySlots
     private let prefixWords: [Prefix]
+    /// Whether a PREFIX query matches by its terms, because they are grams, which find partial words already.
+    private let fillsSlots: Bool
 
     package init(_ text: [UInt8], _ mode: TextMatchMode, _ analyzers: IndexAnalyzers) throws(InvalidValue) {
         guard text.count <= analyzers.query.byteLimit else {
             throw InvalidValue("it has more than \(analyzers.query.byteLimit) bytes")
+        }
+        let hasGrams: Bool = analyzers.query.chain.stages.contains {
+            if case .grams = $0.expansion { true } else { false }
         }
         var table: TermTable = TermTable()
         var (tokens, slots): ([Int], QuerySlots) = ([], QuerySlots())
@@ -38,8 +43,8 @@ package final class TextQuery: Sendable {
                 slots.add(token, term: term)
                 guard mode == .prefix, !token.isOptional else { return }
                 let range: Range<Int> = token.start..<token.end
-                terms[range] =
-                    token.branch == nil ? [term] : (terms[range] ?? []) + [term]
+                // A gram does not stand for its whole word.
+                terms[range] = hasGrams ? [] : token.branch == nil ? [term] : (terms[range] ?? []) + [term]
             }
         }
         guard tokenCount <= TextQuery.maximumTokenCount else {
@@ -47,6 +52,7 @@ package final class TextQuery: Sendable {
         }
         self.prefixWords =
             mode == .prefix ? try TextQuery.prefixes(of: text, terms, slots.optionalStarts, analyzers.prefixes) : []
+        fillsSlots = mode == .prefix && hasGrams && !tokens.isEmpty
         (self.mode, self.analyzer, self.table, self.tokens, self.slots) = (mode, analyzers.index, table, tokens, slots)
     }
 
@@ -91,7 +97,7 @@ package final class TextQuery: Sendable {
     /// The clauses of the index search. A query without terms has one empty clause, and matches nothing.
     package var clauses: [TextClause] {
         let clauses: [TextClause] =
-            switch mode {
+            switch fillsSlots ? .all : mode {
             case .all, .phrase: slots.requiredTerms.map { TextClause(terms: $0.map { table[$0] }) }
             case .any: [TextClause(terms: terms)] + scoredClauses
             case .prefix: prefixWords.map { TextClause(terms: $0.terms.map { table[$0] }, prefix: $0.bytes) }
@@ -105,7 +111,7 @@ package final class TextQuery: Sendable {
     }
 
     package func matches(_ text: [UInt8]) -> Bool {
-        switch mode {
+        switch fillsSlots ? .all : mode {
         case .all:
             let counts: [Int] = frequencies(in: text).counts
             return slots.areFilled { counts[$0] > 0 }
@@ -166,19 +172,21 @@ package final class TextQuery: Sendable {
 
     private func hasPhrase(_ text: [UInt8]) -> Bool {
         var positions: [[Int]] = [[Int]](repeating: [], count: table.count)
-        // The last token that the filters have left of each shorter synonym, by its start and number.
-        var lasts: [Int: (term: Int, gap: Range<Int>)] = [:]
+        // The terms of the last word that the filters have left of each shorter synonym, by its start and number.
+        var lasts: [Int: (terms: [Int], gap: Range<Int>)] = [:]
         forEachToken(in: text) { (token: TextToken) in
             let (term, position): (Int?, Int) = (
                 table.number(of: token.term), QuerySlots.firstPosition + token.position
             )
             if let term { positions[term].append(position) }
             guard let branch = token.branch, branch.length < branch.longest else { return }
-            lasts[token.start << 8 | Int(branch.number)] = term.map {
-                ($0, (position + 1)..<(position + 1 + Int(branch.longest - branch.length)))
-            }
+            let key: Int = token.start << 8 | Int(branch.number)
+            let gap: Range<Int> = (position + 1)..<(position + 1 + Int(branch.longest - branch.length))
+            if lasts[key]?.gap != gap { lasts[key] = ([], gap) }
+            if let term { lasts[key]?.terms.append(term) }
         }
-        return slots.isPhrase(
-            in: positions, gaps: lasts.values.reduce(into: [:]) { $0[$1.term, default: []].append($1.gap) })
+        var gaps: [Int: [Range<Int>]] = [:]
+        for last in lasts.values { for term in last.terms { gaps[term, default: []].append(last.gap) } }
+        return slots.isPhrase(in: positions, gaps: gaps)
     }
 }

@@ -153,4 +153,17 @@ import Testing
         }
         #expect(throws: CQLError.self) { try node.run("SELECT k FROM t ORDER BY ip LIMIT 1") }
     }
+
+    @Test func aGramDoesNotStandForItsWord() throws {
+        let synonyms = #"{"name": "synonym", "args": {"synonyms": "nyc, new york"}}"#
+        let grams = #"{"name": "ngram", "args": {"minGramSize": 2, "maxGramSize": 3}}"#
+        let node = try Self.shop(
+            #"'index_analyzer': '{"tokenizer": {"name": "standard"}, "filters": [\#(synonyms), \#(grams)]}'"#)
+        for (k, text) in ["nyc couch", "beach pony"].enumerated() {
+            try node.run("UPDATE t SET body = '\(text)' WHERE k = \(k)")
+        }
+        for search in ["PREFIX 'couch'", "PREFIX 'nyc cou'", "PHRASE 'ny couch'"] {
+            #expect(try node.rows("SELECT k FROM t WHERE body : \(search)") == ["0"], "\(search)")
+        }
+    }
 }
