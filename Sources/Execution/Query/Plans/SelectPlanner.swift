@@ -86,7 +86,8 @@ package struct SelectPlanner {
         guard isRanked || statement.offset == nil else {
             throw .invalid(
                 message:
-                    "OFFSET needs ORDER BY with ANN OF, BM25 OF or an indexed column. Use the driver's paging instead")
+                    "OFFSET needs ORDER BY with ANN OF, BM25 OF or an indexed column, and no clustering order. Use paging instead"
+            )
         }
         if table.indexes.isEmpty { return }
         if restrictions.filters.contains(where: { filter in
@@ -100,7 +101,10 @@ package struct SelectPlanner {
             throw .invalid(
                 message: "Select on indexed columns and with IN clause for the PRIMARY KEY are not supported")
         }
-        if !statement.orderBy.isEmpty {
+        let isIndexed: Bool = table.indexes.contains {
+            $0.ordersValues && $0.column.name == statement.orderBy.first?.column
+        }
+        if !statement.orderBy.isEmpty, !isIndexed || statement.limit == nil {
             throw .invalid(message: "ORDER BY with 2ndary indexes is not supported, except for ANN queries.")
         }
     }

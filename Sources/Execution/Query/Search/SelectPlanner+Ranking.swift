@@ -11,10 +11,7 @@ extension SelectPlanner {
         else { return nil }
         let isClustering: Bool = index.column.kind == .clustering
         if isClustering, statement.limit == nil { return nil }
-        let isUnindexed: Bool = !IndexPlanner(table, restrictions).isServed || restrictions.exceedsCassandra
-        if isClustering, restrictions.namesPartitions, index.column.slot <= restrictions.clustering.count, isUnindexed,
-            statement.offset == nil
-        {
+        if isClustering, restrictions.namesPartitions, index.column.slot <= restrictions.clustering.count {
             return nil
         }
         return ValueOrdering(index: index, isDescending: ordering.isDescending)

@@ -166,4 +166,12 @@ import Testing
             #expect(try node.rows("SELECT k FROM t WHERE body : \(search)") == ["0"], "\(search)")
         }
     }
+
+    @Test func anIndexDoesNotChangeTheClusteringOrder() throws {
+        let node = try NodeUnderTest(
+            "CREATE TABLE t (k int, c int, d int, v int, PRIMARY KEY (k, c, d)) WITH CLUSTERING ORDER BY (c DESC, d DESC)",
+            "CREATE INDEX ON t (c) USING 'sai'", "CREATE INDEX ON t (v) USING 'sai'",
+            "UPDATE t SET v = 1 WHERE k = 1 AND c = 1 AND d IN (1, 2)")
+        #expect(try node.rows("SELECT d FROM t WHERE k = 1 AND v = 1 ORDER BY c LIMIT 5") == ["1", "2"])
+    }
 }
