@@ -17,6 +17,7 @@ final class RingMover: @unchecked Sendable {
     private var spares: [Int]
     private var isMoving = false
     private var hasEnded = false
+    private(set) var hasAborted: Bool = false
 
     private static let stepMilliseconds = 100
     /// How many steps to wait for a change, which may be blocked by nodes that are down, before trying another.
@@ -134,6 +135,7 @@ final class RingMover: @unchecked Sendable {
         await sleep(generator.below(20))
         guard let other = cluster.present.first(where: { $0 != node && cluster.nodes[$0].isUp }) else { return }
         clock.note("node\(node + 1) is to stay")
+        hasAborted = true
         startOperation("abort", at: cluster.nodes[other]) { _ = try await $0.abortRingChange() }
     }
 

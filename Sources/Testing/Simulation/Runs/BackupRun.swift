@@ -252,6 +252,11 @@ package final class BackupRun: @unchecked Sendable {
             if plan.truncatesReads, ["The object", "corrupt"].contains(where: { job.message.contains($0) }) {
                 continue
             }
+            // An abort during a split can leave writes on a former replica alone. Backups are refused until those are fetched.
+            if mover?.hasAborted == true, job.kind == "backup", job.message.contains("changed owners without streaming")
+            {
+                continue
+            }
             if plan.fillsDisk, job.kind == "restore", job.message.contains("Free disk space") { continue }
             throw session.failure(.backupJobsSucceed, job.kind, job.message)
         }
