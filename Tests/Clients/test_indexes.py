@@ -50,6 +50,8 @@ def test_the_nearest_vectors(session, new_table):
     assert keys(session.execute(nearest, ([21.2, 0, 0],))) == [20, 21, 22]
     filtered = session.prepare(f"SELECT id FROM {name} WHERE language = ? ORDER BY v ANN OF ? LIMIT 3 ALLOW FILTERING")
     assert [row.id for row in session.execute(filtered, ("en", [21.2, 0, 0]))] == [20, 30, 10]
+    # Some drivers that share this node cannot parse a vector type.
+    session.execute(f"DROP TABLE {name}")
 
 
 def test_values_are_checked(session, new_table):
