@@ -20,6 +20,8 @@ struct PaxosOptions: Sendable {
     var nowSeconds: Int64?
     /// Identifies the copies of an unconditional write that has a driver's timestamp.
     var requestDigest: [UInt8]?
+    /// Nil if no guardrail applies to the client.
+    var guardrails: SchemaGuardrails?
 }
 
 /// Lightweight transactions.
@@ -33,10 +35,14 @@ extension ShardWriter {
         guard let first = workItems.first, workItems.count == 1 else {
             throw CQLError.invalid(message: "Batch with conditions cannot span multiple partitions")
         }
-        let options: PaxosOptions = try paxosOptions(context)
+        var options: PaxosOptions = try paxosOptions(context)
         try ConditionDecision.check(first)
-        return QueryResult(
-            .rows(try await decide(try context.visible(first), isBatch: isBatch, options, context.trace)))
+        if context.login?.isBoundByGuardrails == true, first.dependsOnStoredRows {
+            options.guardrails = SchemaGuardrails(configuration.guardrails)
+        }
+        defer { for violation in options.guardrails?.lastCheck.violations ?? [] { group.guardrails.record(violation) } }
+        let rows: QueryRows = try await decide(try context.visible(first), isBatch: isBatch, options, context.trace)
+        return QueryResult(.rows(rows), warnings: options.guardrails?.lastCheck.warnings ?? [])
     }
 
     func paxosOptions(_ context: RequestContext) throws(CQLError) -> PaxosOptions {
@@ -87,6 +93,9 @@ extension ShardWriter {
                 trace?.add(
                     decision.isApplied
                         ? "CAS precondition holds" : "CAS precondition does not match current values")
+                try options.guardrails?.attempt { (check) throws(CQLError) in
+                    if decision.isApplied { try check.computedValues(of: work, over: found) }
+                }
                 guard decision.isApplied else { return PaxosChoice(mutation: nil, result: decision.rows) }
                 // The timestamp must exceed those of the overwritten data, so that the write wins. It goes no higher,
                 // so that a clock that was once wrong does not affect other rows.

@@ -1,4 +1,5 @@
 import CQL
+import Coordination
 import DataModel
 import Primitives
 
@@ -37,6 +38,22 @@ extension GuardrailCheck {
         if checksTerms, plan.kind != .delete { try checkKeyTerms(plan, bindings) }
     }
 
+    /// Checks the results of a conditional write's additions, which are known only when the rows have been read.
+    mutating func computedValues(of work: PartitionWork, over stored: StoredPartition) throws(CQLError) {
+        for step in work.steps {
+            for change in step.plan.staticChanges + step.plan.regularChanges where change.isComputed {
+                let rows: [[UInt8]?] =
+                    change.column.kind == .static
+                    ? [stored.staticRow] : try step.clusteringKeys().map { stored.rows[$0] }
+                for row in rows {
+                    for cell in try step.cells([change], stored.current(row, now: step.times.nowSeconds)) {
+                        if let value = cell.value { try checkValue(value, change.column, work.table) }
+                    }
+                }
+            }
+        }
+    }
+
     private mutating func checkTimestamp(_ timestamp: Int, now: Int, _ table: CompiledTable) throws(CQLError) {
         let isAhead: Bool = timestamp > now
         let guardrail: ThresholdGuardrail = isAhead ? .maximumTimestamp : .minimumTimestamp
@@ -52,7 +69,7 @@ extension GuardrailCheck {
         let column: CompiledColumn = change.column
         let isList: Bool = column.type.kind == .list
         switch change.action {
-        case .assign(let value), .append(let value), .prepend(let value), .add(let value), .compute(_, let value):
+        case .assign(let value), .append(let value), .prepend(let value), .add(let value):
             if let bytes = try value.evaluate(bindings).bytes { try checkValue(bytes, column, table) }
         case .assignElement(let key, let value):
             let path: Int = isList ? GuardrailCheck.listPathByteCount : try key.evaluate(bindings).bytes?.count ?? 0
@@ -64,7 +81,7 @@ extension GuardrailCheck {
         case .remove(let keys):
             guard !isList, let bytes = try keys.evaluate(bindings).bytes else { break }
             for key in try Membership.elements(bytes) { try limit(.columnValueSize, key.count, of: column.name) }
-        case .deleteField, .delete, .count: break
+        case .deleteField, .delete, .count, .compute: break
         }
     }
 

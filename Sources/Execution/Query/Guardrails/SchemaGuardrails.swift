@@ -1,7 +1,7 @@
 package import CQL
 import Synchronization
 
-/// The guardrails of one schema statement. They are checked against the schema that the metadata log is about to change,
+/// The guardrails of a schema statement or conditional write. They are checked against the state that it is about to change,
 /// and again at each retry, so that concurrent statements cannot exceed a threshold together.
 package final class SchemaGuardrails: Sendable {
     private let last: Mutex<GuardrailCheck>

@@ -138,6 +138,27 @@ import Testing
         }
     }
 
+    @Test(arguments: [
+        "UPDATE k.t SET v = v + 'abc' WHERE id = 1 IF EXISTS",
+        "BEGIN TRANSACTION UPDATE k.t SET v = v + 'abc' WHERE id = 1; COMMIT TRANSACTION",
+    ])
+    func theResultOfAnAdditionIsChecked(append: String) throws {
+        let settings = ["column_value_size_warn_threshold": "4B", "column_value_size_fail_threshold": "7B"]
+        try GuardrailFixture.started(settings: settings).run { cluster in
+            let (ann, root) = (try await cluster.logIn("ann"), try await cluster.logIn("cassandra"))
+            if append.hasPrefix("BEGIN") {
+                _ = try await root.query("ALTER TABLE k.t WITH transactional_mode = 'full'")
+            }
+            _ = try await ann.query("INSERT INTO k.t (id, v) VALUES (1, 'a')")
+            for expected in ["ok", "warning Guardrail column_value_size", "error Guardrail column_value_size"] {
+                let outcome = try await ann.outcome(append)
+                #expect(outcome.hasPrefix(expected))
+            }
+            #expect(try await ann.query("SELECT id FROM k.t WHERE v = 'aabcabc' ALLOW FILTERING").rows.count == 1)
+            #expect(try await root.outcome(append) == "ok")
+        }
+    }
+
     @Test func refusedSchemaChangesAreLeftToSuperusers() throws {
         try GuardrailFixture.started().run { cluster in
             let (ann, root) = (try await cluster.logIn("ann"), try await cluster.logIn("cassandra"))
