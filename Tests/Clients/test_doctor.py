@@ -139,6 +139,18 @@ def test_a_cluster_is_healthy_under_load_until_problems_arise(cluster: MartletCl
     assert nodetool(cluster, "doctor", status=3).splitlines()[2] == "CRITICAL Node down: 127.0.0.3"
 
 
+def test_a_prepared_filter_within_a_partition(cluster: MartletCluster) -> None:
+    start(cluster, 1)
+    with cluster.session(1) as session:
+        write(session, "INSERT INTO k.t (k, c, n) VALUES ('wide', ?, 0)", ((row,) for row in range(1_100)))
+        read = session.prepare("SELECT c FROM k.t WHERE k = ? AND c < ? AND n = 1 ALLOW FILTERING")
+        for _ in range(5):
+            session.execute(read, ("wide", 500))
+        assert "healthy" in nodetool(cluster, "doctor")
+        session.execute(read, ("wide", 2_000))
+    assert "client 127." in finding(cluster, "filtering_scan", "k.t")["evidence"]
+
+
 def test_the_dashboard_leads_with_a_hot_partition(cluster: MartletCluster, tmp_path: pathlib.Path) -> None:
     start(cluster, 1)
     with cluster.session(1) as session:
@@ -188,6 +200,7 @@ def test_a_key_is_shown_only_to_roles_that_may_read_it(cluster: MartletCluster) 
             "CREATE ROLE watcher WITH LOGIN = true AND PASSWORD = 'watching'",
             "GRANT SELECT ON ALL MBEANS TO watcher",
             "GRANT SELECT ON system.top_partitions TO watcher",
+            "GRANT SELECT ON system_views.system_logs TO watcher",
         ]:
             owner.execute(statement)
         grow(owner, "whale", 2)
@@ -207,6 +220,11 @@ def test_a_key_is_shown_only_to_roles_that_may_read_it(cluster: MartletCluster) 
                 ]
                 return ["whale" in str(answer) for answer in answers]
 
+            def logged(reader: Session) -> str:
+                return str(reader.execute("SELECT message FROM system_views.system_logs").all())
+
+            wait_until(lambda: "whale" in logged(owner), lambda: logged(owner))
+            assert "whale" not in logged(session)
             assert shows_key() == [False] * 4
             owner.execute("GRANT SELECT ON k.t TO watcher")
             assert shows_key() == [True] * 4

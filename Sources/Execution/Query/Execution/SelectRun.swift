@@ -107,6 +107,7 @@ package final class SelectRun: @unchecked Sendable {
         resumedKey = page.resuming?.partitionKey
         rows.removeAll()
         tombstones.reset()
+        rejectedRowCount = 0
         partition.leave()
         batchSchedule.restart()
     }

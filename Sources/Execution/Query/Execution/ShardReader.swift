@@ -184,6 +184,13 @@ final class ShardReader: @unchecked Sendable {
             return await group.coordination.transactions.sweeper.openIntents().map(OpenTransactionsTable.row)
         case AvailabilityTable.definition.name:
             return try await AvailabilityTable.rows(commands, context, on: group.executors[index])
+        case "system_logs":
+            let showsKeys: Bool = context.login?.principal.isUnrestricted ?? true
+            return try await node.sources.liveRows(table.name).map { event in
+                var row: NodeStateTables.Row = event
+                if let full = row.removeValue(forKey: "full_message"), showsKeys { row["message"] = full }
+                return row
+            }
         default: return try await node.sources.liveRows(table.name)
         }
     }

@@ -164,6 +164,7 @@ extension ShardExecutor {
                 mayRespond(byteCount: run.rows.count, request)
             else { break }
             switch progress {
+            case .finished where isUnrecordedScan(run), .pageIsFull where isUnrecordedScan(run): return nil
             case .finished: return (try? run.finish()) == nil ? nil : false
             case .pageIsFull: return run.isDone ? false : request.partCount == 0 ? true : nil
             case .yielding where run.rows.count < 2 << 20: turnStepCount &+= SelectRun.stepsPerYield
@@ -171,6 +172,10 @@ extension ShardExecutor {
             }
         }
         return nil
+    }
+
+    private func isUnrecordedScan(_ run: SelectRun) -> Bool {
+        run.rejectedRowCount > 0 && node.costlyReads.lacksFiltering(of: run)
     }
 
     /// Holds back the response until other replicas' digests match for the rows that the run has read.

@@ -22,6 +22,8 @@ package final class CostlyReads: Sendable {
         package var partitionKey: [UInt8] = []
         package var filteredColumns: [String] = []
         package var isFailure: Bool = false
+
+        fileprivate var rank: (Int, Int) { (isFailure ? 1 : 0, wastedCount) }
     }
 
     private static let limit: Int = 128
@@ -53,9 +55,7 @@ package final class CostlyReads: Sendable {
 
     func noteFiltering(_ read: SelectRead, _ plan: SelectPlan, _ context: RequestContext) {
         let count: Int = read.rejectedRowCount
-        guard count >= max(Self.rejectedRowLimit.perPage, Self.rejectedRowLimit.perRow * read.run.rowCount) else {
-            return
-        }
+        guard Self.isCostly(rejecting: count, returning: read.run.rowCount) else { return }
         add(
             Read(
                 cause: .filtering, table: plan.table.definition.id, wastedCount: count, rowCount: read.run.rowCount,
@@ -63,11 +63,21 @@ package final class CostlyReads: Sendable {
                 filteredColumns: Set(plan.restrictions.filters.map(\.column.name)).sorted()))
     }
 
+    /// Whether a read of the hot path, which does not know its client, must be repeated to be recorded.
+    func lacksFiltering(of run: SelectRun) -> Bool {
+        Self.isCostly(rejecting: run.rejectedRowCount, returning: run.rowCount) && run.plan.restrictions.allowsFiltering
+            && !recent.contains { $0.table == run.plan.table.definition.id && $0.cause == .filtering }
+    }
+
+    private static func isCostly(rejecting count: Int, returning rowCount: Int) -> Bool {
+        count >= max(rejectedRowLimit.perPage, rejectedRowLimit.perRow * rowCount)
+    }
+
     private func add(_ read: Read) {
         let now: UInt64 = time.monotonicNanoseconds
         entries.withLock { entries in
             if let index = entries.firstIndex(where: { $0.read.table == read.table && $0.read.cause == read.cause }) {
-                if entries[index].endNanoseconds > now, entries[index].read.wastedCount > read.wastedCount { return }
+                if entries[index].endNanoseconds > now, entries[index].read.rank > read.rank { return }
                 entries.remove(at: index)
             }
             if entries.count == Self.limit { entries.removeFirst() }

@@ -70,7 +70,7 @@ enum DoctorCheck: String, CaseIterable, Sendable {
             "Spread its requests over more keys, cache it, or limit its rate; 'nodetool toppartitions' counts exactly"
         case .filteringScan: "Restrict the partition key, or index the filtered column (CREATE INDEX)"
         case .unevenNodes:
-            "Give racks equally many nodes and nodes equal num_tokens, run 'nodetool cleanup', and split large partitions"
+            "Give racks equally many nodes, run 'nodetool rebalance' and 'cleanup', and split large partitions"
         case .unevenShards:
             "Use a partition key with more distinct values; system.top_partitions lists the largest partitions"
         case .settingsDiffer: "Give it the same value in martlet.yaml on every node, and restart the nodes that differ"

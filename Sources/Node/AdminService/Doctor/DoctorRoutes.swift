@@ -63,7 +63,8 @@ struct DoctorRoutes: Sendable {
         }
         let visibility: KeyVisibility = KeyVisibility(caller, services.authenticator, metadata.schema)
         return DoctorRules(
-            nodes: nodes, keyspaces: Self.layouts(metadata, members.map(\.id), local: NodeID(services.local.hostID)),
+            nodes: nodes,
+            keyspaces: try Self.layouts(metadata, members.map(\.id), local: NodeID(services.local.hostID)),
             readableTables: Set(metadata.schema.userTables.filter(visibility.includes).map(\.dottedName))
         ).report
     }
@@ -88,13 +89,18 @@ struct DoctorRoutes: Sendable {
         }
     }
 
-    private static func layouts(_ metadata: ClusterMetadata, _ nodes: [NodeID], local: NodeID) -> [KeyspaceLayout] {
+    private static func layouts(_ metadata: ClusterMetadata, _ nodes: [NodeID], local: NodeID) throws(AdminFailure)
+        -> [KeyspaceLayout]
+    {
         let topology: Topology = Topology(metadata, local: local)
         let indices: [NodeID: Int] = Dictionary(uniqueKeysWithValues: zip(nodes, nodes.indices))
-        return metadata.schema.sortedKeyspaces.filter { !SystemKeyspaceNames.isSystem($0.name) }.compactMap {
-            keyspace in
+        return try metadata.schema.sortedKeyspaces.filter { !SystemKeyspaceNames.isSystem($0.name) }.map {
+            (keyspace) throws(AdminFailure) in
             guard let placement = try? topology.placement(forKeyspace: keyspace.name, replication: keyspace.replication)
-            else { return nil }
+            else {
+                throw .unavailable(
+                    "Keyspace \(keyspace.name) has an invalid replication. Correct it with ALTER KEYSPACE.")
+            }
             let shares: [NodeID: Double] = placement.shares
             return KeyspaceLayout(
                 name: keyspace.name, replication: keyspace.replication,

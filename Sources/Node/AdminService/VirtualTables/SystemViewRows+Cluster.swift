@@ -117,6 +117,7 @@ extension SystemViewRows {
             return [
                 "timestamp": .timestamp(milliseconds), "order_in_millisecond": .int(order),
                 "logger": .text(event.label), "level": .text(level), "message": .text(event.message),
+                "full_message": .text(event.fullMessage),
             ]
         }
     }

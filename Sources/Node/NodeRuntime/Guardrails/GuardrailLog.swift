@@ -5,7 +5,7 @@ import Synchronization
 
 /// Logs guardrail violations, rate-limited separately for each guardrail's warnings and failures.
 package final class GuardrailLog: Sendable {
-    /// Their reasons can quote a partition key, so `system_views.system_logs` has only the guardrail's name.
+    /// Their reasons can quote a partition key, so `system_views.system_logs` shows most roles only the guardrail's name.
     private static let namingKeys: [ThresholdGuardrail] = [
         .partitionSize, .partitionTombstones, .collectionSize, .itemsPerCollection,
     ]

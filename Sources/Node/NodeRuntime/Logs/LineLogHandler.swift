@@ -50,7 +50,9 @@ struct LineLogHandler: LogHandler {
             var shared: [String: String] = values
             shared["partition.key"] = nil
             if values["table.guardrail"] != nil { shared["reason"] = nil }
-            recent.add(now, level: event.level, label: label, message: message + LogLine.text(of: shared))
+            recent.add(
+                now, level: event.level, label: label, message: message + LogLine.text(of: shared),
+                fullMessage: message + LogLine.text(of: values))
         }
         write(
             LogLine.text(

@@ -7,7 +7,9 @@ package final class RecentEvents: Sendable {
         package let microseconds: Int64
         package let level: Logger.Level
         package let label: String
+        /// It has no partition keys.
         package let message: String
+        package let fullMessage: String
     }
 
     private struct Ring {
@@ -21,12 +23,13 @@ package final class RecentEvents: Sendable {
 
     private let ring = Mutex(Ring())
 
-    package func add(_ microseconds: Int64, level: Logger.Level, label: String, message: String) {
-        var message: String = message
-        if message.utf8.count > RecentEvents.messageByteCount {
-            message = String(decoding: message.utf8.prefix(RecentEvents.messageByteCount), as: UTF8.self)
+    package func add(_ microseconds: Int64, level: Logger.Level, label: String, message: String, fullMessage: String) {
+        func truncated(_ text: String) -> String {
+            String(decoding: text.utf8.prefix(RecentEvents.messageByteCount), as: UTF8.self)
         }
-        let event = Event(microseconds: microseconds, level: level, label: label, message: message)
+        let event: Event = Event(
+            microseconds: microseconds, level: level, label: label, message: truncated(message),
+            fullMessage: truncated(fullMessage))
         ring.withLock { ring in
             guard ring.events.count == RecentEvents.keptCount else { return ring.events.append(event) }
             ring.events[ring.oldest] = event

@@ -22,7 +22,8 @@ enum RepairPreviewText {
             text += "  node \(node["node"].plainText): \(node["absent"].plainText) absent, "
             text += "\(node["different"].plainText) different\n"
         }
-        text += "  sample keys: \(json["sample_keys"].elements.map { quoted($0.plainText) }.joined(separator: ", "))\n"
+        let keys: [String] = json["sample_keys"].elements.map { quoted($0.plainText) }
+        if !keys.isEmpty { text += "  sample keys: \(keys.joined(separator: ", "))\n" }
         let ranges: [JSONValue] = largest(json["ranges"].elements, limit: isDetailed ? .max : rangeLimit)
         var table: TextTable = TextTable(separator: "  ")
         table.add("", "range", "differences", "nodes")
