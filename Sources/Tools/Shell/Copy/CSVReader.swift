@@ -31,8 +31,10 @@ package struct CSVField: Equatable, Sendable {
     package let isQuoted: Bool
     /// The field as it was read, if it has escapes or inner quotes. The error file must not lose them.
     fileprivate(set) var spelling: [UInt8]?
-    /// Whether an escape character was probably meant as text, as in `C:\temp`.
+    /// Whether an escape character is where no CSV writer puts one, as in `C:\temp`.
     fileprivate(set) var hasStrayEscape: Bool = false
+    /// Whether an escape character may be text, although some writers put one there, as in `"a\,b"`.
+    fileprivate(set) var hasDoubtfulEscape: Bool = false
     /// Whether an unquoted field continues after an escaped line feed, as Python's `QUOTE_NONE` writes it.
     fileprivate(set) var hasEscapedLineFeed: Bool = false
     /// Whether text follows the closing quote, as in `"Big" Jim`.
@@ -62,6 +64,7 @@ package struct CSVReader {
         var hasEscape: Bool = false
         var hasEscapedQuote: Bool = false
         var hasEscapedLineFeed: Bool = false
+        var hasStrayEscape: Bool = false
         var hasRedundantEscape: Bool = false
         var hasUnescapedQuote: Bool = false
         var hasPartialQuotes: Bool = false
@@ -133,8 +136,10 @@ package struct CSVReader {
             if state != .fieldStart { spelling.append(byte) }
         }
         if isFinished, state == .plainEscape {
-            (hasEscapes, marks.hasRedundantEscape) = (true, true)
+            (hasEscapes, marks.hasStrayEscape) = (true, true)
         }
+        // The last row ends with a path such as `C:\`, which has swallowed its line feed.
+        if isFinished, state == .plain, previousByte == UInt8(ascii: "\n") { marks.hasStrayEscape = true }
         if isFinished, state == .quoted || state == .quotedEscape { unclosedQuoteLine = quoteLine }
         return isFinished && unclosedQuoteLine == nil ? takeRow() : nil
     }
@@ -185,6 +190,7 @@ package struct CSVReader {
                 byte != UInt8(ascii: "'")
             {
                 marks.hasRedundantEscape = true
+                if byte > UInt8(ascii: " "), byte != dialect.delimiter { marks.hasStrayEscape = true }
             }
             field.append(byte)
             state = state == .plainEscape ? .plain : .quoted
@@ -197,6 +203,8 @@ package struct CSVReader {
             endField()
         } else if byte == UInt8(ascii: "\n") || byte == UInt8(ascii: "\r") {
             hasCarriageReturn = byte == UInt8(ascii: "\r")
+            // A path such as `C:\` has swallowed half of a CRLF.
+            if !hasCarriageReturn, spelling.last == UInt8(ascii: "\r") { marks.hasStrayEscape = true }
             return true
         } else if byte == dialect.escape, dialect.escape != dialect.quote, dialect.escapesUnquoted {
             state = .plainEscape
@@ -212,10 +220,10 @@ package struct CSVReader {
         if marks != FieldMarks() || !dialect.escapesUnquoted && field.contains(dialect.escape) {
             let doublesQuotes: Bool = marks.hasUnescapedQuote || hasDoubledQuotes && !marks.hasEscapedQuote
             ended.spelling = spelling
-            ended.hasStrayEscape = marks.hasRedundantEscape || marks.hasEscape && doublesQuotes
+            ended.hasStrayEscape = marks.hasStrayEscape || marks.hasEscape && marks.hasPartialQuotes
+            ended.hasDoubtfulEscape = marks.hasRedundantEscape || marks.hasEscape && doublesQuotes
             ended.hasEscapedLineFeed = marks.hasEscapedLineFeed
-            // The last row may end with a path such as `C:\`.
-            if marks.hasEscapedLineFeed, field.last == UInt8(ascii: "\n") { ended.hasStrayEscape = true }
+            if marks.hasEscapedLineFeed, field.last == UInt8(ascii: "\n") { ended.hasDoubtfulEscape = true }
             ended.hasPartialQuotes = marks.hasPartialQuotes
         }
         row.append(ended)

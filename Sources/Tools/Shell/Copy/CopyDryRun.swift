@@ -108,7 +108,7 @@ struct CopyDryRun {
                     check.hasEscapedJSON = true
                 }
                 do throws(CopyValues.Fault) {
-                    let row: CopyRow = try input.misreadings.row(fields, source, timestamp: 0)
+                    let row: CopyRow = try input.row(fields, source, timestamp: 0)
                     try source.checkKey(of: row)
                     if check.preview.isEmpty { check.preview = source.preview(of: row) }
                 } catch { check.counts.reject(fields, error, at: input.location) }

@@ -39,6 +39,13 @@ struct CopyHeader {
     func columns(_ header: [String], of path: String) throws(CopyCommand.Fault) -> [CopyColumn] {
         let found: [CopyColumn?] = matches(header)
         let columns: [CopyColumn] = found.compactMap { $0 }
+        // A column list with an entry for the unnamed field imports it by position.
+        if header.first == "", found[0] == nil, !columns.isEmpty, listed.isEmpty || isListed(Array(found.dropFirst())) {
+            throw CopyCommand.Fault(
+                message:
+                    "The first field in the header of '\(path)' has no name. If it is the index of pandas, export with "
+                    + "index=False, or skip it with SKIPCOLS = ' '\(listed.isEmpty ? "" : " and no column list").")
+        }
         if !listed.isEmpty {
             if isListed(found) { return columns }
             for case (let index, let column?) in found.enumerated() {

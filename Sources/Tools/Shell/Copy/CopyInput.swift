@@ -1,3 +1,4 @@
+import DataModel
 import Environment
 import Primitives
 
@@ -17,13 +18,14 @@ struct CopyInput {
     private var decoder: ExplainingDecoder
     private var file: (any DiskFile)?
     private var fileIndex = -1
+    private var sampledFileIndex: Int = -1
     private var offset = 0
     private var isFinished = false
     /// The padding of the current file or of standard input.
     var padding: CopyHeader.Padding = CopyHeader.Padding()
     /// Lines for standard error on how fields are matched with columns.
     var headerWarnings: [String] = []
-    var misreadings: MisreadingCheck
+    private(set) var misreadings: MisreadingCheck
     /// Whether a backslash was read as an escape character.
     private(set) var hasEscapes: Bool = false
 
@@ -59,13 +61,13 @@ struct CopyInput {
     }
 
     /// The location of the last row read.
-    var location: String { locationText(ofLine: reader.rowLine) }
+    var location: String { CopyInput.location(ofLine: reader.rowLine, in: path) }
 
     private var path: String? {
         if case .files(let files) = source, files.indices.contains(fileIndex) { files[fileIndex].path } else { nil }
     }
 
-    private func locationText(ofLine line: Int) -> String {
+    private static func location(ofLine line: Int, in path: String?) -> String {
         "line \(line) of " + (path.map { "'\($0)'" } ?? "the input")
     }
 
@@ -83,6 +85,25 @@ struct CopyInput {
         return nil
     }
 
+    /// Converts the last row read, unless it would be misread.
+    mutating func row(_ fields: [CSVField], _ rows: CopyRows, timestamp: Int64) throws(CopyValues.Fault) -> CopyRow {
+        if sampledFileIndex != fileIndex {
+            sampledFileIndex = fileIndex
+            misreadings.beginFile(sample: rows.markers.contains { $0.type.containsBlob } ? bufferedRows() : [], rows)
+        }
+        let (line, path): (Int, String?) = (reader.rowLine, path)
+        return try misreadings.row(fields, rows, timestamp: timestamp) { CopyInput.location(ofLine: line, in: path) }
+    }
+
+    /// The rows that follow in the current chunk, without consuming them.
+    private func bufferedRows() -> [[CSVField]] {
+        var ahead: CSVReader = reader
+        if let file, offset >= file.byteCount { ahead.finish() }
+        var rows: [[CSVField]] = []
+        while let row = ahead.nextFields() { rows.append(ordered(padding.removed(from: row))) }
+        return rows
+    }
+
     /// The next row, its fields in the order of the first file; nil at the end.
     mutating func next() async throws -> [CSVField]? {
         while true {
@@ -95,7 +116,8 @@ struct CopyInput {
                     try Task.checkCancellation()
                     let remedy: String = CopySetting.clause([MisreadingCheck.literalBackslashes])
                     throw CopyCommand.Fault(
-                        message: "The quote in \(locationText(ofLine: line)) is not closed; the rest was not "
+                        message:
+                            "The quote in \(CopyInput.location(ofLine: line, in: path)) is not closed; the rest was not "
                             + (options.isDryRun ? "checked." : "imported.")
                             + (hasEscapes ? " If backslashes are ordinary text, use \(remedy)." : ""))
                 }
@@ -164,4 +186,8 @@ struct CopyInput {
         }
         if isFinished { reader.finish() }
     }
+}
+
+extension CQLType {
+    fileprivate var containsBlob: Bool { self == .blob || parts.contains(where: \.containsBlob) }
 }

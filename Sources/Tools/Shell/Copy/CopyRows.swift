@@ -17,6 +17,8 @@ struct CopyRow: Sendable {
     let hasListElements: Bool
     /// Nil if the row has a complete primary key.
     let partial: PartialInsertion?
+    /// The clues of the fields that have any, by field index.
+    let clues: [(index: Int, found: ValueClues)]
 
     /// The values for the markers of the statement that writes the row.
     var sentValues: [BoundValue] {
@@ -76,10 +78,13 @@ struct CopyRows {
         bound.reserveCapacity(markers.count + 1)
         var hasListElements: Bool = false
         var hasNullKey: Bool = false
+        var clues: [(index: Int, found: ValueClues)] = []
         for marker in markers {
             let bytes: [UInt8]?
             do {
-                bytes = try values.value(in: fields[marker.index], type: marker.type)
+                var found: ValueClues = ValueClues()
+                bytes = try values.value(in: fields[marker.index], type: marker.type, &found)
+                if found != ValueClues() { clues.append((marker.index, found)) }
             } catch {
                 let advice: String =
                     FieldAdvice.on(fields[marker.index].text, type: marker.type).map { "; " + $0 } ?? ""
@@ -102,7 +107,7 @@ struct CopyRows {
             let bytes: [UInt8] = withUnsafeBytes(of: timestamp.bigEndian) { [UInt8]($0) }
             bound.append(.bytes(bytes))
         }
-        return CopyRow(fields: fields, values: bound, hasListElements: hasListElements, partial: partial)
+        return CopyRow(fields: fields, values: bound, hasListElements: hasListElements, partial: partial, clues: clues)
     }
 
     /// Returns the statement that omits all null key columns of a row and none of its non-null values.

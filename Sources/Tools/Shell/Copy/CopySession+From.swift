@@ -228,7 +228,7 @@ extension CopySession {
             while let fields = try await input.nextRow(for: source, &counts) {
                 let timestamp: Int64 = timestamps.next(wallMicroseconds: rowWriter.time.wallMicroseconds)
                 do throws(CopyValues.Fault) {
-                    let row: CopyRow = try input.misreadings.row(fields, source, timestamp: timestamp)
+                    let row: CopyRow = try input.row(fields, source, timestamp: timestamp)
                     guard let full = batch.add(row) else { continue }
                     inFlight.append(send(full, rowWriter, after: source.predecessor(of: full, in: inFlight)))
                 } catch {

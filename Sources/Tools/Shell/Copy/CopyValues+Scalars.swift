@@ -18,24 +18,36 @@ extension CopyValues {
         return try type.valueBytes(ofText: String(number))
     }
 
-    func blob(_ text: String) throws -> [UInt8] {
+    func blob(_ text: String, _ clues: inout ValueClues) throws -> [UInt8] {
         if text.hasPrefix("b'") || text.hasPrefix("b\"") {
             return try CQLType.blob.valueBytes(ofText: ForeignLiteral.rewritten(text))
         }
+        if options.hasBase64Blobs == true {
+            guard let bytes = CopyValues.base64(text) else { throw Fault(text, "it is not Base64 with padding") }
+            return bytes
+        }
         let hasPrefix: Bool = text.isEmpty || text.hasPrefix("0x") || text.hasPrefix("0X")
-        if options.hasBase64Blobs.map({ !$0 }) ?? hasPrefix { return try CQLType.blob.valueBytes(ofText: text) }
-        guard let bytes = Base64.decode(text[...]), Base64.encode(bytes) == text else {
-            if options.hasBase64Blobs == true { throw Fault(text, "it is not Base64 with padding") }
-            return try CQLType.blob.valueBytes(ofText: text)
+        let hasCapitals: Bool = text.utf8.contains { (0x41...0x5A).contains($0) }
+        // `NULL` and `None` are valid Base64.
+        guard options.hasBase64Blobs == nil, !hasPrefix || hasCapitals, let bytes = CopyValues.base64(text),
+            !FieldAdvice.nullMarkers.contains(text.lowercased())
+        else { return try CQLType.blob.valueBytes(ofText: text) }
+        guard hasPrefix || text.allSatisfy(\.isHexDigit) else {
+            clues.hasBase64 = true
+            return bytes
         }
-        if options.hasBase64Blobs == nil, text.allSatisfy(\.isHexDigit) {
-            // Base64 without a capital letter is rare, and so is a long text with digits but only one case.
-            let isLongUppercase: Bool =
-                text.count >= 16 && text == text.uppercased() && text.count(where: \.isNumber) >= text.count / 8
-            if text == text.lowercased() || isLongUppercase { return try CQLType.blob.valueBytes(ofText: text) }
-            throw Fault(text, "it is ambiguous; use BLOBFORMAT = 'base64' or BLOBFORMAT = 'hex'")
+        clues.hasAmbiguousHex = true
+        // Base64 without a capital letter is rare, and so is a long text with digits but only one case.
+        if !hasPrefix, hasCapitals,
+            text.count < 16 || text != text.uppercased() || text.count(where: \.isNumber) < text.count / 8
+        {
+            clues.hasDoubtfulHex = true
         }
-        return bytes
+        return try CQLType.blob.valueBytes(ofText: text)
+    }
+
+    private static func base64(_ text: String) -> [UInt8]? {
+        Base64.decode(text[...]).flatMap { Base64.encode($0) == text ? $0 : nil }
     }
 
     func timestamp(_ number: Int64, unitsPerSecond: Int) throws(Fault) -> [UInt8] {

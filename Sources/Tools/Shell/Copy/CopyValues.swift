@@ -80,13 +80,18 @@ package struct CopyValues: Sendable {
 
     /// Returns the bytes of a value; nil for null. A quoted null marker is a value if the type can parse it.
     package func value(in field: CSVField, type: CQLType) throws(Fault) -> [UInt8]? {
-        guard field.text.utf8.elementsEqual(options.null.utf8) else { return try parsed(field.text, type) }
-        guard field.isQuoted, !options.dialect.needsQuotes(options.null) else { return nil }
-        if type == .blob, options.hasBase64Blobs == true, field.text.isEmpty { return [] }
-        return try? parsed(field.text, type)
+        var clues: ValueClues = ValueClues()
+        return try value(in: field, type: type, &clues)
     }
 
-    private func parsed(_ field: String, _ type: CQLType) throws(Fault) -> [UInt8]? {
+    func value(in field: CSVField, type: CQLType, _ clues: inout ValueClues) throws(Fault) -> [UInt8]? {
+        guard field.text.utf8.elementsEqual(options.null.utf8) else { return try parsed(field.text, type, &clues) }
+        guard field.isQuoted, !options.dialect.needsQuotes(options.null) else { return nil }
+        if type == .blob, options.hasBase64Blobs == true, field.text.isEmpty { return [] }
+        return try? parsed(field.text, type, &clues)
+    }
+
+    private func parsed(_ field: String, _ type: CQLType, _ clues: inout ValueClues) throws(Fault) -> [UInt8]? {
         do {
             switch type {
             case .text, .ascii:
@@ -98,7 +103,7 @@ package struct CopyValues: Sendable {
             default:
                 let text: String = CopyValues.unquoted(field.unicodeScalars[...])
                 let isEmptyBlob: Bool = type == .blob && field.contains("'")
-                return text.isEmpty && !isEmptyBlob ? nil : try value(of: text, type, depth: 0)
+                return text.isEmpty && !isEmptyBlob ? nil : try value(of: text, type, depth: 0, &clues)
             }
         } catch let error as Fault {
             throw error
@@ -108,54 +113,76 @@ package struct CopyValues: Sendable {
     }
 
     /// - Parameter isRewritten: whether the text is part of a value that was JSON or Python.
-    private func value(of text: String, _ type: CQLType, depth: Int, isRewritten: Bool = false) throws -> [UInt8] {
+    private func value(
+        of text: String, _ type: CQLType, depth: Int, isRewritten: Bool = false, _ clues: inout ValueClues
+    ) throws -> [UInt8] {
         guard depth < 64 else { throw Fault(text, "nested too deeply") }
         switch type {
         case .list, .set, .map, .tuple, .userDefined, .vector:
             // A key of a JSON object is a string, which can hold JSON again.
-            let isForeign: Bool =
-                depth == 0 && options.hasPythonCollections == true
-                || (depth == 0 || isRewritten) && ForeignLiteral.isForeign(text, null: options.null)
-            return try composite(
-                isForeign ? ForeignLiteral.rewritten(text) : text, type, depth: depth,
-                isRewritten: isRewritten || isForeign)
-        // Numbers inside other values are written without the separators of the options.
-        case _ where depth == 0 && CopyValues.isNumber(type): return try number(text, type)
-        case .boolean where depth > 0 && !text.isEmpty:
-            return try (try? scalar(text, type)) ?? type.valueBytes(ofText: text)
-        default: return try scalar(text, type)
-        }
-    }
-
-    private func element(_ text: Scalars, _ type: CQLType, depth: Int, isRewritten: Bool) throws -> [UInt8] {
-        let bare: Scalars = CopyValues.trimmed(text)
-        if bare.elementsEqual("null".unicodeScalars) {
-            throw Fault(message: "A collection cannot contain null; remove it, or quote it if it is text")
-        }
-        if isRewritten, type == .text || type == .ascii, bare.first != "'" || bare.last != "'",
-            !["true", "false"].contains(String(bare).lowercased()),
-            bare.contains("x") || Double(String(bare))?.isFinite != true
-        {
-            throw Fault(String(bare), "a string in quotes is expected")
-        }
-        return try value(of: CopyValues.unquoted(text), type, depth: depth, isRewritten: isRewritten)
-    }
-
-    private func composite(_ text: String, _ type: CQLType, depth: Int, isRewritten: Bool) throws -> [UInt8] {
-        func part(_ text: Scalars, _ type: CQLType) throws -> [UInt8] {
-            if type == .text || type == .ascii, case let bare = CopyValues.trimmed(text),
-                CopyValues.hasMissingValue(bare)
-            {
-                throw Fault(String(bare), "it is a missing value in pandas; remove it, or quote it if it is text")
+            let isPython: Bool = depth == 0 && options.hasPythonCollections == true
+            guard isPython || (depth == 0 || isRewritten) && ForeignLiteral.isForeign(text, null: options.null) else {
+                if depth == 0 { return try cqlComposite(text, type, &clues) }
+                return try composite(text, type, depth: depth, isRewritten: isRewritten, &clues)
             }
-            return try element(text, type, depth: depth + 1, isRewritten: isRewritten)
+            // Unquoted text can resemble Python, as in `[None, b'day]`.
+            if depth == 0, !isPython, !ForeignLiteral.hasPythonQuotes(text),
+                let bytes = try? cqlComposite(text, type, &clues)
+            {
+                return bytes
+            }
+            return try composite(ForeignLiteral.rewritten(text), type, depth: depth, isRewritten: true, &clues)
+        // Numbers inside other values are written without the separators of the options.
+        case _ where depth == 0 && CopyValues.isNumber(type): return try number(text, type, &clues)
+        case .boolean where depth > 0 && !text.isEmpty:
+            return try (try? scalar(text, type, &clues)) ?? type.valueBytes(ofText: text)
+        default: return try scalar(text, type, &clues)
+        }
+    }
+
+    /// Reads a whole field in the notation of COPY TO, where text may also be unquoted. A failure leaves no clues.
+    private func cqlComposite(_ text: String, _ type: CQLType, _ clues: inout ValueClues) throws -> [UInt8] {
+        var found: ValueClues = clues
+        let bytes: [UInt8] = try composite(text, type, depth: 0, isRewritten: false, &found)
+        if found.hasNullWord, !found.hasUnquotedText, text.unicodeScalars.contains("'") {
+            throw Fault(text, CopyValues.missingValueReason)
+        }
+        clues = found
+        return bytes
+    }
+
+    private func checkTextElement(_ bare: Scalars, isRewritten: Bool, _ clues: inout ValueClues) throws(Fault) {
+        if CopyValues.hasMissingValue(bare) {
+            if isRewritten { throw Fault(String(bare), CopyValues.missingValueReason) }
+            clues.hasNullWord = true
+        } else if bare.first != "'" || bare.last != "'", case let text = String(bare),
+            !["true", "false"].contains(text.lowercased()), bare.contains("x") || Double(text)?.isFinite != true
+        {
+            if isRewritten || ForeignLiteral.isLiteral(text) { throw Fault(text, "a string in quotes is expected") }
+            clues.hasUnquotedText = true
+        }
+    }
+
+    private func composite(_ text: String, _ type: CQLType, depth: Int, isRewritten: Bool, _ clues: inout ValueClues)
+        throws -> [UInt8]
+    {
+        func part(_ text: Scalars, _ type: CQLType) throws -> [UInt8] {
+            let bare: Scalars = CopyValues.trimmed(text)
+            if type == .text || type == .ascii {
+                try checkTextElement(bare, isRewritten: isRewritten, &clues)
+            } else if bare.elementsEqual("null".unicodeScalars) {
+                throw Fault(message: "A collection cannot contain null; remove it")
+            }
+            return try value(of: CopyValues.unquoted(bare), type, depth: depth + 1, isRewritten: isRewritten, &clues)
         }
         func partOrNull(_ text: Scalars, _ type: CQLType) throws -> [UInt8]? {
             let bare = String(CopyValues.trimmed(text))
             if bare.isEmpty || bare.lowercased() == "null" { return nil }
             guard bare.utf8.elementsEqual(options.null.utf8) else { return try part(text, type) }
             // cqlsh writes the null marker here too. It is a value only if COPY TO spells one that way.
-            guard let bytes = try? part(text, type) else { return nil }
+            guard type != .text && type != .ascii || bare.hasPrefix("'"), let bytes = try? part(text, type) else {
+                return nil
+            }
             return formatter.text(of: bytes.span.bytes, type: type, isNested: true).plain == bare ? bytes : nil
         }
         switch type {
@@ -190,11 +217,11 @@ package struct CopyValues: Sendable {
                         + "from the type definition '\(dimension)'")
             }
             return try CollectionValue.vector(elements, of: element)
-        default: return try scalar(text, type)
+        default: return try scalar(text, type, &clues)
         }
     }
 
-    private func scalar(_ text: String, _ type: CQLType) throws -> [UInt8] {
+    private func scalar(_ text: String, _ type: CQLType, _ clues: inout ValueClues) throws -> [UInt8] {
         if text.isEmpty, ![.text, .ascii, .blob, .custom].contains(type.kind) {
             throw Fault(message: "An element of type \(type.cqlName) is empty")
         }
@@ -221,10 +248,10 @@ package struct CopyValues: Sendable {
                 text,
                 "a number is not a valid \(type.cqlName); export it from the spreadsheet as "
                     + (type == .date ? "yyyy-mm-dd" : "hh:mm:ss"))
-        case .timestamp: return try timestamp(text)
-        case .date where text.dropFirst(10) == " 00:00:00": return try scalar(String(text.prefix(10)), type)
+        case .timestamp: return try timestamp(text, &clues)
+        case .date where text.dropFirst(10) == " 00:00:00": return try scalar(String(text.prefix(10)), type, &clues)
         case .tinyint, .smallint, .int, .bigint, .varint, .counter: return try integer(text, type)
-        case .blob: return try blob(text)
+        case .blob: return try blob(text, &clues)
         case .float, .double:
             let bytes: [UInt8] = try type.valueBytes(ofText: CopyValues.pythonFloats[text] ?? text)
             let bits: UInt64 = bytes.reduce(0) { $0 << 8 | UInt64($1) }
@@ -247,7 +274,7 @@ package struct CopyValues: Sendable {
         return reading.milliseconds &+ (isDate ? reading.zoneMinutes * 60_000 : 0)
     }
 
-    private func timestamp(_ text: String) throws -> [UInt8] {
+    private func timestamp(_ text: String, _ clues: inout ValueClues) throws -> [UInt8] {
         if let units = options.timestampUnitsPerSecond, let number = Int64(text) {
             return try timestamp(number, unitsPerSecond: units)
         }
@@ -265,14 +292,11 @@ package struct CopyValues: Sendable {
         if Int64(text) != nil, let format = options.timeFormat, format.isNumeric {
             throw Fault(text, "it does not match DATETIMEFORMAT '\(format.pattern)'")
         }
-        if let format = Int(text).flatMap(CopyValues.likelyFormat) {
-            throw Fault(
-                text, "it is unlikely to count milliseconds; use DATETIMEFORMAT = '\(format)' or TIMESTAMPUNIT = 'ms'")
-        }
+        if let number = Int(text), CopyValues.likelyFormat(of: number) != nil { clues.doubtfulTimestamp = number }
         return try CQLType.timestamp.valueBytes(ofText: text)
     }
 
-    private func number(_ text: String, _ type: CQLType) throws -> [UInt8] {
+    private func number(_ text: String, _ type: CQLType, _ clues: inout ValueClues) throws -> [UInt8] {
         var plain: String = CopyValues.replacing(options.thousandsSeparator, in: text, with: "")
         if options.thousandsSeparator == options.decimalSeparator, plain != text,
             type == .float || type == .double || type == .decimal
@@ -288,7 +312,7 @@ package struct CopyValues: Sendable {
             }
             plain = CopyValues.replacing(options.decimalSeparator, in: plain, with: ".")
         }
-        return try scalar(plain, type)
+        return try scalar(plain, type, &clues)
     }
 
     /// Whether a separator groups the integer part of a number, with three digits last. `0,25` must not become 25.
@@ -302,7 +326,9 @@ package struct CopyValues: Sendable {
             && !groups.dropLast().contains { $0.contains(options.decimalSeparator) }
     }
 
-    private static let pandasNulls: Set<String> = ["nan", "<NA>", "NaT", "None"]
+    private static let nullWords: Set<String> = ["nan", "<NA>", "NaT", "None", "null"]
+    private static let missingValueReason: String =
+        "an element is a missing value; remove it, or quote it if it is text"
     private static let pythonFloats: [String: String] = ["nan": "NaN", "inf": "Infinity", "-inf": "-Infinity"]
     /// Spreadsheet serial dates from 1927 to 9999. As milliseconds, they would be the first minutes of 1970.
     private static let spreadsheetDays: ClosedRange<Int> = 10_000...2_958_465
@@ -328,12 +354,12 @@ package struct CopyValues: Sendable {
     }
 
     /// Whether all that an element has outside quotes is missing values. NumPy puts no commas between them and strings.
-    private static func hasMissingValue(_ element: Scalars) -> Bool {
+    static func hasMissingValue(_ element: Scalars) -> Bool {
         let pieces: [Scalars] = element.split(separator: "'", omittingEmptySubsequences: false)
         let words: [Scalars] = stride(from: 0, to: pieces.count, by: 2).flatMap {
             pieces[$0].split(whereSeparator: \.properties.isWhitespace)
         }
-        return !words.isEmpty && words.allSatisfy { pandasNulls.contains(String($0)) }
+        return !words.isEmpty && words.allSatisfy { nullWords.contains(String($0)) }
     }
 
     /// Returns the text without surrounding whitespace and single quotes.

@@ -44,6 +44,25 @@ struct ForeignLiteral {
         return false
     }
 
+    /// Whether a text has an escaped apostrophe, or NumPy's adjacent strings with different quotes.
+    static func hasPythonQuotes(_ text: String) -> Bool {
+        ["\\'", "' \"", "'\n \""].contains { (mark: String) in text.utf8.contains(mark.utf8) }
+    }
+
+    /// Whether an element is a string, bytes or a constructor, rather than text such as `b'day` or `"Big" Jim`.
+    static func isLiteral(_ element: String) -> Bool {
+        var reader: ForeignLiteral = ForeignLiteral(rest: Array(element.utf8)[...])
+        let isString: Bool = reader.rest.first == quote
+        // An unclosed string may have been split at a comma inside it.
+        guard let first = try? reader.next() else { return isString || element.hasPrefix("b\"") }
+        if reader.rest.isEmpty { return first != element }
+        let tail: String = String(decoding: reader.rest, as: UTF8.self)
+        // NumPy puts no commas between elements.
+        return (isString || !element.hasPrefix(first))
+            && (reader.rest.last == quote || reader.rest.last == apostrophe
+                || CopyValues.hasMissingValue(tail.unicodeScalars[...]))
+    }
+
     static func rewritten(_ text: String) throws(CopyValues.Fault) -> String {
         var reader: ForeignLiteral = ForeignLiteral(rest: Array(text.utf8)[...])
         var result: String = ""

@@ -1,8 +1,8 @@
 import DataModel
 
-/// Rejects rows that COPY FROM would read differently than their author intended.
+/// Rejects rows that COPY FROM knows it would change.
 ///
-/// A doubtful value that COPY TO writes in the same way is stored as written, with a warning.
+/// Suspicion alone never fails a row: the value is read as the options say, with a warning that names the other option.
 struct MisreadingCheck {
     static let literalBackslashes: CopySetting = CopySetting("escape", "\"")
     /// Milliseconds after the year 9999, which COPY TO writes as a number.
@@ -11,7 +11,20 @@ struct MisreadingCheck {
     private let options: CopyOptions
     private var rowCount: Int = 0
     private var spacedRowCount: Int = 0
-    private var beginsWithNames: Bool = false
+    /// Whether a row has a space before a text and before a value of another type, which COPY TO never writes.
+    private var hasSpacedValues: Bool = false
+    private var hasStrayEscapes: Bool = false
+    /// Where each doubt first arose.
+    private var headerLocation: String?
+    private var repeatedHeaderLocation: String?
+    private var escapeLocation: String?
+    private var hexLocation: String?
+    private var nullWordLocation: String?
+    /// The first timestamp that looks like seconds or a date, with its location.
+    private var doubtfulTimestamp: String?
+    /// By field index, whether the blobs of the current file have been found to be Base64, or read as hexadecimal.
+    private var isBase64: [Int: Bool] = [:]
+    private var hasMixedBlobs: Bool = false
     /// Whether a collection has a backslash that is text in CQL and an escape in Python.
     private(set) var hasPythonEscapes: Bool = false
     private var lateTimestamp: Int?
@@ -22,40 +35,69 @@ struct MisreadingCheck {
         self.options = options
     }
 
+    /// Finds the columns of a file that have Base64, before any of its rows is written.
+    mutating func beginFile(sample: [[CSVField]], _ source: CopyRows) {
+        isBase64 = [:]
+        for fields in sample {
+            for clue in (try? source.row(fields, timestamp: 0))?.clues ?? [] where clue.found.hasBase64 {
+                isBase64[clue.index] = true
+            }
+        }
+    }
+
     /// Converts a row, unless it would be misread.
-    mutating func row(_ fields: [CSVField], _ source: CopyRows, timestamp: Int64) throws(CopyValues.Fault) -> CopyRow {
+    mutating func row(_ fields: [CSVField], _ source: CopyRows, timestamp: Int64, location: () -> String)
+        throws(CopyValues.Fault) -> CopyRow
+    {
         rowCount += 1
         if fields.count == source.fieldCount {
             for marker in source.markers { note(fields[marker.index], marker.type) }
-            try checkSpaces(fields, source)
+            noteSpaces(fields, source)
             for marker in source.markers {
-                try check(fields[marker.index], marker.type, mayJoinRows: fields.count == 1)
+                try check(fields[marker.index], marker.type, isAlone: fields.count == 1, location)
             }
-        } else {
-            for field in fields where field.hasStrayEscape || field.hasEscapedLineFeed {
-                try check(field, .text, mayJoinRows: true)
-            }
+        } else if fields.contains(where: { $0.hasStrayEscape || $0.hasDoubtfulEscape || $0.hasEscapedLineFeed }) {
+            try rejectEscape()
         }
         let row: CopyRow = try source.row(fields, timestamp: timestamp)
-        try checkNames(fields, source)
+        for clue in row.clues { try checkBlobs(clue.found, at: clue.index) }
+        for clue in row.clues { note(clue.found, location) }
+        noteNames(fields, source, location)
         return row
     }
 
     /// The settings that select the likely reading.
     var remedies: [CopySetting] {
         var settings: [CopySetting] = []
-        if beginsWithNames { settings.append(CopySetting("header", "true")) }
+        // With stray escapes, the dry run chooses between ESCAPE and ESCAPEUNQUOTED.
+        if escapeLocation != nil, !hasStrayEscapes { settings.append(Self.literalBackslashes) }
+        if headerLocation != nil { settings.append(CopySetting("header", "true")) }
         if spacedRowCount * 2 > rowCount { settings.append(CopySetting("skipinitialspace", "true")) }
-        if timestampFormats.count == 1, case let format?? = timestampFormats.first {
-            settings.append(CopySetting("datetimeformat", format))
-        }
+        if let timestampRemedy { settings.append(timestampRemedy) }
+        if hasMixedBlobs { settings.append(CopySetting("blobformat", "base64")) }
+        if nullWordLocation != nil { settings.append(CopySetting("collectionformat", "python")) }
         return settings
     }
 
     /// Lines for standard error.
     var warnings: [String] {
-        var texts: [String] = []
-        if spacedRowCount * 2 > rowCount {
+        let timeAdvice: String = timestampRemedy.map { "use " + CopySetting.clause([$0]) } ?? "set TIMESTAMPUNIT"
+        let doubts: [String?] = [
+            escapeLocation.map {
+                "backslashes were dropped as escape characters, first in \($0). To keep them, use ESCAPE = '\"'"
+            },
+            headerLocation.map {
+                "the column names in \($0) were read as data. To read them as a header, use HEADER = true"
+            },
+            repeatedHeaderLocation.map { "the column names in \($0) were read as data. Remove that line" },
+            hexLocation.map { "a blob in \($0) was read as hexadecimal. If that is wrong, use BLOBFORMAT = 'base64'" },
+            nullWordLocation.map {
+                "a word such as None in \($0) was read as text. If it means null, use COLLECTIONFORMAT = 'python'"
+            },
+            doubtfulTimestamp.map { "the timestamp \($0) was read as milliseconds. If that is wrong, \(timeAdvice)" },
+        ]
+        var texts: [String] = doubts.compactMap { $0 }
+        if hasSpacedValues || spacedRowCount * 2 > rowCount {
             texts.append("text values begin with a space. To remove it, use SKIPINITIALSPACE = true")
         }
         if hasPythonEscapes {
@@ -65,6 +107,25 @@ struct MisreadingCheck {
             texts.append("the timestamp \(lateTimestamp) is after the year 9999. If that is wrong, set TIMESTAMPUNIT")
         }
         return texts.map { "Warning: \($0).\n" }
+    }
+
+    private var timestampRemedy: CopySetting? {
+        guard timestampFormats.count == 1, case let format?? = timestampFormats.first,
+            !options.specifies("datetimeformat")
+        else { return nil }
+        return CopySetting("datetimeformat", format)
+    }
+
+    private var hasDefaultEscape: Bool { options.dialect.escapesWithBackslash && !options.specifies("escape") }
+
+    private mutating func note(_ clues: ValueClues, _ location: () -> String) {
+        if clues.hasDoubtfulHex, hexLocation == nil { hexLocation = location() }
+        if clues.hasNullWord, nullWordLocation == nil, options.hasPythonCollections == nil {
+            nullWordLocation = location()
+        }
+        if let number = clues.doubtfulTimestamp, doubtfulTimestamp == nil {
+            doubtfulTimestamp = "\(number) in \(location())"
+        }
     }
 
     private mutating func note(_ field: CSVField, _ type: CQLType) {
@@ -80,24 +141,49 @@ struct MisreadingCheck {
         }
     }
 
-    /// - Parameter mayJoinRows: false if the number of fields shows that no escaped line feed has joined two rows.
-    private func check(_ field: CSVField, _ type: CQLType, mayJoinRows: Bool) throws(CopyValues.Fault) {
-        // Python's bytes have their own escapes.
-        let isEscapedBlob: Bool =
-            type == .blob && field.text.hasPrefix("b'") && field.spelling?.contains(options.dialect.escape) == true
-        let isDoubtful: Bool = field.hasStrayEscape || isEscapedBlob || mayJoinRows && field.hasEscapedLineFeed
-        if isDoubtful, options.dialect.escapesWithBackslash, !options.specifies("escape") {
-            throw CopyValues.Fault(
-                message: "A backslash would be dropped. To keep it, use ESCAPE = '\"' (for pandas, with "
-                    + "COLLECTIONFORMAT = 'python'), or ESCAPEUNQUOTED = false for DSBulk. To drop it, use ESCAPE = '\\'"
-            )
+    /// - Parameter isAlone: whether rows have one field, so that an escaped line feed can join two unnoticed.
+    private mutating func check(_ field: CSVField, _ type: CQLType, isAlone: Bool, _ location: () -> String)
+        throws(CopyValues.Fault)
+    {
+        guard let spelling = field.spelling else { return }
+        // Python's bytes and JSON have their own escapes.
+        let hasOwnEscapes: Bool =
+            type == .blob && field.text.hasPrefix("b'") && spelling.contains(options.dialect.escape)
+            || field.hasDoubtfulEscape && !type.parts.isEmpty
+                && ForeignLiteral.isForeign(field.text, null: options.null)
+        // With NULL = 'N', `\N` is null as intended.
+        if hasOwnEscapes || field.hasStrayEscape && (options.null.isEmpty || field.text != options.null) {
+            try rejectEscape()
         }
         if field.hasPartialQuotes {
             throw CopyValues.Fault(message: "Quotes around part of a field would be dropped. Quote the whole field")
         }
+        if field.hasDoubtfulEscape || isAlone && field.hasEscapedLineFeed, escapeLocation == nil, hasDefaultEscape {
+            escapeLocation = location()
+        }
     }
 
-    private mutating func checkSpaces(_ fields: [CSVField], _ source: CopyRows) throws(CopyValues.Fault) {
+    private mutating func rejectEscape() throws(CopyValues.Fault) {
+        guard hasDefaultEscape else { return }
+        hasStrayEscapes = true
+        throw CopyValues.Fault(
+            message: "A backslash would be dropped. To keep it, use ESCAPE = '\"' (for pandas, with "
+                + "COLLECTIONFORMAT = 'python'), or ESCAPEUNQUOTED = false for DSBulk. To drop it, use ESCAPE = '\\'")
+    }
+
+    private mutating func checkBlobs(_ clues: ValueClues, at index: Int) throws(CopyValues.Fault) {
+        guard clues.hasBase64 || clues.hasAmbiguousHex else { return }
+        let wasHex: Bool = isBase64[index] == false
+        isBase64[index] = clues.hasBase64 || isBase64[index] == true
+        guard isBase64[index] == true, wasHex || clues.hasAmbiguousHex else { return }
+        hasMixedBlobs = true
+        throw CopyValues.Fault(
+            message: wasHex
+                ? "A blob is Base64, but earlier ones were read as hexadecimal. Import all rows with BLOBFORMAT = 'base64'"
+                : "A blob would be read as hexadecimal, but its column has Base64. Use BLOBFORMAT = 'base64'")
+    }
+
+    private mutating func noteSpaces(_ fields: [CSVField], _ source: CopyRows) {
         guard fields.dropFirst().allSatisfy({ $0.hasInitialSpace || $0.isQuoted || $0.text.isEmpty }),
             !options.specifies("skipinitialspace")
         else { return }
@@ -106,23 +192,20 @@ struct MisreadingCheck {
         }.map { $0.type == .text || $0.type == .ascii }
         guard areText.contains(true) else { return }
         spacedRowCount += 1
-        // COPY TO writes no space before a value of another type.
-        guard areText.contains(false) else { return }
-        throw CopyValues.Fault(
-            message: "The space after a delimiter would become part of a text. Use SKIPINITIALSPACE = true, or false "
-                + "to keep it")
+        if areText.contains(false) { hasSpacedValues = true }
     }
 
-    private mutating func checkNames(_ fields: [CSVField], _ source: CopyRows) throws(CopyValues.Fault) {
+    private mutating func noteNames(_ fields: [CSVField], _ source: CopyRows, _ location: () -> String) {
         let isFirstLine: Bool = rowCount == 1 && !options.hasHeader && options.skippedRows == 0
         // In a list of words, one may well equal the name of the column.
         guard let first = source.markers.first,
             isFirstLine || source.markers.count > 1 && first.column.isNamed(fields[first.index].text),
             options.hasHeader || !options.specifies("header"), source.isColumnNames(fields)
         else { return }
-        if isFirstLine { beginsWithNames = true }
-        throw CopyValues.Fault(
-            message: "The row has the column names. \(isFirstLine ? "Use HEADER = true" : "Remove that line"), or "
-                + "import it as data with HEADER = false")
+        if isFirstLine {
+            headerLocation = location()
+        } else if repeatedHeaderLocation == nil {
+            repeatedHeaderLocation = location()
+        }
     }
 }

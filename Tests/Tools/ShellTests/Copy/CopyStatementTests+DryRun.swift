@@ -85,8 +85,8 @@ extension CopyStatementTests {
 
     @Test(arguments: [
         (CQLType.int, #"1,"a\""b""#, "use ESCAPE = '\"'"), (.int, "1,C:\\temp", "use ESCAPE = '\"'"),
-        (.int, "1,a\\", "use ESCAPE = '\"'"), (.text, "k,v", "Use HEADER = true"),
-        (.timestamp, "20240304,a", "use DATETIMEFORMAT = '%Y%m%d'"), (.timestamp, "1711276200,a", "unlikely to count"),
+        (.int, "1,a\\", "use ESCAPE = '\"'"),
+        (.list(.text, isMultiCell: false), #""[""a\\b""]",c"#, "use ESCAPE = '\"'"),
         (.int, "1,\"Big\" Jim", "Quote the whole field"),
     ])
     func aMisreadRowFailsAndIsKeptAsWritten(type: CQLType, file: String, advice: String) throws {
@@ -101,15 +101,30 @@ extension CopyStatementTests {
         #expect(imported.errors == "" && keysAndTexts(imported.log) == ["1 a\nb"])
     }
 
-    @Test(arguments: ["1,C:\\\n", "1,C:\\\n2,b\n"])
+    @Test(arguments: ["1,C:\\\n", "1,C:\\\r\n", "1,C:\\\n2,b\n"])
     func aBackslashAtTheEndOfARowFails(file: String) throws {
         let failed = try run(["COPY ks.t FROM '/a';"], files: ["/a": file])
         #expect(failed.errors.contains("A backslash would be dropped") && keysAndTexts(failed.log).isEmpty)
     }
 
-    @Test func aRepeatedHeaderFails() throws {
-        let failed = try run(["COPY ks.t FROM '/a';"], files: ["/a": "a,b\nk,v"], keyType: .text)
-        #expect(failed.errors.contains("Remove that line") && failed.output.contains("1 rows imported"))
+    @Test(arguments: [(#""a""\\b""#, #"a"\b"#), (#""a\,b""#, "a,b"), ("a\\\r\\\nb", "a\r\nb"), ("a\\\n", "a\n")])
+    func anEscapeThatSomeWritersUseIsReadWithAWarning(field: String, text: String) throws {
+        let imported = try run(["COPY ks.t FROM '/a';"], files: ["/a": "1,\(field)\n"])
+        #expect(imported.status == 0 && keysAndTexts(imported.log) == ["1 " + text])
+        #expect(imported.errors.contains("line 1 of '/a'. To keep them, use ESCAPE"))
+    }
+
+    @Test(arguments: ["1,AAAA\n2,YQ==", "2,YQ==\n1,abcd\n"])
+    func aColumnWithBase64IsNotReadAsHexadecimal(file: String) throws {
+        let failed = try run(["COPY ks.t FROM '/a';"], files: ["/a": file], valueType: .blob)
+        #expect(failed.status == 2 && keysAndTexts(failed.log) == ["2 a"])
+        #expect(
+            try run([Self.dryRun], files: ["/a": file], valueType: .blob).output.hasSuffix("BLOBFORMAT = 'base64';\n"))
+    }
+
+    @Test func base64AfterHexadecimalOnStandardInputIsAnError() throws {
+        let failed = try run(["COPY ks.t FROM STDIN;\n1,AAAA\n2,YQ==\n\\.\n"], valueType: .blob)
+        #expect(failed.errors.contains("earlier ones were read as hexadecimal"))
     }
 
     @Test func aDryRunDetectsEscapesThatApplyOnlyInQuotes() throws {
@@ -119,9 +134,12 @@ extension CopyStatementTests {
 
     @Test(arguments: [
         (CQLType.int, "1, a", "use SKIPINITIALSPACE = true."), (.timestamp, "1711276200000000,a", "set TIMESTAMPUNIT."),
+        (.text, "k,v", "use HEADER = true."), (.text, "a,b\nk,v", "Remove that line."),
+        (.timestamp, "20240304,a", "use DATETIMEFORMAT = '%Y%m%d'."), (.blob, "DEAD,a", "use BLOBFORMAT = 'base64'."),
+        (.timestamp, "1711276200,a\n1711276200000,b", "set TIMESTAMPUNIT."),
+        (.list(.text, isMultiCell: false), "[nan],a", "use COLLECTIONFORMAT = 'python'."),
     ])
-    func aDoubtfulValueThatAnExportCanContainIsImportedWithAWarning(type: CQLType, file: String, warning: String) throws
-    {
+    func aDoubtfulValueIsImportedWithAWarning(type: CQLType, file: String, warning: String) throws {
         let imported = try run(["COPY ks.t FROM '/a' WITH MAXBATCHSIZE = 1;"], files: ["/a": file], keyType: type)
         #expect(imported.status == 0 && imported.errors.hasSuffix(warning + "\n"))
     }
@@ -136,7 +154,7 @@ extension CopyStatementTests {
 
     @Test(arguments: [
         ("k;v\n1;a", "DELIMITER = ';'"), ("Title\nk,v\n1,a", "SKIPLINES = 1"), ("k,vv\n1,a", "Did you mean 'v'?"),
-        ("k,v,\n1,a,b", "Invalid row length 3"),
+        ("k,v,\n1,a,b", "Invalid row length 3"), (",k,v\n0,1,a", "index=False, or skip it with SKIPCOLS = ' '."),
     ])
     func aFileThatDoesNotFitItsHeaderIsRefusedWithTheCause(file: String, cause: String) throws {
         let refused = try run(["COPY ks.t FROM '/a' WITH HEADER = true;"], files: ["/a": file])

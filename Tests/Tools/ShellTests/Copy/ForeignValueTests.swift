@@ -23,6 +23,14 @@ import Testing
             (.tuple([.decimal, .text, .blob]), #"(Decimal('1.5'), None, b'\xff')"#, "(1.5, null, 0xff)"),
             (.tuple([.date, texts]), "(datetime.date(2024, 3, 1), set())", "('2024-03-01', [])"),
             (.int, "3.0", "3"), (.boolean, "0", "False"), (.double, "-inf", "-Infinity"), (.blob, "AP8=", "0x00ff"),
+            (.blob, "DEAD", "0xdead"), (texts, "[nan, None, null, b'day]", "['nan', 'None', 'null', 'b''day']"),
+            (texts, "['a, b', nan, bread]", "['a, b', 'nan', 'bread']"), (texts, #"[{"a":1}]"#, #"['{"a":1}']"#),
+            (texts, #"["Big" Jim, set(x)]"#, #"['"Big" Jim', 'set(x)']"#), (texts, "[np.str_('a')]", "['a']"),
+            (texts, #"['it\'s "a"']"#, #"['it''s "a"']"#),
+            (.tuple([.text, .int]), "(None,1)", "('None', 1)"), (.tuple([.int, .int]), "(None, 1)", "(null, 1)"),
+            (.tuple([.text, .text]), "(None, 'a')", "(null, 'a')"), (.tuple([.text, .int]), "(a,)", "('a', null)"),
+            (.timestamp, "172800000", "1970-01-03 00:00:00.000+0000"),
+            (.timestamp, "2024-03-01 10:00:00.123000+0000", "2024-03-01 10:00:00.123+0000"),
         ] as [(CQLType, String, String)])
     func aValueIsRead(type: CQLType, field: String, shown: String) throws {
         #expect(try exported(field, type) == shown)
@@ -31,9 +39,10 @@ import Testing
     @Test(
         arguments: [
             (texts, #"["a",null]"#), (texts, "['a', None]"), (texts, #"["\ud83d"]"#), (texts, #"["a""b"]"#),
-            (texts, #"[{"a":1}]"#), (texts, #"["a\"#), (.int, "3.5"), (.int, "3.000"), (.blob, "AAAA"),
-            (texts, "['a', nan]"), (texts, "[nan]"), (texts, "['a' nan 'b']"), (texts, "[None 'a']"),
-            (texts, "[nan nan]"), (.timestamp, "20240324103000"), (texts, "[<NA>, 'a']"),
+            (texts, "[b'a']"), (texts, #"["a" nan]"#), (texts, "['a', null]"), (texts, #"["a\"#), (.int, "3.5"),
+            (.int, "3.000"), (.blob, "NULL"),
+            (texts, "['a', nan]"), (texts, "['a' nan 'b']"), (texts, "[None 'a']"),
+            (texts, "[<NA>, 'a']"), (texts, #"['a' "it's" 'b']"#),
             (.bigint, "9007199254740992.0"), (.timestamp, "2024-03-01 10:00:00.123456"),
         ] as [(CQLType, String)])
     func aValueThatWouldChangeIsRefused(type: CQLType, field: String) {
@@ -44,6 +53,7 @@ import Testing
         arguments: [
             (.blob, "cafe", "HEADER = false", "0xcafe"), (.blob, "AAAA", "BLOBFORMAT = 'base64'", "0x000000"),
             (.blob, "AAAA", "BLOBFORMAT = 'hex'", "0xaaaa"),
+            (.tuple([.text, .int]), "(None, 1)", "COLLECTIONFORMAT = 'python'", "(null, 1)"),
             (.date, "2024-03-24+0100", "DATEFORMAT = '%F%z'", "2024-03-24"),
             (texts, #"['a\tb']"#, "COLLECTIONFORMAT = 'python'", "['a\tb']"),
             (.timestamp, "1500", "TIMESTAMPUNIT = 'us' AND TRUNCATETIMESTAMPS = true", "1970-01-01 00:00:00.001+0000"),
