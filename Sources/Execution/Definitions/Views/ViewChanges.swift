@@ -129,10 +129,7 @@ struct ViewChanges {
         let definition: ViewDefinition = ViewDefinition(
             baseID: base.id, keyColumnID: columns.keyColumnID, includesAllColumns: statement.selection == .all,
             whereClause: ViewWhereText.text(of: statement.whereClause), restrictions: restrictions)
-        let filtersRegular: Bool = restrictions.contains {
-            $0.columns == [base.partitionKey.count + base.clustering.count]
-        }
-        let needed: FormatVersion = filtersRegular ? .rangeStates : .needed(for: definition)
+        let needed: FormatVersion = .needed(for: definition, of: base)
         guard applier.context.formats >= needed else {
             throw .invalid(
                 message:

@@ -79,8 +79,11 @@ package struct FormatVersion: RawRepresentable, Hashable, Comparable, Sendable, 
     /// The newest version that this release supports.
     package static let newest: FormatVersion = rangeStates
 
-    package static func needed(for view: ViewDefinition) -> FormatVersion {
-        view.restrictions.contains { $0.comparison.searchesElements } ? .containsInViews : .views
+    /// The version that a cluster must write before a view is created or restored.
+    package static func needed(for view: ViewDefinition, of base: TableDefinition) -> FormatVersion {
+        let regularPosition: Int = base.partitionKey.count + base.clustering.count
+        if view.restrictions.contains(where: { $0.columns.contains(regularPosition) }) { return .rangeStates }
+        return view.restrictions.contains { $0.comparison.searchesElements } ? .containsInViews : .views
     }
 
     package static func < (left: FormatVersion, right: FormatVersion) -> Bool { left.rawValue < right.rawValue }

@@ -12,10 +12,6 @@ extension RestoredSchema {
         makeID: () -> UUID
     ) throws {
         guard saved.tables.values.contains(where: \.isView), var keyspace = schema.keyspace(name) else { return }
-        guard saved.tables.values.compactMap(\.view).allSatisfy({ metadata.formats >= .needed(for: $0) }) else {
-            throw BackupError.invalid(
-                "The backup of \(saved.name) has materialized views. Finish the upgrade of this cluster first.")
-        }
         var usedNames: Set<String> = Set(keyspace.tables.keys)
         // A cluster restore maps permissions by name, so views keep their names, and an existing name is a conflict.
         if scope != .cluster, let live = metadata.schema.keyspace(name) {
@@ -26,6 +22,10 @@ extension RestoredSchema {
             // A renamed view must not take the name of one that comes later.
             let reserved: Set<String> = base.name == original.name ? Set(saved.tables.keys) : []
             for var view in saved.views(of: original) {
+                if let definition = view.view, metadata.formats < .needed(for: definition, of: original) {
+                    throw BackupError.invalid(
+                        "The backup of \(saved.name) has materialized views. Finish the upgrade of this cluster first.")
+                }
                 if base.name != original.name || usedNames.contains(view.name) {
                     // Leave space for the number that makes the name unique.
                     let preferredName: Substring = "\(base.name)_\(view.name)".prefix(

@@ -302,4 +302,22 @@ import Testing
             }
         }
     }
+
+    @Test(arguments: [("v > 1", 14, false), ("v > 1", 15, true), ("v IS NOT NULL", 14, true)])
+    func aRestoredViewNeedsTheFormatOfItsFilter(filter: String, format: UInt16, isAccepted: Bool) throws {
+        try WriteFixture.started().run { cluster in
+            try await cluster.execute("CREATE TABLE k.u (k int PRIMARY KEY, v int)")
+            try await cluster.execute(
+                "CREATE MATERIALIZED VIEW k.w AS SELECT * FROM k.u WHERE k IS NOT NULL AND \(filter) PRIMARY KEY (v, k)"
+            )
+            var metadata = try #require(cluster.nodes[0].running?.services.metadata.current)
+            metadata.formats = FormatVersion(rawValue: format)
+            let saved = try #require(metadata.schema.keyspace("k"))
+            var staged = RestoredSchema()
+            staged.schema.keyspaces["k"] = saved
+            staged.schema.keyspaces["k"]?.tables["w"] = nil
+            try? staged.addViews(of: saved, as: "k", scope: .cluster, in: metadata) { UUID(high: 1, low: 1) }
+            #expect((staged.schema.table("k", "w") != nil) == isAccepted)
+        }
+    }
 }
