@@ -239,7 +239,7 @@ def test_mistakes_are_explained(move):
     assert "--unknown-ttl" in move("copy", status=2)
     assert "1 rows have an assumed" in move("copy", "--unknown-ttl", "row")
     move.source.execute("ALTER TABLE k.t ALTER v MASKED WITH DEFAULT")
-    assert "does not mask" in move("schema", status=2)
+    assert "does not mask the column v with mask_default()." in move("schema", status=2)
     move.node.stop()
     move.node.start(authorizer="AllowAllAuthorizer")
     move.source.execute("CREATE ROLE reader")

@@ -42,10 +42,7 @@ struct TableLayout: Sendable {
             try await link.rows(
                 "SELECT * FROM system_schema.column_masks \(condition)", name.keyspace, name.table)
         }
-        maskedColumns = Set(
-            (masks ?? []).map {
-                "\($0.name("column_name")) with \($0.name("function_name")) \($0.literal("function_argument_values"))"
-            })
+        maskedColumns = Set(try (masks ?? []).map(Self.describeMask))
         let descending: [String] = try await link.rows(
             "SELECT * FROM system_schema.columns \(condition)", name.keyspace, name.table
         )
@@ -56,6 +53,20 @@ struct TableLayout: Sendable {
         {
             add(column, type: result.type.frozen, isDescending: descending.contains(column.name))
         }
+    }
+
+    /// Describes a row of `system_schema.column_masks`, such as `v with mask_inner(1, null)`.
+    private static func describeMask(_ mask: Row) throws -> String {
+        let nulls: [Bool] = try mask["function_argument_nulls", as: [Bool].self] ?? []
+        let types: [String] = try mask.texts("function_argument_types")
+        let arguments: [String] = zip(try mask.texts("function_argument_values"), zip(types, nulls)).map {
+            value, traits in
+            let (type, isNull): (String, Bool) = traits
+            if isNull { return "null" }
+            return ["ascii", "text", "inet", "date", "time", "timestamp"].contains(type)
+                ? Identifier.stringLiteral(value) : value
+        }
+        return "\(mask.name("column_name")) with \(mask.name("function_name"))(\(arguments.joined(separator: ", ")))"
     }
 
     /// The protocol does not say whether a type is frozen.
