@@ -29,6 +29,7 @@ package final class LiveImportTarget: ImportTarget {
     private let services: any ImportServices
     private let writes: PartitionWrites
     private let needsQuorum: Bool
+    private let missedQuorum: Mutex<Bool> = Mutex(false)
     private static let timeoutMilliseconds: UInt32 = 10_000
     /// Writes are retried with exponential backoff while replicas are overloaded or briefly down.
     private static let attemptCount = 6
@@ -41,6 +42,9 @@ package final class LiveImportTarget: ImportTarget {
         self.writes = PartitionWrites(
             node: services.coordination.replica, writers: services.coordination.shards.map(\.writes))
     }
+
+    /// Whether any rows were written at ONE.
+    package var hasMissedQuorum: Bool { missedQuorum.withLock { $0 } }
 
     private func schema() throws -> Schema {
         guard let metadata = services.metadata.current else {
@@ -161,6 +165,7 @@ package final class LiveImportTarget: ImportTarget {
             waiting = zip(waiting, failures).compactMap { $1 == nil ? nil : $0 }
             if case .unavailable = failure, !needsQuorum, level == .quorum, attempt < LiveImportTarget.attemptCount {
                 level = .one
+                missedQuorum.withLock { $0 = true }
                 continue
             }
             try requireReachableQuorum(after: failure, isLastAttempt: attempt == LiveImportTarget.attemptCount)

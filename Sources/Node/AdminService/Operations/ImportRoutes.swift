@@ -47,14 +47,12 @@ struct ImportRoutes: Sendable {
                 paths, on: services.host.disk, withEmptyTables: true)
             operation.note("\(folders.reduce(0) { $0 + $1.cassandra.count + $1.martlet.count }) SSTables")
             let stale: String? = folders.first { $0.martlet.contains { !$0.stale.isEmpty } }?.path
-            // Linked files do not reach views, a change feed, or pending replicas, which may have streamed the table already.
-            let isLocal: Bool =
-                targetTable.map { !services.hasFeed($0.id) } == true && folders.allSatisfy(\.cassandra.isEmpty)
-            if let targetTable, isLocal, stale == nil,
-                !ImportRoutes.hasViews(targetTable, services),
-                let replicas = services.settledReplicas(of: targetTable),
-                try await SnapshotColumns.canLink(folders, into: targetTable, on: services.host.disk)
-            {
+            // Linked files do not reach views, or pending replicas, which may have streamed the table already.
+            let replicas: [RingRange: [NodeID]]? = targetTable.flatMap { services.settledReplicas(of: $0) }
+            let isLinkable: Bool =
+                stale == nil && replicas != nil
+                ? try await ImportRoutes.canLink(folders, into: targetTable, services) : false
+            if let targetTable, isLinkable, !ImportRoutes.hasViews(targetTable, services) {
                 let files: [SSTableFolder.MartletFile] = folders.flatMap(\.martlet)
                 let start: UInt64 = services.host.time.monotonicNanoseconds
                 try await ImportRoutes.link(files, into: targetTable, verifies: verifies, services)
@@ -75,12 +73,15 @@ struct ImportRoutes: Sendable {
             progress.note = { operation.note($0) }
             progress.count = { operation.note(done: $0, of: $1) }
             progress.isStopRequested = { operation.isStopRequested }
+            // Linking needs no other node, and a view alone must not make the same command fail.
+            let target: LiveImportTarget = LiveImportTarget(services, needsQuorum: !isLinkable)
             let tableImport = TableImport(
-                to: LiveImportTarget(services, needsQuorum: !isLocal || stale != nil), from: services.host.disk,
+                to: target, from: services.host.disk,
                 nowSeconds: services.host.time.wallSeconds,
                 into: targetTable, verifies: verifies, progress: progress
             )
-            let report: JSONValue = try ImportRoutes.report(try await tableImport.run(folders), staleFolder: stale)
+            let report: JSONValue = try ImportRoutes.report(
+                try await tableImport.run(folders), staleFolder: stale, hasMissedQuorum: target.hasMissedQuorum)
             try await requireOpenArchive(services)
             return report
         }
@@ -91,14 +92,23 @@ struct ImportRoutes: Sendable {
         if await !services.backups.archiveStatuses().isEmpty { try draining.requireNotDraining() }
     }
 
+    /// Whether the SSTables fit the named table unchanged, and no change feed needs their rows.
+    private static func canLink(
+        _ folders: [SSTableFolder], into table: TableDefinition?, _ services: any ImportServices
+    ) async throws -> Bool {
+        guard let table, !services.hasFeed(table.id), folders.allSatisfy(\.cassandra.isEmpty) else { return false }
+        return try await SnapshotColumns.canLink(folders, into: table, on: services.host.disk)
+    }
+
     /// Returns a warning that some rows may not be served, if the node does not own all tokens of the table.
     private static func warning(for table: TableDefinition, _ services: any ImportServices) -> String? {
         guard let metadata = services.metadata.current,
             let owned = metadata.ranges(ownedBy: NodeID(services.local.hostID))[table.keyspace],
             !owned.contains(TokenRanges.wholeRing)
         else { return nil }
-        return "Only rows in this node's token ranges were imported; no row was sent to another node. If the ring has "
-            + "changed since the snapshot, import the snapshots of all nodes here, or run 'nodetool import DIRECTORY'."
+        return "Only rows in this node's token ranges were imported; no row was sent to another node. Run the import "
+            + "for every node's snapshot: import the snapshots of all nodes on each node, or run 'nodetool import DIRECTORY' "
+            + "once with all of them."
     }
 
     private static func hasViews(_ table: TableDefinition, _ services: any ImportServices) -> Bool {
@@ -136,10 +146,17 @@ struct ImportRoutes: Sendable {
     }
 
     /// - Throws: if any table failed, with the reasons and a list of what was imported.
-    private static func report(_ all: [TableImport.Outcome], staleFolder: String?) throws(AdminFailure) -> JSONValue {
+    private static func report(_ all: [TableImport.Outcome], staleFolder: String?, hasMissedQuorum: Bool)
+        throws(AdminFailure) -> JSONValue
+    {
         let outcomes: [TableImport.Outcome] = all.filter { !$0.isSkipped }
         let succeeded: [TableImport.Outcome] = outcomes.filter { $0.failure == nil }
         var warnings: [String] = all.compactMap(\.warning)
+        if hasMissedQuorum {
+            warnings.append(
+                "Too few replicas were up for QUORUM, so some rows were written at ONE, and reads can miss them. "
+                    + "Run nodetool repair when all replicas are up.")
+        }
         if let staleFolder {
             warnings.append(
                 "Rows of ranges that their node had handed over were skipped, as in \(staleFolder). "

@@ -107,4 +107,22 @@ import Testing
                 try await nodes[0].perform { try await $0.services.engine.statistics(of: table.id).sstableCount } == 0)
         }
     }
+
+    @Test func linkingOnOneNodeAsksForTheOtherSnapshots() throws {
+        try OperatedCluster.run(["a", "a"], replication: "1") { nodes in
+            try await backUpAndTruncate([0], of: nodes)
+            #expect(try await restore(nodes).result["warning"].plainText.contains("for every node's snapshot"))
+        }
+    }
+
+    @Test func anImportWarnsOfRowsThatMissedAQuorum() throws {
+        try OperatedCluster.run(["a", "a"], replication: "2") { nodes in
+            try await backUpAndTruncate([0], of: nodes)
+            try await nodes.query(
+                "CREATE MATERIALIZED VIEW k.w AS SELECT * FROM k.t WHERE id IS NOT NULL PRIMARY KEY (id)")
+            await nodes[1].stop()
+            try await nodes.cluster.waitUntilSeenDown([1])
+            #expect(try await restore(nodes).result["warning"].plainText.contains("written at ONE"))
+        }
+    }
 }
