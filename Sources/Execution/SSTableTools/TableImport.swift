@@ -17,7 +17,7 @@ package protocol ImportTarget: Sendable {
     var allowsCompactTables: Bool { get }
     /// Creates a table and its types. A table whose ID starts with zeros gets a new ID.
     func createTable(_ table: TableDefinition) async throws
-    /// Called once per directory, before a table's rows are written. From the first call until `end`, replicas keep the
+    /// Called for each directory, before a table's rows are written. From the first call until `end`, replicas keep the
     /// table's tombstones.
     ///
     /// - Throws: if the table was truncated or dropped after the first call. `write` then throws too.
@@ -31,9 +31,9 @@ package protocol ImportTarget: Sendable {
 /// Imports directories of SSTables into a cluster row by row, with their original timestamps. Each row is sent to its
 /// replicas, and repeating an import changes nothing.
 ///
-///     directory ─▶ its table, created if missing ─▶ every SSTable read once to validate it ─▶ read again and written
+///     all directories opened ─▶ all SSTables validated, and missing tables created ─▶ read again and written
 ///
-/// A table with an unreadable SSTable is skipped entirely, and the other tables are still imported.
+/// A table with an unreadable SSTable in any of its directories is skipped entirely, and the other tables are still imported.
 package struct TableImport: Sendable {
     /// The result of importing a directory's tables.
     package struct Outcome: Sendable {
@@ -47,6 +47,8 @@ package struct TableImport: Sendable {
         package var warning: String?
         /// Whether the table was skipped as a materialized view or a change log. The warning says which.
         package var isSkipped: Bool = false
+
+        fileprivate var isPending: Bool { failure == nil && !isSkipped }
     }
 
     /// Callbacks for progress reporting and cancellation.
@@ -56,6 +58,19 @@ package struct TableImport: Sendable {
         package var isStopRequested: @Sendable () -> Bool = { false }
 
         package init() {}
+    }
+
+    /// Each pass visits all directories before the next one starts, with one directory open at a time.
+    private enum Pass: CaseIterable {
+        case identify, check, write
+    }
+
+    /// What earlier directories and passes have found. The keys are the names of the target tables.
+    private struct Findings {
+        var refusals: ImportRefusals = ImportRefusals()
+        /// The table of the first Martlet snapshot.
+        var sources: [String: TableDefinition] = [:]
+        var startedTableIDs: [String: UUID] = [:]
     }
 
     private let target: any ImportTarget
@@ -93,83 +108,109 @@ package struct TableImport: Sendable {
     }
 
     private func importFolders(_ folders: [SSTableFolder]) async throws -> [Outcome] {
-        var outcomes: [Outcome] = []
-        var startedTableIDs: [String: UUID] = [:]
-        let refusals: [String: String] = await refusals(among: folders)
-        for folder in folders {
-            if Snapshot.isChangeLog(folder: folder.path) {
-                outcomes.append(TableImport.skippedLog(in: folder))
-                continue
-            }
-            var tables: [FolderTable] = []
-            do { tables = try await open(folder) } catch {
-                outcomes.append(Outcome(folder: folder.path, failure: "\(error)"))
-            }
-            for table in tables {
-                var outcome = Outcome(folder: folder.path)
+        var findings: Findings = Findings()
+        var outcomes: [[Outcome]] = folders.map {
+            Snapshot.isChangeLog(folder: $0.path) ? [TableImport.skippedLog(in: $0)] : []
+        }
+        for pass in Pass.allCases {
+            for (index, folder) in folders.enumerated() {
+                guard pass == .identify ? outcomes[index].isEmpty : outcomes[index].contains(where: \.isPending) else {
+                    continue
+                }
+                var tables: [FolderTable] = []
                 do {
-                    if table.definition.isChangeLog {
-                        outcome = TableImport.skippedLog(in: folder)
-                    } else if targetTable == nil, try table.isView || existingTable(table)?.isView == true {
-                        outcome.isSkipped = true
-                        outcome.warning =
-                            "\(folder.path) was skipped: a materialized view gets its rows from its base "
-                            + "table. Create the view if it does not exist."
+                    tables = try await open(folder)
+                    if pass == .identify {
+                        outcomes[index] = try tables.map { try identify($0, in: folder, among: folders, &findings) }
                     } else {
-                        if let refusal = refusals[targetName(of: table)] {
-                            outcome.table = targetName(of: table)
-                            throw SSTableToolError(refusal)
-                        }
-                        if targetTable == nil { try requireMatch(of: table, with: folder, among: folders) }
-                        try await importTable(table, in: folder, &outcome, &startedTableIDs)
+                        try await perform(pass, on: tables, in: folder, &outcomes[index], &findings)
                     }
                 } catch let stop as CancellationError {
+                    for file in tables.flatMap(\.files) { await file.close() }
                     throw stop
                 } catch {
-                    outcome.failure = "\(error)"
+                    var labels: [String] = outcomes[index].compactMap(\.table)
+                    if let targetTable { labels.append("\(targetTable.keyspace).\(targetTable.name)") }
+                    if labels.isEmpty { labels = await folder.recoverLabels(on: disk) }
+                    findings.refusals.refuse(labels, because: "\(error)", in: folder)
+                    outcomes[index] = [
+                        Outcome(folder: folder.path, failure: "\(error)", warning: outcomes[index].first?.warning)
+                    ]
                 }
-                for file in table.files { await file.close() }
-                outcomes.append(outcome)
+                for file in tables.flatMap(\.files) { await file.close() }
             }
         }
-        return outcomes
+        return outcomes.flatMap { $0 }
     }
 
-    /// Checks the schemas of all of Martlet's snapshots before any is written, because one may hold the tombstones for
-    /// another's rows.
-    ///
-    /// - Returns: why nothing may be imported into a table, by its name.
-    private func refusals(among folders: [SSTableFolder]) async -> [String: String] {
-        var refusals: [String: String] = [:]
-        var sources: [String: TableDefinition] = [:]
-        for folder in folders where !folder.martlet.isEmpty && !Snapshot.isChangeLog(folder: folder.path) {
-            var tables: [FolderTable] = []
-            do { tables = try await open(folder) } catch {
-                // Without a named table, nothing tells which one the directory belongs to. It is reported when it is imported.
-                if let targetTable { refusals["\(targetTable.keyspace).\(targetTable.name)"] = "\(error)" }
+    /// Determines the table that SSTables are imported into, if any.
+    private func identify(
+        _ table: FolderTable, in folder: SSTableFolder, among folders: [SSTableFolder], _ findings: inout Findings
+    ) throws -> Outcome {
+        let (source, name): (TableDefinition, String) = (table.definition, targetName(of: table))
+        if source.isChangeLog { return TableImport.skippedLog(in: folder) }
+        if targetTable == nil {
+            if try table.isView || existingTable(table)?.isView == true {
+                let warning: String =
+                    "\(folder.path) was skipped: a materialized view gets its rows from its base "
+                    + "table. Create the view if it does not exist."
+                return Outcome(folder: folder.path, warning: warning, isSkipped: true)
             }
-            for table in tables {
-                for file in table.files { await file.close() }
-                guard case .martlet? = table.files.first, !table.definition.isChangeLog, !table.isView,
-                    !SystemKeyspaceNames.isSystem(table.definition.keyspace)
-                else { continue }
-                let name: String = targetName(of: table)
-                let first: TableDefinition = sources[name] ?? table.definition
-                sources[name] = first
-                if first.id != table.definition.id {
-                    let names: [String] = [first, table.definition].map { "\($0.keyspace).\($0.name) with id \($0.id)" }
-                    refusals[name] =
-                        "The SSTables belong to different tables: \(names[0]), and \(names[1]). Name only the directories of one of them."
-                }
-                do {
-                    guard refusals[name] == nil, let existing = try targetTable ?? existingTable(table) else {
-                        continue
-                    }
-                    _ = try SnapshotColumns.mapping(of: table, to: existing)
-                } catch { refusals[name] = "\(error)" }
+            do { try requireMatch(of: table, with: folder, among: folders) } catch {
+                findings.refusals.refuse(folder.pathLabels, because: "\(error)", in: folder)
+                return Outcome(folder: folder.path, failure: "\(error)")
             }
         }
-        return refusals
+        if SystemKeyspaceNames.isSystem(source.keyspace) || FolderSearch.isSystem(source.keyspace) {
+            let failure: String =
+                "\(source.keyspace).\(source.name) is a system keyspace or table and cannot be imported. "
+                + "Recreate roles and permissions with CQL."
+            return Outcome(folder: folder.path, table: name, failure: failure)
+        }
+        findings.refusals.add(table, in: folder, as: name)
+        if case .martlet? = table.files.first, !table.isView {
+            let first: TableDefinition = findings.sources[name] ?? source
+            findings.sources[name] = first
+            if first.id != source.id {
+                let names: [String] = [first, source].map { "\($0.keyspace).\($0.name) with id \($0.id)" }
+                let reason: String =
+                    "The SSTables belong to different tables: \(names[0]), and \(names[1]). Name only the directories of one of them."
+                findings.refusals.refuse([name], because: reason, in: folder)
+            }
+        }
+        return Outcome(folder: folder.path, table: name)
+    }
+
+    /// Checks or writes the tables of a directory, and records their failures.
+    private func perform(
+        _ pass: Pass, on tables: [FolderTable], in folder: SSTableFolder, _ outcomes: inout [Outcome],
+        _ findings: inout Findings
+    ) async throws {
+        guard tables.elementsEqual(outcomes, by: { !$1.isPending || targetName(of: $0) == $1.table }) else {
+            throw SSTableToolError("\(folder.path) changed during the import. Import again.")
+        }
+        for (index, table) in tables.enumerated() where outcomes[index].isPending {
+            let name: String = targetName(of: table)
+            outcomes[index].failure = findings.refusals.reason(for: name)
+            guard outcomes[index].isPending else { continue }
+            do {
+                // A table that was dropped during the import must not be recreated or written.
+                if let earlier = findings.startedTableIDs[name] { try await target.begin(earlier) }
+                if pass == .check {
+                    findings.startedTableIDs[name] = try await prepare(table, in: folder, &outcomes[index])
+                } else {
+                    try await importTable(table, in: folder, &outcomes[index])
+                }
+            } catch let stop as CancellationError {
+                throw stop
+            } catch {
+                outcomes[index].failure = "\(error)"
+                // A view has no tombstones for its base table.
+                if table.isView { continue }
+                let isKnown: Bool = !(targetTable ?? table.definition).name.isEmpty
+                findings.refusals.refuse(folder.pathLabels + (isKnown ? [name] : []), because: "\(error)", in: folder)
+            }
+        }
     }
 
     private func targetName(of folderTable: FolderTable) -> String {
@@ -193,47 +234,56 @@ package struct TableImport: Sendable {
             on: disk)
     }
 
-    /// - Parameter startedTableIDs: the IDs of the tables that earlier directories were imported into, by name.
-    private func importTable(
-        _ folderTable: FolderTable, in folder: SSTableFolder, _ outcome: inout Outcome,
-        _ startedTableIDs: inout [String: UUID]
-    ) async throws {
-        let name = "\(folderTable.definition.keyspace).\(folderTable.definition.name)"
-        outcome.table = targetName(of: folderTable)
-        if SystemKeyspaceNames.isSystem(folderTable.definition.keyspace)
-            || FolderSearch.isSystem(folderTable.definition.keyspace)
-        {
-            throw SSTableToolError(
-                "\(name) is a system keyspace or table and cannot be imported. Recreate roles and permissions with CQL."
-            )
-        }
-        // A table that was dropped after an earlier directory was imported must not be recreated by this one.
-        if let earlier = startedTableIDs[name] { try await target.begin(earlier) }
-        var table: TableDefinition = try targetTable ?? existingTable(folderTable) ?? folderTable.definition
+    /// Validates SSTables against their table, and creates it if it is missing. Writes no rows.
+    ///
+    /// - Returns: the table's ID.
+    private func prepare(_ folderTable: FolderTable, in folder: SSTableFolder, _ outcome: inout Outcome) async throws
+        -> UUID
+    {
+        let name: String = targetName(of: folderTable)
+        progress.note("checking \(name) from \(folder.path)")
         let exists: Bool = try targetTable != nil || existingTable(folderTable) != nil
-        var mapping: ColumnMapping? = try SnapshotColumns.mapping(of: folderTable, to: table)
-        if exists { try SnapshotColumns.requireFieldOrder(of: folderTable, in: table) }
-        if !folder.cassandra.isEmpty { try folderTable.requireReaddedColumns(in: table) }
-        if exists { try await target.begin(table.id) } else { try checkCanBeCreated(folderTable) }
-        progress.note("\(outcome.table ?? name) from \(folder.path)")
-        // Only its rows show whether an SSTable has a column that its schema file lacks.
-        if verifies || mapping != nil {
-            for file in folderTable.files { try await read(file, table, folderTable, mapping) { _ in } }
-        }
         if !exists {
-            outcome.warning = try await create(folderTable, named: name, from: folder)
-            guard let created = try existingTable(folderTable) else {
-                throw SSTableToolError("The table \(name) was dropped during the import.")
+            try checkCanBeCreated(folderTable)
+            for file in folderTable.files where verifies {
+                try await read(file, folderTable.definition, folderTable, nil) { _ in }
             }
-            table = created
-            // The new table uses the user-defined types that the keyspace already had.
-            mapping = try SnapshotColumns.mapping(of: folderTable, to: table)
-            try SnapshotColumns.requireFieldOrder(of: folderTable, in: table)
-            // A concurrent import that also creates the table briefly drops its re-added columns.
-            if !folder.cassandra.isEmpty { try folderTable.requireReaddedColumns(in: table) }
-            try await target.begin(table.id)
+            outcome.warning = try await create(folderTable, named: name, from: folder)
         }
-        startedTableIDs[name] = table.id
+        // Even a new table may not fit: it uses the keyspace's user-defined types, and a concurrent import that also creates it
+        // briefly drops its re-added columns.
+        let (table, mapping): (TableDefinition, ColumnMapping?) = try fittingTable(for: folderTable, in: folder)
+        try await target.begin(table.id)
+        for file in folderTable.files {
+            // Only its rows show whether an SSTable has a column that its schema file lacks.
+            if verifies && exists || mapping != nil {
+                try await read(file, table, folderTable, mapping) { _ in }
+            } else if case .cassandra = file {
+                // Opening it compares its header with the table.
+                try await file.source(table, droppedAt: folderTable.droppedAt).close()
+            }
+        }
+        return table.id
+    }
+
+    /// - Throws: if the target table is missing, or cannot hold the rows.
+    private func fittingTable(for folderTable: FolderTable, in folder: SSTableFolder) throws -> (
+        TableDefinition, ColumnMapping?
+    ) {
+        guard let table = try targetTable ?? existingTable(folderTable) else {
+            throw SSTableToolError("The table \(targetName(of: folderTable)) was dropped during the import.")
+        }
+        let mapping: ColumnMapping? = try SnapshotColumns.mapping(of: folderTable, to: table)
+        try SnapshotColumns.requireFieldOrder(of: folderTable, in: table)
+        if !folder.cassandra.isEmpty { try folderTable.requireReaddedColumns(in: table) }
+        return (table, mapping)
+    }
+
+    private func importTable(_ folderTable: FolderTable, in folder: SSTableFolder, _ outcome: inout Outcome)
+        async throws
+    {
+        let (table, mapping): (TableDefinition, ColumnMapping?) = try fittingTable(for: folderTable, in: folder)
+        progress.note("\(targetName(of: folderTable)) from \(folder.path)")
         // Import the newest first, so that no reader sees a row before the tombstone that deletes it.
         for file in folderTable.files.sorted(by: { $0.latestTimestamp > $1.latestTimestamp }) {
             try await write(file, table, folderTable, mapping, &outcome)

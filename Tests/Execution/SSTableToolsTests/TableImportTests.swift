@@ -139,4 +139,27 @@ import Testing
             }
         }
     }
+
+    @Test(arguments: ["Data.db", "Statistics.db"], ["a/moved", "z/moved", "z"])
+    func aCorruptFolderKeepsOutTheOtherFoldersOfItsTable(component: String, parent: String) async throws {
+        let name = "overlap-5e770000000011f18000000000000019"
+        var files = Samples.files(of: Self.overlap, in: "/in/\(parent)/\(name)")
+        let corrupt: String = try #require(files.keys.filter { $0.hasSuffix(component) }.max())
+        files[corrupt]?[20] ^= 1
+        files.merge(Samples.files(of: Self.overlap, in: "/in/m/moved/\(name)")) { $1 }
+        files.merge(
+            Samples.files(of: Samples.folder("nb", "wide"), in: "/in/m/moved/wide-5e770000000011f18000000000000008")
+        ) { $1 }
+        let outcomes = try await runImport(files, MemoryCluster())
+        #expect(outcomes.count { $0.failure != nil } == 2)
+        #expect(outcomes.filter { $0.fileCount > 0 }.map(\.table) == ["moved.wide"])
+    }
+
+    @Test func anUnreadableFolderOfAnUnknownTableKeepsOutAllTables() async throws {
+        var files = Samples.files(of: Self.overlap, in: "/in/moved/overlap-5e770000000011f18000000000000019")
+        files["/in/z/nb-1-big-Data.db"] = [1]
+        let cluster = MemoryCluster()
+        #expect(try await cluster.failures(importing: files).contains("The table of /in/z is unknown"))
+        #expect(cluster.writeCount == 0)
+    }
 }

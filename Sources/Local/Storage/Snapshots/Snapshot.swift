@@ -31,7 +31,7 @@ package struct Snapshot: Sendable, Hashable {
     }
 
     /// Parses a name created by `folderName`. Returns nil for other names.
-    static func parts(of name: String) -> (keyspace: String, table: String, id: UUID)? {
+    package static func parts(of name: String) -> (keyspace: String, table: String, id: UUID)? {
         guard name.utf8.count > 38, let id = UUID(text: String(name.suffix(36))), let dot = name.firstIndex(of: ".")
         else { return nil }
         let rest: Substring = name[name.index(after: dot)...].dropLast(37)

@@ -112,4 +112,47 @@ import Testing
             #expect(try await cluster.execute("SELECT k FROM k.u") == [])
         }
     }
+
+    @Test(arguments: ["corrupt SSTable", "corrupt schema", "old schema"], [true, false])
+    func noRowIsWrittenIfTheFolderWithItsTombstoneFails(fault: String, isNamed: Bool) throws {
+        try WriteFixture.started().run { cluster in
+            let scripts = [
+                "CREATE TABLE k.u (k int PRIMARY KEY); INSERT INTO k.u (k) VALUES (1)",
+                "ALTER TABLE k.u ADD v int; INSERT INTO k.u (k, v) VALUES (2, 2); DELETE FROM k.u WHERE k = 1",
+            ]
+            let disk = cluster.nodes[0].machine.disk
+            for (tag, script) in zip(["a", "b"], scripts) {
+                try await Self.run(cluster, script)
+                #expect(try await Self.operate(cluster, "/snapshot", [("keyspace", "k"), ("tag", tag)]) == nil)
+                for path in disk.files(under: "/data/snapshots/\(tag)") where path.contains("/k.u-") {
+                    let name = try #require(path.split(separator: "/").last)
+                    disk.putFile(try #require(disk.contents(of: path)), at: "/in/\(tag)/\(name)")
+                }
+            }
+            switch fault {
+            case "corrupt SSTable": disk.putFile([1], at: "/in/b/999.sst")
+            case "corrupt schema": disk.putFile(Array("CREATE TABLE (;".utf8), at: "/in/b/schema.cql")
+            default: disk.putFile(try #require(disk.contents(of: "/in/a/schema.cql")), at: "/in/b/schema.cql")
+            }
+            try await Self.run(cluster, "DROP TABLE k.u; CREATE TABLE k.u (k int PRIMARY KEY, v int)")
+            try await cluster.waitUntilMembersAgree()
+            let names: [(String, String)] = isNamed ? [("keyspace", "k"), ("table", "u")] : []
+            let reason: String = try await Self.operate(cluster, "/import", names + [("directory", "/in")]) ?? ""
+            #expect(reason.contains("2 of 2 tables were not imported") && !reason.contains("any table"))
+            #expect(try await cluster.execute("SELECT k FROM k.u", .all) == [])
+        }
+    }
+
+    @Test func aMappedImportNeedsAQuorum() throws {
+        try WriteFixture.started().run { cluster in
+            let create = "CREATE TABLE k.u (k int PRIMARY KEY)"
+            try await Self.run(cluster, create + "; INSERT INTO k.u (k) VALUES (1)")
+            #expect(try await Self.restore(cluster, after: create) == nil)
+            for node in cluster.nodes[1...] { await node.stop() }
+            try await cluster.waitUntilSeenDown([1, 2])
+            let query = [("keyspace", "k"), ("table", "u"), ("directory", "/data/snapshots/s")]
+            #expect(
+                try await Self.operate(cluster, "/import", query)?.contains("QUORUM, which an import needs") == true)
+        }
+    }
 }
