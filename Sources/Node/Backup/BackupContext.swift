@@ -21,6 +21,8 @@ package struct BackupContext: Sendable {
     let staging: RestoreStaging
     let features: RestorableFeatures
     let log: Logger
+    /// Adds the addresses of the nodes that a reason names by host ID.
+    let annotated: @Sendable (String) -> String
 
     private static let metadataTimeout: Duration = .seconds(7)
 
@@ -28,7 +30,7 @@ package struct BackupContext: Sendable {
         metadata: MetadataLog, engine: StorageEngine, coordination: NodeCoordination, watermarks: RepairWatermarks,
         streams: StreamReceiver, destinations: BackupDestinations, staging: RestoreStaging,
         features: RestorableFeatures = RestorableFeatures(),
-        log: Logger
+        log: Logger, annotated: @escaping @Sendable (String) -> String = { $0 }
     ) {
         self.host = coordination.services.host
         self.local = coordination.services.local
@@ -43,6 +45,7 @@ package struct BackupContext: Sendable {
         self.staging = staging
         self.features = features
         self.log = log
+        self.annotated = annotated
     }
 
     /// Microseconds since the Unix epoch, on the clock that timestamps writes.

@@ -186,6 +186,9 @@ package final class BackupService: Sendable {
         let now: Int64 = context.now
         let index: ArchiveIndex = try await ArchiveIndex(repository)
         listing.spans = index.spans(among: listing.backups, now: now)
+        for index in listing.spans.indices {
+            listing.spans[index].gap = listing.spans[index].gap.map(context.annotated)
+        }
         listing.unreadable += index.unreadable
         listing.locked += index.locked.values.sorted()
         return listing

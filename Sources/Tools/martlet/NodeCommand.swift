@@ -85,7 +85,7 @@ struct NodeCommand: AsyncParsableCommand {
                     memory: { (ProcessResources.residentByteCount, ProcessResources.memoryByteCount) },
                     cpu: { ProcessResources.cpuNanoseconds }, die: { signalHandler.fail() })
             } catch {
-                let message: String = StartFailure.message(error)
+                let message: String = logs.addresses.annotated(StartFailure.message(error))
                 logs.logger("node").critical("The node could not start", metadata: ["reason": "\(message)"])
                 // The operator who started the node watches the terminal, not the log file.
                 if !configuration[.logFile].isEmpty {

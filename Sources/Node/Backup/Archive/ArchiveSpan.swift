@@ -10,7 +10,7 @@ package struct ArchiveSpan: Sendable, Equatable {
     /// Inclusive; nil for a gap that no backup has ended yet.
     package let toMicroseconds: Int64?
     /// Why the span cannot be restored; nil if it can.
-    package let gap: String?
+    package internal(set) var gap: String?
 }
 
 extension ArchiveIndex {

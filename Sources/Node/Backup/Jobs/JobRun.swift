@@ -55,7 +55,9 @@ final class JobRun: Sendable {
                 return try await request.kind.drive(self, in: try await context.destinations.open(request.destination))
             } catch {
                 if Task.isCancelled || error is CancellationError { return }
-                let failure: BackupError = BackupError(error)
+                let cause: BackupError = BackupError(error)
+                let failure: BackupError = BackupError(
+                    kind: cause.kind, description: context.annotated(cause.description))
                 if state.withLock({ exchange(&$0.hasAdvanced, with: false) }) {
                     remainingDelays = JobRun.retryDelaySeconds[...]
                 }

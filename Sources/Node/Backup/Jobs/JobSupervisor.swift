@@ -50,7 +50,7 @@ final class JobSupervisor: @unchecked Sendable {
             if waitReason == nil, !Task.isCancelled {
                 context.log.warning("Backup jobs cannot be started; retrying", metadata: ["reason": "\(error)"])
             }
-            waitReason = "\(error)"
+            waitReason = context.annotated("\(error)")
         }
     }
 

@@ -361,7 +361,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
 
     func answer(_ failure: CQLError, _ stream: Int16) {
         executor.loop.mustBeCurrent()
-        frames.writeError(failure, stream: stream, into: &output)
+        frames.writeError(statements.annotated(failure), stream: stream, into: &output)
         statements.note(failure)
     }
 }

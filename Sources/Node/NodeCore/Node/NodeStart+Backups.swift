@@ -24,7 +24,8 @@ extension NodeStart {
                     allowed: allowed.map(\.url), s3Settings: s3,
                     options: Dictionary(allowed.map { ($0.url, $0.options) }) { $1 }, host: host,
                     clusterID: membership.metadata.current?.clusterID),
-                staging: staging, features: configuration.restorableFeatures, log: logs.logger("backup")),
+                staging: staging, features: configuration.restorableFeatures, log: logs.logger("backup"),
+                annotated: logs.addresses.annotated),
             directory: repair.directory)
         try await service.archiver.start()
         shutdownSequence.add(.archive) { await service.archiver.stop() }

@@ -182,7 +182,8 @@ package final class StatementService: @unchecked Sendable {
         slowNanoseconds = threshold > .zero ? UInt64(clamping: Int64(threshold / .nanoseconds(1))) : .max
     }
 
-    private func annotated(_ failure: CQLError) -> CQLError {
+    /// Adds the addresses of the nodes that an error names. Errors that may quote a client's values stay as they are.
+    package func annotated(_ failure: CQLError) -> CQLError {
         switch failure {
         case .serverError(let message): .serverError(message: addresses.annotated(message))
         case .truncateError(let message): .truncateError(message: addresses.annotated(message))
