@@ -68,4 +68,4 @@ def test_a_slow_write_names_the_silent_replica(pair):
             pair.signal(2, signal.SIGCONT)
             return get(pair, "/slow")
 
-        await_match(r"writes waited at least \d+ ms for node 127\.0\.0\.2:", write)
+        await_match(r"\d+ ms waiting for node 127\.0\.0\.2:", write)

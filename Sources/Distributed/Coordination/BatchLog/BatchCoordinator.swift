@@ -262,6 +262,8 @@ private final class BatchlogResponseCollector: Awaited<BatchlogWriteOutcome>, Re
 
     func deadlinePassed() { finish(.timedOut) }
 
+    func waitingOperation(_ tag: UInt64) -> WaitingOperation? { end == nil ? .write : nil }
+
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         if body.isEmpty { return recordStored() }
         var reader = ByteReader(body)

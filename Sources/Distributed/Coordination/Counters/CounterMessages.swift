@@ -117,6 +117,8 @@ enum CounterResponse {
 
 /// Waits for the leader's response. Confined to its loop; `Sendable` is unchecked for that reason.
 final class AwaitedLeader: Awaited<Result<[UInt8], MessageFailure>>, ReplyReceiver, @unchecked Sendable {
+    func waitingOperation(_ tag: UInt64) -> WaitingOperation? { end == nil ? .write : nil }
+
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) { finish(.success([UInt8](copying: body))) }
     func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) { finish(.failure(failure)) }
 }

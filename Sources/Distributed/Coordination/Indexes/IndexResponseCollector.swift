@@ -42,6 +42,8 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
         while end == nil, !spare.isEmpty { query(spare.removeFirst()) }
     }
 
+    func waitingOperation(_ tag: UInt64) -> WaitingOperation? { end == nil ? .read : nil }
+
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         do throws(DecodingError) {
             receive(Int(truncatingIfNeeded: tag), try IndexSearchRequest.readResponse(body))

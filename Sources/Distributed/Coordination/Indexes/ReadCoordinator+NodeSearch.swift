@@ -134,6 +134,8 @@ private final class NodeResponseCollector: Awaited<Bool>, ReplyReceiver, @unchec
         return added
     }
 
+    func waitingOperation(_ tag: UInt64) -> WaitingOperation? { end == nil ? .read : nil }
+
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         do throws(DecodingError) {
             add(try IndexSearchRequest.readResponse(body), from: node)

@@ -132,6 +132,8 @@ private final class AwaitedSearch: Awaited<StatisticsResponse>, ReplyReceiver, @
         finish(.counted(statistics))
     }
 
+    func waitingOperation(_ tag: UInt64) -> WaitingOperation? { end == nil ? .read : nil }
+
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         do {
             receive(try IndexSearchRequest.readResponse(body))

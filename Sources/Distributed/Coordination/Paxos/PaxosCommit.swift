@@ -92,6 +92,10 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         }
     }
 
+    func waitingOperation(_ tag: UInt64) -> WaitingOperation? {
+        end == nil && quorum.rule.received(1 << tag) > 0 ? .write : nil
+    }
+
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         settle(quorum.replicaConfirmed(Int(truncatingIfNeeded: tag)))
     }

@@ -20,6 +20,8 @@ final class PaxosResponseCollector<Round: ParticipantResponses>: ReplyReceiver, 
         self.loop = loop
     }
 
+    func waitingOperation(_ tag: UInt64) -> WaitingOperation? { isEnded ? nil : .write }
+
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         if isEnded { return }
         round.replied(Int(truncatingIfNeeded: tag), body)

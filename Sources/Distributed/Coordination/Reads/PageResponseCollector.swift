@@ -50,6 +50,8 @@ final class PageResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @uncheck
         sentAtNanoseconds[position] = now
     }
 
+    func waitingOperation(_ tag: UInt64) -> WaitingOperation? { end == nil ? .read : nil }
+
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         if let sentNanoseconds = sentAtNanoseconds[Int(truncatingIfNeeded: tag)] {
             durations.append((node, time.monotonicNanoseconds &- sentNanoseconds))

@@ -15,6 +15,8 @@ final class ReadRepairCollector: Awaited<Bool>, ReplyReceiver, @unchecked Sendab
         if pendingCount == 0 || !isDone { finish(isDone) }
     }
 
+    func waitingOperation(_ tag: UInt64) -> WaitingOperation? { end == nil ? .read : nil }
+
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) { end(isDone: true) }
     func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
         if case .timedOut = failure { end(isDone: false) } else { refuse(Int(truncatingIfNeeded: tag)) }

@@ -68,6 +68,8 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
         isActive && tag >> 6 == generation & (1 << 58 - 1) ? Int(tag & 63) : nil
     }
 
+    public func waitingOperation(_ tag: UInt64) -> WaitingOperation? { position(tag) == nil ? nil : .read }
+
     public func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         guard let position = position(tag) else { return }
         reads.handleResponse(

@@ -30,6 +30,8 @@ public final class DurabilityQueue {
     private var entries: [Entry] = []
     private var first = 0
     package private(set) var tick: UInt64 = 0
+    /// Called once, when the next waiter is added.
+    package var waitBegan: (() -> Void)?
 
     /// A timeout in ticks that never expires.
     ///
@@ -42,6 +44,7 @@ public final class DurabilityQueue {
     public func add(
         _ position: LogPosition, _ waiter: any DurabilityWaiter, tag: UInt64, ticks: UInt64 = DurabilityQueue.forever
     ) {
+        if waitBegan != nil { waitBegan.take()?() }
         let entry = Entry(position: position, waiter: waiter, tag: tag, lastTick: tick &+ ticks)
         if first < entries.count, entries[entries.count - 1].position > position { return insert(entry) }
         entries.append(entry)

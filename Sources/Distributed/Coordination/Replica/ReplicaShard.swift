@@ -77,7 +77,7 @@ public final class ReplicaShard: @unchecked Sendable {
     private var stagedTables: (feed: [UUID], views: [UUID]) = ([], [])
     /// Wakes the writes that wait for a schema.
     private let schema = AppliedEpoch()
-    private let durability = DurabilityQueue()
+    package let durability: DurabilityQueue = DurabilityQueue()
     /// The timeout for commit log waits, in ticks of the durability queue.
     private var writeTicks: UInt64
     private var counterWriteTicks: UInt64

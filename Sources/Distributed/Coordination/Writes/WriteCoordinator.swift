@@ -54,8 +54,6 @@ public final class WriteCoordinator: @unchecked Sendable {
     private var sweepCount = 0
     /// Counts relayed writes, to rotate the relay among the replicas of a remote datacenter.
     private var relayCount = 0
-    /// Called at each sweep with the replicas that the oldest unanswered write waits for, and with its start time.
-    package var reportWait: (([NodeID], _ startNanoseconds: UInt64) -> Void)?
 
     /// The limit on in-flight writes. Further ones are rejected with OVERLOADED.
     private static let activeLimit = 65_536
@@ -460,11 +458,6 @@ public final class WriteCoordinator: @unchecked Sendable {
             let now: UInt64 = self.replica.host.time.monotonicNanoseconds
             window.tick()
             for operation in operations.inUse { operation.noteTime(now) }
-            if let oldest = operations.inUse.lazy.filter({ $0.observer != nil }).min(by: {
-                $0.startNanoseconds < $1.startNanoseconds
-            }) {
-                reportWait?(oldest.awaitedReplicas, oldest.startNanoseconds)
-            }
             // Finished operations leave the pool's list, so iterate over a copy of the overdue ones.
             let overdue: [WriteOperation] = self.operations.inUse.filter {
                 $0.isActive && $0.deadlineNanoseconds < now

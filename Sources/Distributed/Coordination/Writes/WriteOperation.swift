@@ -87,14 +87,6 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
 
     func noteTime(_ now: UInt64) { isSlow = now &- startNanoseconds > (deadlineNanoseconds &- startNanoseconds) / 4 }
 
-    /// The replicas that count toward the consistency level and have not responded, while the client still waits.
-    var awaitedReplicas: [NodeID] {
-        guard isActive, observer != nil, let plan else { return [] }
-        return (0..<plan.set.count).filter { quorum.rule.received(quorum.silent & (1 << UInt64($0))) > 0 }.map {
-            plan.set.node(at: $0)
-        }
-    }
-
     /// Records which replicas get the write through a relay.
     func relay(to positions: UInt64) { relayed |= positions }
 
@@ -109,6 +101,11 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     }
 
     // MARK: Responses
+
+    func waitingOperation(_ tag: UInt64) -> WaitingOperation? {
+        guard observer != nil, let position = position(tag) else { return nil }
+        return quorum.rule.received(1 << UInt64(position)) > 0 ? .write : nil
+    }
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         guard let position = position(tag) else { return }

@@ -25,6 +25,7 @@ package final class RequestTable {
         var receiver: (any ReplyReceiver)?
         var tag: UInt64 = 0
         var deadlineTick: UInt64 = 0
+        var sentNanoseconds: UInt64 = 0
         var generation: UInt32 = 1
         /// Negative while the slot is free.
         var link: Int32 = -1
@@ -59,6 +60,8 @@ package final class RequestTable {
     /// The first tick whose deadlines have not all been processed.
     private var tick: UInt64 = 0
     package private(set) var count = 0
+    /// Called once, when a request is next added to the empty table.
+    var waitBegan: (() -> Void)?
 
     package init(loopIndex: Int, limit: Int, limitPerLink: Int) {
         self.loopIndex = loopIndex & 0xFF
@@ -89,11 +92,15 @@ package final class RequestTable {
     ) -> UInt64 {
         if UInt(bitPattern: Int(link)) >= UInt(links.count) { growLinks(for: link) }
         guard count < limit, Int(links[Int(link)].count) < limitPerLink else { return 0 }
-        if count == 0 { tick = now >> RequestTable.tickShift }
+        if count == 0 {
+            tick = now >> RequestTable.tickShift
+            if waitBegan != nil { waitBegan.take()?() }
+        }
         let index: Int32 = allocateSlot()
         let slotNumber = Int(index)
         slots[slotNumber].receiver = receiver
         slots[slotNumber].tag = tag
+        slots[slotNumber].sentNanoseconds = now
         slots[slotNumber].deadlineTick = max(RequestTable.tick(of: deadline), tick)
         addToBucket(index)
         addToLink(index, link)
@@ -153,6 +160,23 @@ package final class RequestTable {
             return (tick &+ offset) << RequestTable.tickShift
         }
         return nil
+    }
+
+    /// Reports the oldest request that a read waits for on each link, and likewise for writes. Visits every request.
+    func oldestWaits(sentBefore limit: UInt64, _ report: (_ link: Int32, WaitingOperation, _ sent: UInt64) -> Void) {
+        for link in links.indices {
+            var (read, write): (UInt64, UInt64) = (limit, limit)
+            var index: Int = Int(links[link].first)
+            while index >= 0 {
+                let sent: UInt64 = slots[index].sentNanoseconds
+                if sent < limit, let operation = slots[index].receiver?.waitingOperation(slots[index].tag) {
+                    if operation == .read { read = min(read, sent) } else { write = min(write, sent) }
+                }
+                index = Int(slots[index].nextOfLink)
+            }
+            if read < limit { report(Int32(link), .read, read) }
+            if write < limit { report(Int32(link), .write, write) }
+        }
     }
 
     private func slotIndex(of id: UInt64) -> Int? {

@@ -8,6 +8,18 @@ public protocol ReplyReceiver: AnyObject {
 
     /// Reports that the request failed and no response will follow.
     func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure)
+
+    /// Returns the kind of operation that is still waiting for this response, or nil if no statement needs it.
+    func waitingOperation(_ tag: UInt64) -> WaitingOperation?
+}
+
+extension ReplyReceiver {
+    public func waitingOperation(_ tag: UInt64) -> WaitingOperation? { nil }
+}
+
+/// The kind of operation that waits for a replica. Paxos rounds count as writes.
+public enum WaitingOperation: Sendable {
+    case read, write
 }
 
 /// Handles the requests of a verb synchronously, on the loop where they arrive.

@@ -79,6 +79,10 @@ public final class BlockCache {
     /// How many more reads go to the disk queue without trying the page cache. A failed try starts a disk request of its own,
     /// which costs far more than one of a batch.
     var probesToSkip: Int = 0
+    /// The disk reads in progress for blocks that were not found here.
+    package private(set) var diskReadCount: Int = 0
+    /// Called once, when the next disk read begins.
+    package var waitBegan: (() -> Void)?
     /// A buffer for the on-disk bytes of blocks that are read on the event loop.
     private(set) var scratch = UnsafeMutableRawBufferPointer.allocate(byteCount: 64 * 1_024, alignment: 16)
 
@@ -94,6 +98,13 @@ public final class BlockCache {
         buckets.deallocate()
         scratch.deallocate()
     }
+
+    func beginDiskRead() {
+        diskReadCount &+= 1
+        if waitBegan != nil { waitBegan.take()?() }
+    }
+
+    func endDiskRead() { diskReadCount &-= 1 }
 
     /// The cached bytes, including per-entry overhead.
     public var byteCount: Int { small.byteCount + main.byteCount }

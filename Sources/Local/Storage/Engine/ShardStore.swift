@@ -22,7 +22,7 @@ public final class ShardStore: @unchecked Sendable {
     let options: StorageOptions
     /// Nil only while the engine opens. The old commit log is replayed and flushed before the new one exists.
     private var attachedLog: CommitLogShard?
-    let cache: BlockCache
+    package let cache: BlockCache
     package let loader: BlockLoader
     package let reads: ReadScheduler
     /// Counts requests by partition. Non-nil only while sampling is requested.

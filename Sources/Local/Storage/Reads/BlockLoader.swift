@@ -52,9 +52,11 @@ package final class BlockLoader: @unchecked Sendable {
         if loads.recent.isEmpty, loads.older.isEmpty { scheduleTick() }
         loads.recent.append(load)
         activeCount += 1
+        cache.beginDiskRead()
         let count: Int = max(missing.location.storedByteCount, missing.isFilter ? 0 : readAheadByteCount)
         let finish: @Sendable (UnsafeRawBufferPointer) -> Void = { [self] bytes in
             activeCount -= 1
+            cache.endDiskRead()
             // The following blocks are now in the page cache.
             if readAheadByteCount > 0 { cache.probesToSkip = 0 }
             load.completion.take()?(insert(bytes, missing, of: sstable))

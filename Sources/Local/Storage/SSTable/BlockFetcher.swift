@@ -91,6 +91,8 @@ struct BlockFetcher {
     private mutating func load(part location: BlockLocation) async throws(StorageError) {
         let bytes: [UInt8]
         do throws(DiskError) {
+            cache?.beginDiskRead()
+            defer { cache?.endDiskRead() }
             bytes = try await table.file.read(location.storedByteCount, at: location.offset)
         } catch {
             guard error.isUnreadable else { throw StorageError(error) }
@@ -126,6 +128,8 @@ struct BlockFetcher {
     /// Reads a block and the bytes after it. An unreadable sector counts as corruption of the block that contains it.
     private mutating func read(_ count: Int, at location: BlockLocation) async throws(StorageError) -> [UInt8] {
         do throws(DiskError) {
+            cache?.beginDiskRead()
+            defer { cache?.endDiskRead() }
             return try await table.file.read(count, at: location.offset)
         } catch {
             guard error.isUnreadable else { throw StorageError(error) }

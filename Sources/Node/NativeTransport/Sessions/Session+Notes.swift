@@ -1,4 +1,5 @@
 import CQL
+import Cluster
 import Environment
 import NodeRuntime
 import Query
@@ -13,7 +14,7 @@ extension Session {
             shape ?? (kind == .read ? "a read of one partition" : "a write of one row"),
             table: shape == nil ? executor.requests.table(at: tag.slot) : nil, client: connection?.remoteAddress,
             shard: executor.loop.index,
-            duration: duration, isWrite: kind == .write)
+            duration: duration, operations: kind == .read ? [.read] : [.write])
     }
 
     /// Sends an event to the client if it registered for it.

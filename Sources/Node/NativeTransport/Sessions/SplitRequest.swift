@@ -1,4 +1,5 @@
 import CQL
+import Cluster
 import Coordination
 import DataModel
 import Environment
@@ -150,7 +151,7 @@ struct SplitRequests {
     private func noteSlow(_ batch: SplitRequest, _ duration: UInt64) {
         session.statements.slowRequests?.note(
             SlowRequests.batchShape(batch.startedWrite?.tables ?? []), client: session.connection?.remoteAddress,
-            shard: session.executor.loop.index, duration: duration, isWrite: true)
+            shard: session.executor.loop.index, duration: duration, operations: [.write])
     }
 }
 

@@ -1,4 +1,5 @@
 import CQL
+import Cluster
 package import DataModel
 package import Environment
 package import Query
@@ -46,6 +47,30 @@ package final class RunningRequest: RunningStatement, @unchecked Sendable {
 
     /// A job may finish before it is cancelled, so only its outcome decides the response.
     var awaitsJob: Bool { statements.first?.startsJob == true }
+
+    /// What its statements ask of replicas. Empty for those that access no rows, such as schema changes.
+    var operations: [WaitingOperation] {
+        statements.reduce(into: []) { operations, statement in
+            for operation in self.operations(of: statement) where !operations.contains(operation) {
+                operations.append(operation)
+            }
+        }
+    }
+
+    private func operations(of statement: PreparedStatement) -> [WaitingOperation] {
+        switch statement.plan {
+        case .select: consistency == .serial || consistency == .localSerial ? [.read, .write] : [.read]
+        case .modification(let plan): statement.readsRows || Self.reads(plan) ? [.read, .write] : [.write]
+        case .batch(let batch):
+            statement.readsRows || batch.plans.contains(where: Self.reads) ? [.read, .write] : [.write]
+        case .transaction: [.read, .write]
+        default: []
+        }
+    }
+
+    private static func reads(_ plan: ModificationPlan) -> Bool {
+        plan.needsRead || plan.isCounter
+    }
 
     var readsChanges: Bool {
         if case .changes? = statements.first?.plan { true } else { false }

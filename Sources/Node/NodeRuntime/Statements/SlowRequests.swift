@@ -1,3 +1,4 @@
+package import Cluster
 package import DataModel
 package import Environment
 package import Logging
@@ -18,8 +19,8 @@ package struct SlowRequest: Sendable {
     let queuedNanoseconds: UInt64
     /// The work that stalled its shard in the meantime.
     let stallShares: [LoopStalls.Share]
-    /// For a write, what this node's writes were seen waiting for in the meantime.
-    let waits: [LoopStalls.Share]
+    /// What the node was waiting for in the meantime.
+    let waits: WaitHistory.Breakdown
     /// Nil unless the result is a set of rows.
     package let rowCount: Int?
 
@@ -31,13 +32,13 @@ package struct SlowRequest: Sendable {
         for work in stallShares {
             parts.append("\(milliseconds(work.nanoseconds)) while its shard \(SlowRequest.activity(work.name))")
         }
-        let known: UInt64 = stallShares.reduce(queuedNanoseconds) { $0 &+ $1.nanoseconds }
+        parts += waits.shares.map { "\(milliseconds($0.nanoseconds)) \($0.name)" }
+        let known: UInt64 = stallShares.reduce(queuedNanoseconds &+ waits.coveredNanoseconds) { $0 &+ $1.nanoseconds }
         let rest: UInt64 = durationNanoseconds > known ? durationNanoseconds - known : 0
-        if rest >= 1_000_000 || parts.isEmpty {
+        if rest >= 1_000_000 || parts.isEmpty || rowCount != nil {
             let rows: String = rowCount.map { ", for \($0) row\($0 == 1 ? "" : "s")" } ?? ""
-            parts.append("\(milliseconds(rest)) in disk I/O, the commit log and other nodes\(rows)")
+            parts.append("\(milliseconds(rest)) in execution and other waits\(rows)")
         }
-        parts += waits.map { "meanwhile writes waited at least \(milliseconds($0.nanoseconds)) for \($0.name)" }
         return parts.joined(separator: "; ")
     }
 
@@ -65,16 +66,7 @@ package final class SlowRequests: Sendable {
         var requests: [Key: SlowRequest] = [:]
         var limiter = LogLimiter()
         var log: Logger?
-        /// When writes last waited for each replica, in monotonic nanoseconds.
-        var waits: [String: (start: UInt64, end: UInt64)] = [:]
-
-        /// Returns the waits that cover at least a quarter of an interval, longest first.
-        func waits(from start: UInt64, to end: UInt64) -> [LoopStalls.Share] {
-            waits.filter { $0.value.end > start }
-                .map { LoopStalls.Share(name: $0.key, nanoseconds: $0.value.end &- max(start, $0.value.start)) }
-                .filter { $0.nanoseconds >= (end &- start) / 4 }
-                .sorted { ($1.nanoseconds, $0.name) < ($0.nanoseconds, $1.name) }
-        }
+        var waits: WaitHistory = WaitHistory()
 
         /// Counts another execution. Returns the longest duration so far, or 0 for a new statement.
         mutating func count(_ key: Key, _ ended: Int64) -> UInt64 {
@@ -117,14 +109,8 @@ package final class SlowRequests: Sendable {
         return names.isEmpty ? "BATCH" : "BATCH on " + names.sorted().prefix(tableLimit).joined(separator: ", ") + rest
     }
 
-    /// Records that a write waited for a replica during an interval, in monotonic nanoseconds.
-    func noteWait(for replica: String, from start: UInt64, to end: UInt64) {
-        state.withLock { state in
-            if state.waits.count > SlowRequests.keptCount { state.waits.removeAll() }
-            // Another shard may have reported a longer wait that overlaps this one.
-            let earlier: UInt64? = state.waits[replica].flatMap { $0.end >= start ? $0.start : nil }
-            state.waits[replica] = (min(start, earlier ?? start), end)
-        }
+    func noteWait(for cause: WaitHistory.Cause, during wait: Range<UInt64>) {
+        state.withLock { $0.waits.note(cause, during: wait) }
     }
 
     /// Newest first.
@@ -137,9 +123,10 @@ package final class SlowRequests: Sendable {
     /// - Parameters:
     ///   - duration: nanoseconds from arrival to response.
     ///   - queued: the part of it spent in the queue.
+    ///   - operations: what the statement does, which decides the waits that can explain it.
     package func note(
         _ statement: String, table: UUID? = nil, client: SocketAddress?, shard: Int, duration: UInt64,
-        queued: UInt64 = 0, rowCount: Int? = nil, isWrite: Bool = false
+        queued: UInt64 = 0, rowCount: Int? = nil, operations: [WaitingOperation] = []
     ) {
         let now: UInt64 = time.monotonicNanoseconds
         let ended: Int64 = time.wallMicroseconds / 1_000
@@ -155,7 +142,8 @@ package final class SlowRequests: Sendable {
                 endedMilliseconds: ended, durationNanoseconds: duration, statement: statement, table: table,
                 client: client.map { "\($0)" } ?? "", queuedNanoseconds: queued,
                 stallShares: stalls.shares(shard: shard, from: now &- duration &+ queued, to: now),
-                waits: isWrite ? state.waits(from: now &- duration &+ queued, to: now) : [], rowCount: rowCount)
+                waits: state.waits.breakdown(of: min(now, now &- duration &+ queued)..<now, operations),
+                rowCount: rowCount)
             if isLongest { state.keep(request, key) }
             guard let log = state.log, let suppressed else { return nil }
             return (request, log, suppressed)

@@ -31,7 +31,6 @@ package protocol StatementClient {
 package final class StatementService: @unchecked Sendable {
     private static let queueTimeoutError: CQLError = .overloaded(
         message: "The request timed out in the queue and was not executed")
-    private static let notableWaitNanoseconds: UInt64 = 10_000_000
 
     package let executor: ShardExecutor
     let authenticator: Authenticator
@@ -43,6 +42,7 @@ package final class StatementService: @unchecked Sendable {
     /// The slow request log; nil until the node starts recording slow requests.
     package private(set) var slowRequests: SlowRequests?
     package private(set) var slowNanoseconds: UInt64 = .max
+    private var sampler: WaitSampler?
     package var sessionlessCount: Int = 0
     /// Incremented while the node drains clients, so that a sessionless statement still logging in does not start.
     package var closingCount: Int = 0
@@ -168,17 +168,7 @@ package final class StatementService: @unchecked Sendable {
     /// Starts recording slow requests. A threshold of 0 disables it.
     package func recordSlowRequests(_ requests: SlowRequests, from threshold: Duration) {
         slowRequests = requests
-        let local: NodeID = NodeID(executor.node.hostID)
-        executor.coordination.writes.reportWait = { [addresses, time] replicas, start in
-            let now: UInt64 = time.monotonicNanoseconds
-            guard now &- start >= StatementService.notableWaitNanoseconds else { return }
-            for replica in replicas {
-                let address: String = addresses.address(of: replica.description) ?? replica.description
-                requests.noteWait(
-                    for: replica == local ? "this node's commit log or memtables" : "node \(address)", from: start,
-                    to: now)
-            }
-        }
+        sampler = threshold > .zero ? sampler ?? WaitSampler(executor.coordination, addresses, requests) : nil
         slowNanoseconds = threshold > .zero ? UInt64(clamping: Int64(threshold / .nanoseconds(1))) : .max
     }
 
@@ -203,6 +193,6 @@ package final class StatementService: @unchecked Sendable {
             request.kind == .batch
                 ? SlowRequests.batchShape(written.lazy.map { $0.definition }) : StatementShape.of(request.text),
             client: request.client, shard: executor.loop.index, duration: duration,
-            queued: queued, rowCount: rowCount, isWrite: !written.isEmpty)
+            queued: queued, rowCount: rowCount, operations: request.operations)
     }
 }

@@ -24,6 +24,8 @@ final class TracedReceiver: ReplyReceiver {
 
     func addEvents(_ events: [TraceEvent]) { trace.add(events) }
 
+    func waitingOperation(_ tag: UInt64) -> WaitingOperation? { receiver.waitingOperation(tag) }
+
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         trace.add("\(verb.traceName)_RSP message received from \(address)")
         receiver.replied(tag, from: node, body: body)
