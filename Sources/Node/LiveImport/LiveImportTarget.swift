@@ -73,7 +73,7 @@ package final class LiveImportTarget: ImportTarget {
             }
             do {
                 _ = try await changes.apply(
-                    statement, keyspace: table.keyspace, by: nil, guardrails: SchemaGuardrails())
+                    statement, keyspace: table.keyspace, by: nil, guardrails: RetriedGuardrails())
             } catch let error as CQLError {
                 throw AdminFailure.unavailable("The table could not be created: \(error.message).")
             }

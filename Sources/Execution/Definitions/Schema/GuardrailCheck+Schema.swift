@@ -163,7 +163,7 @@ extension CQLType {
     }
 }
 
-extension SchemaGuardrails {
+extension RetriedGuardrails {
     func applying(_ statement: Statement, to schema: Schema, context: SchemaContext) throws(CQLError)
         -> SchemaTransition?
     {

@@ -57,7 +57,7 @@ package final class SchemaChanges: SchemaStatements {
     }
 
     package func apply(
-        _ statement: Statement, keyspace: String?, by creator: Principal?, guardrails: SchemaGuardrails
+        _ statement: Statement, keyspace: String?, by creator: Principal?, guardrails: RetriedGuardrails
     ) async throws -> QueryResult {
         let lastTransition = Mutex<SchemaTransition?>(nil)
         let tableID: UUID = identifiers.next()
@@ -138,7 +138,7 @@ package final class SchemaChanges: SchemaStatements {
     /// Applies a statement to `schema`. `CREATE TABLE … WITH ID` counts as a truncation and gets a truncation stamp.
     private func transition(
         _ statement: Statement, _ schema: Schema, _ context: SchemaContext, _ members: [Member],
-        _ guardrails: SchemaGuardrails
+        _ guardrails: RetriedGuardrails
     ) throws(CQLError) -> SchemaTransition? {
         let draft: SchemaTransition? = try guardrails.applying(statement, to: schema, context: context)
         guard draft?.createdTables.contains(where: { $0.incarnation > 0 }) == true else { return draft }

@@ -209,7 +209,7 @@ public final class ShardExecutor: @unchecked Sendable {
     ) async throws -> QueryResult {
         let changes: any SchemaStatements = node.schemaChanges
         let creator: Principal? = context.login?.principal
-        let guardrails: SchemaGuardrails = SchemaGuardrails(self.guardrails(for: context.login))
+        let guardrails: RetriedGuardrails = RetriedGuardrails(self.guardrails(for: context.login))
         defer { for violation in guardrails.lastCheck.violations { node.guardrails.record(violation) } }
         // A failure does not prevent the DROP, which may be the way to unblock the transactions of a lost table.
         let lease: IntentBarrier.Lease? = await group.coordination.intents.raise(

@@ -21,7 +21,7 @@ struct PaxosOptions: Sendable {
     /// Identifies the copies of an unconditional write that has a driver's timestamp.
     var requestDigest: [UInt8]?
     /// Nil if no guardrail applies to the client.
-    var guardrails: SchemaGuardrails?
+    var guardrails: RetriedGuardrails?
 }
 
 /// Lightweight transactions.
@@ -38,7 +38,7 @@ extension ShardWriter {
         var options: PaxosOptions = try paxosOptions(context)
         try ConditionDecision.check(first)
         if context.login?.isBoundByGuardrails == true, first.dependsOnStoredRows {
-            options.guardrails = SchemaGuardrails(configuration.guardrails)
+            options.guardrails = RetriedGuardrails(configuration.guardrails)
         }
         defer { for violation in options.guardrails?.lastCheck.violations ?? [] { group.guardrails.record(violation) } }
         let rows: QueryRows = try await decide(try context.visible(first), isBatch: isBatch, options, context.trace)

@@ -6,7 +6,7 @@ package import DataModel
 package protocol SchemaStatements: Sendable {
     /// - Parameter creator: the issuing role, which is granted all permissions on what it creates. Nil for none.
     func apply(
-        _ statement: Statement, keyspace: String?, by creator: Principal?, guardrails: SchemaGuardrails
+        _ statement: Statement, keyspace: String?, by creator: Principal?, guardrails: RetriedGuardrails
     ) async throws -> QueryResult
 
     /// Returns one page of a DESCRIBE result. Its paging state is valid only until the schema changes.

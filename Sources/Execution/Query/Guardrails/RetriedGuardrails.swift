@@ -3,7 +3,7 @@ import Synchronization
 
 /// The guardrails of a schema statement or conditional write. They are checked against the state that it is about to change,
 /// and again at each retry, so that concurrent statements cannot exceed a threshold together.
-package final class SchemaGuardrails: Sendable {
+package final class RetriedGuardrails: Sendable {
     private let last: Mutex<GuardrailCheck>
 
     package init(_ settings: GuardrailSettings = GuardrailSettings()) {
