@@ -443,7 +443,9 @@ def main(old, new, folder):
             upgrade.look_at_clients("while a node joined and left the upgraded cluster", ring_changes=2)
             upgrade.end(session)
         upgrade.run(new, "destroy")
-        upgrade_during_changes(upgrade)
+        # In release 1.3, a change of replication streams nothing.
+        if subprocess.check_output([old, "--version"], text=True).split()[-1] != "1.3":
+            upgrade_during_changes(upgrade)
     finally:
         with contextlib.suppress(Exception):
             upgrade.run(new, "destroy")
