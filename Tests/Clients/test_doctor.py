@@ -151,6 +151,30 @@ def test_a_prepared_filter_within_a_partition(cluster: MartletCluster) -> None:
     assert "client 127." in finding(cluster, "filtering_scan", "k.t")["evidence"]
 
 
+def test_scans_over_partitions_that_return_nothing(cluster: MartletCluster) -> None:
+    start(cluster, 1)
+    with cluster.session(1) as session:
+        write(session, "INSERT INTO k.t (k, c) VALUES (?, 0)", ((str(key),) for key in range(3_000)))
+        for ending in ("", "LIMIT 5"):
+            assert session.execute(f"SELECT k FROM k.t WHERE c = 0 {ending} ALLOW FILTERING").all()
+        assert "healthy" in nodetool(cluster, "doctor")
+        session.execute("SELECT k FROM k.t WHERE c = 1 ALLOW FILTERING")
+        write(session, "DELETE FROM k.t WHERE k = ?", ((str(key),) for key in range(3_000)))
+        session.execute("SELECT k FROM k.t")
+    assert "FILTERING on c " in finding(cluster, "filtering_scan", "k.t")["evidence"]
+    assert " 3000 tombstones" in finding(cluster, "tombstone_reads", "k.t")["evidence"]
+
+
+def test_disabled_compaction_and_more_replicas_than_nodes(cluster: MartletCluster) -> None:
+    start(cluster, 1, factor=3)
+    assert "needs 2 replicas" in finding(cluster, "replication", "keyspace k")["evidence"]
+    nodetool(cluster, "disableautocompaction", "k", "t")
+    for row in range(10):
+        cluster.cql(1, f"INSERT INTO k.t (k, c) VALUES ('a', {row})")
+        nodetool(cluster, "flush", "k", "t")
+    assert "is disabled" in finding(cluster, "compaction_behind", "k.t on 127.0.0.1")["evidence"]
+
+
 def test_the_dashboard_leads_with_a_hot_partition(cluster: MartletCluster, tmp_path: pathlib.Path) -> None:
     start(cluster, 1)
     with cluster.session(1) as session:

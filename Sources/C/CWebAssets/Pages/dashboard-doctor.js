@@ -11,12 +11,12 @@ function doctorSummary() {
   return doctor.report?.healthy === false ? [`nodetool doctor finds ${plural(doctor.report.findings.length, "problem")}.`] : [];
 }
 
-function findingItem({ severity, title, culprit, evidence, nodes, fix }) {
+function findingItem({ severity, title, culprit, evidence, nodes, fix }, index, all) {
   return make("li", {},
     make("span", { class: `badge ${severity === "critical" ? "bad" : "soft"}` }, severity),
     make("div", {}, make("h3", {}, `${title}: ${culprit}`),
       make("p", {}, evidence, nodes.length > 0 ? ` Seen on ${nodes.length > 3 ? plural(nodes.length, "node") : nodes.join(", ")}.` : ""),
-      make("p", { class: "soft" }, fix)));
+      fix === all[index - 1]?.fix ? "" : make("p", { class: "soft" }, fix)));
 }
 
 async function refreshDoctor() {

@@ -23,6 +23,8 @@ final class SelectRead: @unchecked Sendable {
     var isOneTransaction: Bool = false
     /// The rows that shards rejected before they reached `run`.
     private let prefilteredRowCount: Atomic<Int> = Atomic(0)
+    /// The range that remained for this page of a scan.
+    private var scannedTokens: (first: Token, last: Token)?
     private let plan: SelectPlan
     private let isResuming: Bool
     /// What the largest response of an index search has counted as.
@@ -273,6 +275,7 @@ final class SelectRead: @unchecked Sendable {
         var read = command(.range(start: start, end: end), slices)
         read.firstPartitionSlices = firstSlices
         commands = [read]
+        scannedTokens = (start.token, end.token)
     }
 
     private func command(_ partitions: PartitionRange, _ slices: [ClusteringSlice]) -> ReadCommand {
@@ -310,6 +313,14 @@ final class SelectRead: @unchecked Sendable {
     }
 
     var rejectedRowCount: Int { run.rejectedRowCount + prefilteredRowCount.load(ordering: .relaxed) }
+
+    /// The fraction of all tokens that this page has passed.
+    var scannedShareOfRing: Double {
+        guard let (first, end) = scannedTokens else { return 0 }
+        let key: [UInt8] = run.lastPartitionKey
+        let last: Token = isComplete && !run.isDone ? end : key.isEmpty ? first : Token(ofKey: key.span.bytes)
+        return (Double(last.value) - Double(first.value)) / 0x1p64
+    }
 
     /// Describes this read to the shards that gather rows for it.
     func scanReader(_ trace: RequestTrace?) -> ShardScan.Reader {

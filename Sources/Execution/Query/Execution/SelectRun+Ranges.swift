@@ -11,6 +11,11 @@ extension SelectRun {
         if !plan.isReversed { rangesAhead.reverse() }
     }
 
+    /// Reports a deleted partition of a scan. It cannot fail the read.
+    func countPartitionTombstone(_ deletion: Deletion) {
+        if plan.isScan, deletion.localSeconds >= position.regulars.graceStart(at: now) { tombstones.searchedCount += 1 }
+    }
+
     func countRanges(upTo clustering: UnsafeRawBufferPointer) {
         guard !limits.isPartitionDone else { return }
         while rangesAhead.last?.isReached(at: clustering, isReversed: plan.isReversed) == true {

@@ -180,6 +180,7 @@ package final class SelectRun: @unchecked Sendable {
                 if isDone { return .finished }
                 try enterPartition(key: cursor.key, staticRow: cursor.staticRow)
                 recordRangeTombstones(of: cursor)
+                if !cursor.partitionDeletion.isNone { countPartitionTombstone(cursor.partitionDeletion) }
                 stepCount &+= partitionStepCount &+ drainWorkSteps()
             case .row:
                 let start: Int = rows.count

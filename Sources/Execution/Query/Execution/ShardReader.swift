@@ -84,7 +84,13 @@ final class ShardReader: @unchecked Sendable {
         let isAcrossPartitions: Bool = read.commands.count > 1 || !plan.restrictions.namesPartitions
         let placement: Placement? = plan.table.isComputed ? nil : try? proxy.placements.entry(of: plan.table).placement
         let deferredCount: Int = node.deferredTombstones.take(for: read.commands, of: plan.table)
-        defer { if plan.restrictions.allowsFiltering { node.costlyReads.noteFiltering(read, plan, context) } }
+        defer {
+            if plan.restrictions.allowsFiltering {
+                node.costlyReads.noteFiltering(read, plan, context) {
+                    (store.table(plan.table.definition.id)?.leastPartitionCount ?? 0) * group.executors.count
+                }
+            }
+        }
         do {
             try await execute(read, plan, bindings, context)
             read.run.tombstones.report(atLeast: deferredCount)

@@ -53,14 +53,21 @@ package final class CostlyReads: Sendable {
                 isFailure: report.isFailure))
     }
 
-    func noteFiltering(_ read: SelectRead, _ plan: SelectPlan, _ context: RequestContext) {
-        let count: Int = read.rejectedRowCount
+    /// - Parameter partitionCount: estimates how many partitions the table has.
+    func noteFiltering(_ read: SelectRead, _ plan: SelectPlan, _ context: RequestContext, partitionCount: () -> Int) {
+        var count: Int = read.rejectedRowCount
+        var columns: [String] = plan.restrictions.filters.map(\.column.name)
+        if plan.isScan, plan.restrictions.restrictsClustering, !plan.isAggregate {
+            // Replicas apply clustering restrictions themselves, and do not report the partitions without a match.
+            count = max(count, Int(read.scannedShareOfRing * Double(partitionCount())) - read.run.rowCount)
+            columns += plan.table.clustering.prefix(max(1, plan.restrictions.exactClusteringCount)).map(\.name)
+        }
         guard Self.isCostly(rejecting: count, returning: read.run.rowCount) else { return }
         add(
             Read(
                 cause: .filtering, table: plan.table.definition.id, wastedCount: count, rowCount: read.run.rowCount,
                 client: context.client?.hostText,
-                filteredColumns: Set(plan.restrictions.filters.map(\.column.name)).sorted()))
+                filteredColumns: Set(columns).sorted()))
     }
 
     /// Whether a read of the hot path, which does not know its client, must be repeated to be recorded.

@@ -57,11 +57,6 @@ final class DeadRows {
         return partition
     }
 
-    /// Returns how many of a partition's scanned rows were not scanned for a read that reaches it now.
-    func takeEarlierCount(of token: Token, _ partition: DeadPartition?) -> Int {
-        (abandonedRead?.token == token ? abandonedRead.take()?.earlierCount : partition?.earlierScannedRowCount) ?? 0
-    }
-
     /// Queues a dead row for a scan of its neighbors. Returns false if it is already queued or the queue is full.
     func enqueueScan(_ scanOrigin: ScanOrigin) -> Bool {
         guard pendingOrigins.count < DeadRows.originLimit, !pendingOrigins.contains(scanOrigin) else { return false }

@@ -336,6 +336,12 @@ public final class TableStore: @unchecked Sendable {
         return result
     }
 
+    /// A low estimate of the number of partitions, which assumes that overlapping SSTables hold the same ones.
+    package var leastPartitionCount: Int {
+        let stored: Int = sstables.reduce(0) { $0 + $1.table.scale($1.table.statistics.partitionCount) }
+        return max(stored / max(1, readDepth), memtable?.statistics.partitionCount ?? 0)
+    }
+
     private static func count(_ memtable: Memtable, into result: inout TableStatistics) {
         result.memtableByteCount += memtable.byteCount
         result.memtablePartitionCount += memtable.statistics.partitionCount

@@ -362,7 +362,12 @@ public final class ReadCursor {
     package func skipDeadRows(at now: Int64, comparison: DeadComparison? = nil) -> DeadRowSkip? {
         guard let dead, isRowCurrent else { return nil }
         if reportedDeadCount % ReadCursor.deadRowsPerRefresh == 0 { deadPartition = dead.partition(token, key) }
-        if reportedDeadCount == 0 { searched = (dead.takeEarlierCount(of: token, deadPartition), 0) }
+        if reportedDeadCount == 0 {
+            // A cursor without a meter, such as that of the background scan, repeats no abandoned read.
+            let repeated: Int? =
+                meter != nil && dead.abandonedRead?.token == token ? dead.abandonedRead.take()?.earlierCount : nil
+            searched = (repeated ?? deadPartition?.earlierScannedRowCount ?? 0, 0)
+        }
         reportedDeadCount &+= 1
         if reportedDeadCount % ReadCursor.deadRowsPerRefresh == 0 { meter?.reportDeadRows(token, key, clustering) }
         guard

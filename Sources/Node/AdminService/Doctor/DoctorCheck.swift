@@ -12,6 +12,7 @@ enum DoctorCheck: String, CaseIterable, Sendable {
     case overdueRepair = "overdue_repair"
     case laggingConsumer = "lagging_consumer"
     case staleView = "stale_view"
+    case compactionBehind = "compaction_behind"
     case tombstoneReads = "tombstone_reads"
     case largePartition = "large_partition"
     case hotPartition = "hot_partition"
@@ -34,6 +35,7 @@ enum DoctorCheck: String, CaseIterable, Sendable {
         case .overdueRepair: "Overdue repair"
         case .laggingConsumer: "Lagging consumer"
         case .staleView: "Stale view"
+        case .compactionBehind: "Compaction is behind"
         case .tombstoneReads: "Tombstone-heavy reads"
         case .largePartition: "Large partition"
         case .hotPartition: "Hot partition"
@@ -52,18 +54,23 @@ enum DoctorCheck: String, CaseIterable, Sendable {
         case .notExamined: "Read the node's log, finish its start or upgrade, and run doctor again"
         case .nodeImpaired: "Run 'nodetool info' on the node, and read its log"
         case .diskSpace: "Free space ('nodetool listsnapshots', 'clearsnapshot', 'cleanup'), or add disks or nodes"
-        case .clockSkew: "Synchronize the clocks with NTP; 'chronyc tracking' shows a machine's offset"
+        case .clockSkew:
+            "Synchronize nodes and clients with NTP, or newer writes can lose to older ones; 'chronyc tracking' shows a machine's offset"
         case .openPort: "Change that setting, or listen on a loopback address"
-        case .replication: "Use at least three nodes and a replication factor of 3 in each datacenter (ALTER KEYSPACE)"
+        case .replication:
+            "Use NetworkTopologyStrategy with three replicas and at least three nodes in each datacenter (ALTER KEYSPACE)"
         case .rackLayout: "Use NetworkTopologyStrategy (ALTER KEYSPACE), with nodes in at least three racks"
-        case .oldBackup: "Find the cause with 'nodetool backupjobs' and SHOW BACKUP SCHEDULES, then run BACKUP"
+        case .oldBackup:
+            "Remove the cause ('nodetool backupjobs'), run BACKUP, and check with SHOW BACKUPS what can be restored"
         case .overdueRepair:
             "Run 'nodetool repair' and keep continuous_repair on; 'nodetool repair --status' shows what delays it"
         case .laggingConsumer:
             "Restart the consumer, from a snapshot if it is lost, or delete its row in system_distributed.change_consumers"
         case .staleView: "Start any node that is down, then run 'nodetool viewbuildstatus' and 'nodetool checkviews'"
+        case .compactionBehind:
+            "On that node, run 'nodetool enableautocompaction', free space, or raise compaction_throughput"
         case .tombstoneReads:
-            "Start reads after the deleted rows, or delete ranges; system_views.tombstones shows why tombstones remain"
+            "Start reads after the deleted rows, delete ranges instead of rows, and leave values unset instead of null"
         case .largePartition:
             "Split it by adding a bucket, such as the day, to the partition key; system.top_partitions lists the largest"
         case .hotPartition:
@@ -94,6 +101,7 @@ enum DoctorCheck: String, CaseIterable, Sendable {
         case .largePartition: "docs/operating/monitoring.md#large-partitions"
         case .hotPartition: "docs/operating/guardrails.md#rate-limits"
         case .filteringScan: "docs/indexes.md"
+        case .compactionBehind: "docs/operating/compaction.md#monitoring"
         case .unevenNodes: "docs/operating/ring.md#rebalancing"
         case .unevenShards: "docs/operating/sizing.md#nodes"
         case .notExamined: "docs/operating/troubleshooting.md"

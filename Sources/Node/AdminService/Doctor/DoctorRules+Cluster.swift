@@ -12,8 +12,7 @@ extension DoctorRules {
     var clusterSymptoms: [Symptom] {
         var found: [Symptom] = skewedClocks + differingSettings + nodes.flatMap(unevenShards)
         for (datacenter, members) in Dictionary(grouping: nodes.indices, by: { nodes[$0].datacenter }) {
-            // A single node is not meant to survive a failure.
-            if nodes.count > 1 { found += keyspaces.compactMap { weakness(of: $0, in: datacenter, members) } }
+            found += keyspaces.compactMap { weakness(of: $0, in: datacenter, members) }
             if members.count > 1, members.allSatisfy({ nodes[$0].isSettled }) { found += unevenNodes(members) }
         }
         return found
@@ -67,9 +66,20 @@ extension DoctorRules {
         let factor: Int = (keyspace.replication[datacenter] ?? simpleFactor).flatMap { Int($0) } ?? count
         let quorum: Int = factor / 2 + 1
         let culprit: String = "keyspace \(keyspace.name) in \(datacenter)"
+        if count > 0, count < quorum {
+            return Symptom(
+                .replication, culprit, "A quorum needs \(quorum) replicas, but there are nodes for only \(count).",
+                isCritical: true)
+        }
+        // A single node is not meant to survive a failure.
+        if nodes.count == 1 { return nil }
         if keyspace.replicaSets.contains(where: { $0.count == 1 }) {
             return Symptom(
                 .replication, culprit, "It has one replica, so the loss of one node loses data.", isCritical: true)
+        }
+        if count == 0 {
+            return Symptom(
+                .replication, culprit, "Some ranges have no replica there, because SimpleStrategy ignores datacenters.")
         }
         if count <= quorum {
             return Symptom(

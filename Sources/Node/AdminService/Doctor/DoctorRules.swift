@@ -31,6 +31,8 @@ struct DoctorRules {
     private static let unscheduledBackupSeconds: Int = 7 * 86_400
     /// The time that the restorable time may take to be noticed.
     private static let restorableDelaySeconds: Int = 120
+    /// The most SSTables for one read while compaction has work to do, and while it cannot run.
+    private static let readDepthLimit: (running: Int, stopped: Int) = (24, 8)
     private static let viewLagSeconds: Int = 60
     private static let consumerLagSeconds: Int = 300
 
@@ -81,6 +83,11 @@ struct DoctorRules {
         switch fact.kind {
         case .failure: return Symptom(.notExamined, culprit, fact.detail)
         case .impairment: return Symptom(.nodeImpaired, address, "It reports: \(fact.detail).", isCritical: true)
+        case .readDepth
+        where fact.value > (fact.detail.isEmpty ? Self.readDepthLimit.running : Self.readDepthLimit.stopped):
+            return Symptom(
+                .compactionBehind, culprit,
+                "A read may consult \(fact.value) SSTables" + (fact.detail.isEmpty ? "." : ": \(fact.detail)."))
         case .exposure: return Symptom(.openPort, fact.subject, fact.detail)
         case .freeSpace where fact.value < max(Self.minimumFreeByteCount, fact.reference / 9):
             return Symptom(
@@ -152,7 +159,8 @@ struct DoctorRules {
         case .backupAge where fact.value / 2 >= fact.reference || !failure.isEmpty:
             return Symptom(
                 .oldBackup, fact.subject,
-                "No backup has succeeded for \(age); one is due every \(Self.span(fact.reference)).\(failure)")
+                "No backup has succeeded for \(age); one is due every \(Self.span(fact.reference)).\(failure)",
+                isCritical: fact.value / 2 >= fact.reference && !failure.isEmpty)
         case .restorableAge where (fact.value - Self.restorableDelaySeconds) / 2 > fact.reference:
             return Symptom(
                 .oldBackup, fact.subject, "Writes of the last \(age) cannot be restored.\(failure)", isCritical: true)

@@ -25,6 +25,8 @@ struct Measurement: Sendable, Equatable {
         case partitionSize
         /// A partition had `value` requests in `seconds`, and its shard had `reference`.
         case partitionRequests
+        /// A read of the table `subject` may consult `value` SSTables. `detail` is why they are not compacted, if known.
+        case readDepth
         /// A read passed `value` tombstones or rejected rows, and returned `reference` rows. `detail` describes it.
         case tombstoneRead, failedTombstoneRead, filteringRead
         /// `value` of the `reference` ranges of the keyspace `subject` were not verified within `seconds`.

@@ -36,7 +36,10 @@ struct NodeExaminer: Sendable {
         }
         var found: [Measurement] = costlyReads(tables)
         found += await views()
-        found += await attempt("partitions") { try await largePartitions(tables) + busyPartitions(tables) }
+        found += await attempt("partitions") {
+            try await largePartitions(tables) + Self.outstanding(busyPartitions(tables))
+        }
+        found += await attempt("compaction") { try await compaction(tables) }
         found += await attempt("repair") { try repair() }
         found += await attempt("backups") { try backups() }
         found += await attempt("change feed consumers") { try await consumers() }
@@ -95,7 +98,7 @@ struct NodeExaminer: Sendable {
         let shown: [String: String] = configuration.shown
         return Settings.all.filter(Self.isClusterWide).map {
             Measurement(kind: .setting, subject: $0.name, detail: shown[$0.name] ?? $0.defaultValue)
-        }
+        } + [Measurement(kind: .setting, subject: "settraceprobability", detail: "\(services.group.traceProbability)")]
     }
 
     private static func isClusterWide(_ setting: Setting) -> Bool {
@@ -201,6 +204,16 @@ struct NodeExaminer: Sendable {
         }
     }
 
+    /// Any active partition dominates an idle shard, so a hot one must also have three times the requests of the node's fifth.
+    static func outstanding(_ busy: [Measurement]) -> [Measurement] {
+        func rate(_ fact: Measurement) -> Int { fact.value / max(1, fact.seconds) }
+        // The rate of a few samples means little.
+        let steady: [Measurement] = busy.filter { $0.value >= 1_000 }
+        guard steady.count >= 5 else { return steady }
+        let fifth: (count: Int, rate: Int) = (steady.map(\.value).sorted(by: >)[4], steady.map(rate).sorted(by: >)[4])
+        return steady.filter { $0.value > 3 * fifth.count || rate($0) > 3 * fifth.rate }
+    }
+
     private func costlyReads(_ tables: [UUID: TableDefinition]) -> [Measurement] {
         services.group.executors[0].node.costlyReads.recent.compactMap { read in
             guard let table = tables[read.table] else { return nil }
@@ -219,6 +232,24 @@ struct NodeExaminer: Sendable {
     }
 
     // MARK: Background work
+
+    private func compaction(_ tables: [UUID: TableDefinition]) async throws -> [Measurement] {
+        let enabled: Set<UUID> = Set(try await services.engine.tablesWithAutoCompaction(Array(tables.keys)))
+        let shards: [[Measurement]] = try await services.engine.fromEachShard("measure compaction") { shard in
+            tables.compactMap { id, table in
+                // Time windows overlap by design, so depth alone is no problem.
+                guard let statistics = shard.table(id)?.statistics(withPartitions: false),
+                    statistics.waitingFileCount > 0
+                else { return nil }
+                let failure: String = statistics.compactionFailure.map { StorageFailure.message($0) } ?? ""
+                return Measurement(
+                    kind: .readDepth, subject: table.dottedName,
+                    value: min(statistics.readDepth, statistics.waitingFileCount),
+                    detail: enabled.contains(id) ? failure : "automatic compaction is disabled")
+            }
+        }
+        return Dictionary(grouping: shards.joined(), by: \.subject).values.compactMap { Self.worst(of: $0).first }
+    }
 
     private func repair() throws(AdminFailure) -> [Measurement] {
         guard let continuous = services.repair.current?.continuous else { throw .unavailable("The node is starting.") }

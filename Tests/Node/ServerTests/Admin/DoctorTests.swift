@@ -64,6 +64,8 @@ import Testing
         (Measurement(kind: .backupAge, value: 119, reference: 60), 1),
         (Measurement(kind: .backupAge, value: 604_800), 1),
         (Measurement(kind: .viewLag, value: 59), 1),
+        (Measurement(kind: .readDepth, value: 24), 1),
+        (Measurement(kind: .readDepth, value: 8, detail: "disabled"), 1),
         (Measurement(kind: .consumerLag, value: 300, reference: 86_400), 1),
     ])
     func aFindingBeginsAtItsLimit(healthy: Measurement, step: Int) {
@@ -71,6 +73,13 @@ import Testing
         worse.value += step
         #expect(findings(.measured([healthy])).isEmpty)
         #expect(findings(.measured([worse])).count == 1)
+    }
+
+    @Test func equallyBusyPartitionsAreNotHot() {
+        let even = (0..<16).map { Measurement(kind: .partitionRequests, value: 4_000 + 100 * $0, seconds: 30) }
+        let hot = Measurement(kind: .partitionRequests, value: 6_000, seconds: 2)
+        #expect(NodeExaminer.outstanding(even).isEmpty)
+        #expect(NodeExaminer.outstanding(even + [hot]) == [hot])
     }
 
     @Test func findingsAreMergedAndTheWorstIsFirst() {
