@@ -5,6 +5,7 @@ import Primitives
 extension CopyValues {
     /// From 1973 to 2286. As milliseconds, these are the first four months of 1970.
     private static let epochSeconds: Range<Int> = 100_000_000..<10_000_000_000
+    private static let certainHexByteCount: Int = 16
 
     /// Reads `3.0` as 3. In `3.000`, the point may separate thousands.
     func integer(_ text: String, _ type: CQLType) throws -> [UInt8] {
@@ -18,8 +19,10 @@ extension CopyValues {
         return try type.valueBytes(ofText: String(number))
     }
 
+    static func isPythonBytes(_ text: String) -> Bool { text.hasPrefix("b'") || text.hasPrefix("b\"") }
+
     func blob(_ text: String, _ clues: inout ValueClues) throws -> [UInt8] {
-        if text.hasPrefix("b'") || text.hasPrefix("b\"") {
+        if CopyValues.isPythonBytes(text) {
             return try CQLType.blob.valueBytes(ofText: ForeignLiteral.rewritten(text))
         }
         if options.hasBase64Blobs == true {
@@ -31,7 +34,7 @@ extension CopyValues {
         // `NULL` and `None` are valid Base64.
         guard options.hasBase64Blobs == nil, !hasPrefix || hasCapitals, let bytes = CopyValues.base64(text),
             !FieldAdvice.nullMarkers.contains(text.lowercased())
-        else { return try CQLType.blob.valueBytes(ofText: text) }
+        else { return try undoubtedHex(text, &clues) }
         guard hasPrefix || text.allSatisfy(\.isHexDigit) else {
             clues.hasBase64 = true
             return bytes
@@ -39,11 +42,19 @@ extension CopyValues {
         clues.hasAmbiguousHex = true
         // Base64 without a capital letter is rare, and so is a long text with digits but only one case.
         if !hasPrefix, hasCapitals,
-            text.count < 16 || text != text.uppercased() || text.count(where: \.isNumber) < text.count / 8
+            text.count < Self.certainHexByteCount || text != text.uppercased()
+                || text.count(where: \.isNumber) < text.count / 8
         {
             clues.hasDoubtfulHex = true
+            return try CQLType.blob.valueBytes(ofText: text)
         }
-        return try CQLType.blob.valueBytes(ofText: text)
+        return try undoubtedHex(text, &clues)
+    }
+
+    private func undoubtedHex(_ text: String, _ clues: inout ValueClues) throws -> [UInt8] {
+        let bytes: [UInt8] = try CQLType.blob.valueBytes(ofText: text)
+        if text.utf8.count >= Self.certainHexByteCount { clues.hasCertainHex = true }
+        return bytes
     }
 
     private static func base64(_ text: String) -> [UInt8]? {

@@ -172,6 +172,11 @@ package struct CopyValues: Sendable {
                 try checkTextElement(bare, isRewritten: isRewritten, &clues)
             } else if bare.elementsEqual("null".unicodeScalars) {
                 throw Fault(message: "A collection cannot contain null; remove it")
+            } else if type == .blob, options.hasPythonCollections == nil,
+                CopyValues.isPythonBytes(String(bare.prefix(2)))
+            {
+                // The whole field is Python and must be rewritten, or its strings would keep their escapes.
+                throw Fault(String(bare), "Python's bytes need COLLECTIONFORMAT = 'python'")
             }
             return try value(of: CopyValues.unquoted(bare), type, depth: depth + 1, isRewritten: isRewritten, &clues)
         }

@@ -24,6 +24,12 @@ struct MisreadingCheck {
     private var doubtfulTimestamp: String?
     /// By field index, whether the blobs of the current file have been found to be Base64, or read as hexadecimal.
     private var isBase64: [Int: Bool] = [:]
+    /// The fields of the current file that are certainly hexadecimal. This outweighs Base64, which any word or typo can be.
+    private var hexIndexes: Set<Int> = []
+    /// By field index, where a blob of the current file was first read as Base64.
+    private var base64Locations: [Int: String] = [:]
+    /// The first of those whose column later proved to be hexadecimal.
+    private var misreadBase64Location: String?
     private var hasMixedBlobs: Bool = false
     /// Whether a collection has a backslash that is text in CQL and an escape in Python.
     private(set) var hasPythonEscapes: Bool = false
@@ -35,12 +41,13 @@ struct MisreadingCheck {
         self.options = options
     }
 
-    /// Finds the columns of a file that have Base64, before any of its rows is written.
+    /// Finds the columns of a file that have Base64 or hexadecimal blobs, before any of its rows is written.
     mutating func beginFile(sample: [[CSVField]], _ source: CopyRows) {
-        isBase64 = [:]
+        (isBase64, hexIndexes, base64Locations) = ([:], [], [:])
         for fields in sample {
-            for clue in (try? source.row(fields, timestamp: 0))?.clues ?? [] where clue.found.hasBase64 {
-                isBase64[clue.index] = true
+            for clue in (try? source.row(fields, timestamp: 0))?.clues ?? [] {
+                if clue.found.hasBase64 { isBase64[clue.index] = true }
+                if clue.found.hasCertainHex { hexIndexes.insert(clue.index) }
             }
         }
     }
@@ -61,7 +68,7 @@ struct MisreadingCheck {
         }
         let row: CopyRow = try source.row(fields, timestamp: timestamp)
         for clue in row.clues { try checkBlobs(clue.found, at: clue.index) }
-        for clue in row.clues { note(clue.found, location) }
+        for clue in row.clues { note(clue.found, at: clue.index, location) }
         noteNames(fields, source, location)
         return row
     }
@@ -91,6 +98,9 @@ struct MisreadingCheck {
             },
             repeatedHeaderLocation.map { "the column names in \($0) were read as data. Remove that line" },
             hexLocation.map { "a blob in \($0) was read as hexadecimal. If that is wrong, use BLOBFORMAT = 'base64'" },
+            misreadBase64Location.map {
+                "blobs were read as Base64, first in \($0), but later ones are hexadecimal. Check them, and set BLOBFORMAT"
+            },
             nullWordLocation.map {
                 "a word such as None in \($0) was read as text. If it means null, use COLLECTIONFORMAT = 'python'"
             },
@@ -118,7 +128,8 @@ struct MisreadingCheck {
 
     private var hasDefaultEscape: Bool { options.dialect.escapesWithBackslash && !options.specifies("escape") }
 
-    private mutating func note(_ clues: ValueClues, _ location: () -> String) {
+    private mutating func note(_ clues: ValueClues, at index: Int, _ location: () -> String) {
+        if clues.hasBase64, base64Locations[index] == nil { base64Locations[index] = location() }
         if clues.hasDoubtfulHex, hexLocation == nil { hexLocation = location() }
         if clues.hasNullWord, nullWordLocation == nil, options.hasPythonCollections == nil {
             nullWordLocation = location()
@@ -172,6 +183,14 @@ struct MisreadingCheck {
     }
 
     private mutating func checkBlobs(_ clues: ValueClues, at index: Int) throws(CopyValues.Fault) {
+        if clues.hasCertainHex, hexIndexes.insert(index).inserted, misreadBase64Location == nil {
+            misreadBase64Location = base64Locations[index]
+        }
+        if hexIndexes.contains(index) {
+            guard clues.hasBase64 else { return }
+            throw CopyValues.Fault(
+                message: "A blob is not hexadecimal, unlike others in its column. Correct it, or set BLOBFORMAT")
+        }
         guard clues.hasBase64 || clues.hasAmbiguousHex else { return }
         let wasHex: Bool = isBase64[index] == false
         isBase64[index] = clues.hasBase64 || isBase64[index] == true

@@ -6,6 +6,8 @@ struct ValueClues: Equatable {
     var hasAmbiguousHex: Bool = false
     /// Whether such a blob is about as likely to be Base64, like `AAAA`.
     var hasDoubtfulHex: Bool = false
+    /// Whether a blob is too long to be hexadecimal by chance, like a digest.
+    var hasCertainHex: Bool = false
     /// Whether an unquoted element such as `None` was read as text.
     var hasNullWord: Bool = false
     /// Whether another text element has no quotes, which neither JSON nor Python allows.

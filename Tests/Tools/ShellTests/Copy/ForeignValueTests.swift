@@ -29,6 +29,7 @@ import Testing
             (texts, #"['it\'s "a"']"#, #"['it''s "a"']"#),
             (.tuple([.text, .int]), "(None,1)", "('None', 1)"), (.tuple([.int, .int]), "(None, 1)", "(null, 1)"),
             (.tuple([.text, .text]), "(None, 'a')", "(null, 'a')"), (.tuple([.text, .int]), "(a,)", "('a', null)"),
+            (.map(.text, .blob, isMultiCell: false), #"{'a\nb': b'\x00'}"#, "{'a\nb': 0x00}"),
             (.timestamp, "172800000", "1970-01-03 00:00:00.000+0000"),
             (.timestamp, "2024-03-01 10:00:00.123000+0000", "2024-03-01 10:00:00.123+0000"),
         ] as [(CQLType, String, String)])
