@@ -187,6 +187,8 @@ package struct AdminClient: Sendable {
         _ request: HTTPRequest, authority: String? = nil, idleTimeout: Duration,
         onLine: (@Sendable (JSONValue) -> Bool)?
     ) async throws(AdminClientError) -> AdminExchange.Outcome {
+        var request: HTTPRequest = request
+        if request.body.isEmpty { try FormBody.moveLongQuery(of: &request) }
         var failure: AdminClientError = .unknownHost(name)
         // A name may resolve to both IPv4 and IPv6 addresses while the node listens on only one of them.
         for address in try await addresses() {

@@ -51,7 +51,7 @@ private struct Run: Equatable, Sendable {
     private let world = SimulatedWorld(seed: 1)
 
     private func run(
-        _ arguments: String..., localNodes: [NodetoolProgram.LocalAdminEndpoint] = [],
+        _ arguments: String..., operands: [String] = [], localNodes: [NodetoolProgram.LocalAdminEndpoint] = [],
         credentialSource: NodetoolCredentials = NodetoolCredentials(),
         isTerminal: Bool = true,
         answer: (@Sendable (HTTPRequest) -> [UInt8])? = nil
@@ -73,7 +73,7 @@ private struct Run: Equatable, Sendable {
             } writeError: { text in
                 shared.text.withLock { $0.errors += text }
             }
-            let status: Int32 = await program.run(arguments)
+            let status: Int32 = await program.run(arguments + operands)
             let text = shared.text.withLock { $0 }
             let asked: [String] = requests.all.withLock { all in
                 all.map { request in
@@ -321,6 +321,35 @@ private struct Run: Equatable, Sendable {
     @Test func aCheckThatMaySkipRangesIsRefused() throws {
         let result: Run = try run("repair", "--preview", "--force", "--fail-on-differences", answer: Self.repairing)
         #expect(result.status == 1 && result.asked == [])
+    }
+
+    private static func directories(_ count: Int) -> [String] {
+        (0..<count).map { "/restore/node \($0)/data/shop/orders-5e770000000011f18000000000000019/snapshots/a&b" }
+    }
+
+    @Test(arguments: [1, 5_000]) func allDirectoriesAreImportedInOneOperation(count: Int) throws {
+        let paths: [String] = Self.directories(count)
+        let result: Run = try run("import", operands: paths, answer: Self.operation([], result: .object([])))
+        #expect(result.status == 0)
+        #expect(result.asked == ["POST /import?directory=" + paths.joined(separator: "&directory=")])
+    }
+
+    @Test func tooManyDirectoriesAreNotSent() throws {
+        let result: Run = try run("import", operands: Self.directories(10_000), answer: Self.json(200, "{}"))
+        #expect(result.asked.isEmpty && result.errors.contains("exceeds 1 MiB"))
+    }
+
+    @Test(arguments: [
+        (400, "/import takes no request body: put parameters in the query string."),
+        (413, "The request body is too long."),
+    ])
+    func anEarlierReleaseGetsDirectoriesInGroups(status: Int, reason: String) throws {
+        let (done, refused) = (Self.operation([], result: .object([])), Self.json(status, #"{"error":"\#(reason)"}"#))
+        let result: Run = try run("import", operands: Self.directories(200)) { request in
+            request.header("content-length") == "0" ? done(request) : refused(request)
+        }
+        #expect(result.status == 0 && result.errors.contains("earlier release"))
+        #expect(result.asked.dropFirst().joined().ranges(of: "directory=").count == 200)
     }
 
     @Test func progressIsNotRepeated() throws {

@@ -57,12 +57,7 @@ package struct HTTPRequest: Equatable, Sendable {
     /// - Parameter authority: the host and port for the Host header.
     package func bytes(authority: String) -> [UInt8] {
         var target: String = PercentEncoding.encodedPath(path)
-        if !query.isEmpty {
-            target += "?"
-            target += query.map { parameter in
-                PercentEncoding.encoded(parameter.name) + "=" + PercentEncoding.encoded(parameter.value)
-            }.joined(separator: "&")
-        }
+        if !query.isEmpty { target += "?" + PercentEncoding.encodedQuery(query) }
         var head = "\(method) \(target) HTTP/1.1\r\nHost: \(authority)\r\n"
         for header in headers { head += "\(header.name): \(header.value)\r\n" }
         if !body.isEmpty || method == "POST" { head += "Content-Length: \(body.count)\r\n" }
@@ -78,6 +73,10 @@ package enum PercentEncoding {
     package static func encoded(_ text: String) -> String { encoded(text, keeping: []) }
 
     package static func encodedPath(_ path: String) -> String { encoded(path, keeping: [UInt8(ascii: "/")]) }
+
+    package static func encodedQuery(_ query: [HTTPRequest.Parameter]) -> String {
+        query.map { encoded($0.name) + "=" + encoded($0.value) }.joined(separator: "&")
+    }
 
     private static func encoded(_ text: String, keeping kept: [UInt8]) -> String {
         var encoded: [UInt8] = []

@@ -56,17 +56,26 @@ package struct HTTPRequestParser: Sendable {
             return .refused(status: 501, reason: "Bodies must have a Content-Length.")
         }
         let bodyByteCount: Int = try head.bodyByteCount() ?? 0
-        guard bodyByteCount <= maximumBodyByteCount else {
+        guard let target = Target(parts[1]) else { throw .malformed("The target is malformed.") }
+        let isForm: Bool = FormBody.isAccepted(at: target.path, contentType: head.header("content-type"))
+        guard bodyByteCount <= (isForm ? FormBody.maximumByteCount : maximumBodyByteCount) else {
             return .refused(status: 413, reason: "The request body is too long.")
         }
         let end: Int = head.byteCount + bodyByteCount
-        guard let target = Target(parts[1]) else { throw .malformed("The target is malformed.") }
         guard bytes.count >= end else { return .incomplete }
         let connection: String = (head.header("connection") ?? "").lowercased()
-        let request = HTTPRequest(
+        var request: HTTPRequest = HTTPRequest(
             method: String(decoding: parts[0], as: UTF8.self), path: target.path, query: target.query,
             headers: head.headers, body: [UInt8](bytes[head.byteCount..<end]),
             keepsConnection: version == "HTTP/1.0" ? connection == "keep-alive" : connection != "close")
+        // curl gives every body this content type, even `{}`.
+        if isForm, request.body.contains(UInt8(ascii: "=")) {
+            guard request.body.count(where: { $0 == UInt8(ascii: "&") }) < FormBody.maximumParameterCount else {
+                return .refused(status: 413, reason: "The request body has too many parameters.")
+            }
+            guard let form = Target.parameters(request.body[...]) else { throw .malformed("The body is malformed.") }
+            (request.query, request.body) = (target.query + form, [])
+        }
         return .request(request, byteCount: end)
     }
 
@@ -80,19 +89,22 @@ package struct HTTPRequestParser: Sendable {
             let parts: [ArraySlice<UInt8>] = bytes.split(
                 separator: UInt8(ascii: "?"), maxSplits: 1, omittingEmptySubsequences: false)
             guard let path = PercentEncoding.decoded(parts[0], plusIsSpace: false) else { return nil }
-            var query: [HTTPRequest.Parameter] = []
-            if parts.count == 2 {
-                for pair in parts[1].split(separator: UInt8(ascii: "&")) {
-                    let halves: [ArraySlice<UInt8>] = pair.split(
-                        separator: UInt8(ascii: "="), maxSplits: 1, omittingEmptySubsequences: false)
-                    guard let name = PercentEncoding.decoded(halves[0], plusIsSpace: true),
-                        let value = PercentEncoding.decoded(halves.count == 2 ? halves[1] : [], plusIsSpace: true)
-                    else { return nil }
-                    query.append(HTTPRequest.Parameter(name, value))
-                }
-            }
+            guard let query = Target.parameters(parts.count == 2 ? parts[1] : []) else { return nil }
             self.path = path
             self.query = query
+        }
+
+        static func parameters(_ bytes: ArraySlice<UInt8>) -> [HTTPRequest.Parameter]? {
+            var query: [HTTPRequest.Parameter] = []
+            for pair in bytes.split(separator: UInt8(ascii: "&")) {
+                let halves: [ArraySlice<UInt8>] = pair.split(
+                    separator: UInt8(ascii: "="), maxSplits: 1, omittingEmptySubsequences: false)
+                guard let name = PercentEncoding.decoded(halves[0], plusIsSpace: true),
+                    let value = PercentEncoding.decoded(halves.count == 2 ? halves[1] : [], plusIsSpace: true)
+                else { return nil }
+                query.append(HTTPRequest.Parameter(name, value))
+            }
+            return query
         }
     }
 }

@@ -68,7 +68,7 @@ enum SSTableCommands {
         },
         NodetoolCommand(
             "import", "Import SSTables from a snapshot or from Cassandra 3 to 5",
-            operands: "[KEYSPACE TABLE] DIRECTORY…", 1...1_000,
+            operands: "[KEYSPACE TABLE] DIRECTORY…", 1...16_000,
             options: [.init(["-v", "--no-verify"], "Do not verify the SSTables first.")]
                 + NodetoolCall.operationOptions
         ) { (call) throws(AdminClientError) in
@@ -79,19 +79,38 @@ enum SSTableCommands {
             }
             let query: [HTTPRequest.Parameter] =
                 .tables(Array(call.operands.prefix(nameCount))) + .given(["no_verify": call.has("-v") ? "true" : nil])
-            var all: [JSONValue] = []
-            var warnings: Set<String> = []
-            for directories in batches(of: call.operands.dropFirst(nameCount)) {
-                all.append(try await call.operate("/import", query + .many("directory", directories)))
-                if case .string(let warning)? = all.last?["result"]["warning"], warnings.insert(warning).inserted {
-                    call.writeError(warning + "\n")
-                }
+            let directories: [HTTPRequest.Parameter] = .many("directory", call.operands.dropFirst(nameCount))
+            do throws(AdminClientError) {
+                return try await runImports([query + directories], call)
+            } catch {
+                guard FormBody.isUnsupported(error) else { throw error }
+                call.writeError(
+                    "The node runs an earlier release, so the directories are imported in groups. If one fails, deleted rows "
+                        + "may be visible until all directories are imported.\n")
+                return try await runImports(batches(of: directories).map { query + $0 }, call)
             }
-            let tables: [JSONValue] = all.flatMap { $0["result"]["tables"].elements }
-            let json: JSONValue = all.count == 1 ? all[0] : .record(["tables": .array(tables)])
-            return NodetoolOutput(json, tables.map(importSummary).joined())
         },
     ]
+
+    private static func runImports(_ queries: [[HTTPRequest.Parameter]], _ call: NodetoolCall)
+        async throws(AdminClientError) -> NodetoolOutput
+    {
+        var all: [JSONValue] = []
+        var warnings: Set<String> = []
+        for query in queries {
+            all.append(try await call.operate("/import", query))
+            if case .string(let warning)? = all.last?["result"]["warning"], warnings.insert(warning).inserted {
+                call.writeError(warning + "\n")
+            }
+        }
+        let tables: [JSONValue] = all.flatMap { $0["result"]["tables"].elements }
+        var json: JSONValue = .record(["tables": .array(tables)])
+        // Scripts read the tables of a long list at the top level, where a grouped import has them.
+        if all.count == 1, case .object(let report) = all[0], case .object(let summary) = json {
+            json = .object(report + summary)
+        }
+        return NodetoolOutput(json, tables.map(importSummary).joined())
+    }
 
     private static func importSummary(_ table: JSONValue) -> String {
         func count(_ name: String) -> String { table[name].plainText }
@@ -100,14 +119,13 @@ enum SSTableCommands {
             + "tombstones, from \(count("files")) SSTables\(source)\n"
     }
 
-    /// Splits the directories into groups that each fit into one request.
-    private static func batches(of directories: ArraySlice<String>) -> [[String]] {
-        var batches: [[String]] = []
-        var byteCount = 0
+    /// Splits the directories into groups that each fit into a query string, with 1 KiB left for other parameters.
+    private static func batches(of directories: [HTTPRequest.Parameter]) -> [[HTTPRequest.Parameter]] {
+        var batches: [[HTTPRequest.Parameter]] = []
+        var byteCount: Int = 0
         for directory in directories {
-            // Percent-encoding may triple each byte, and the parameter name precedes the value.
-            let needed: Int = directory.utf8.count * 3 + 16
-            if batches.isEmpty || byteCount + needed > 6 << 10 {
+            let needed: Int = PercentEncoding.encodedQuery([directory]).utf8.count + 1
+            if batches.isEmpty || byteCount + needed > FormBody.maximumQueryByteCount - 1_024 {
                 batches.append([])
                 byteCount = 0
             }
