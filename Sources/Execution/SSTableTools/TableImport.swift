@@ -47,6 +47,9 @@ package struct TableImport: Sendable {
         package var warning: String?
         /// Whether the table was skipped as a materialized view or a change log. The warning says which.
         package var isSkipped: Bool = false
+        /// Whether the directory failed after rows of its table, from any directory, were sent to replicas.
+        package var isPartial: Bool = false
+        fileprivate var hasSentRows: Bool = false
 
         fileprivate var isPending: Bool { failure == nil && !isSkipped }
     }
@@ -62,7 +65,12 @@ package struct TableImport: Sendable {
 
     /// Each pass visits all directories before the next one starts, with one directory open at a time.
     private enum Pass: CaseIterable {
-        case identify, check, write
+        case identify
+        /// Retries the directories that failed to open. A later one may have supplied a type that their schema file omits.
+        case identifyAgain
+        case check, write
+
+        var identifies: Bool { self == .identify || self == .identifyAgain }
     }
 
     /// What earlier directories and passes have found. The keys are the names of the target tables.
@@ -71,6 +79,17 @@ package struct TableImport: Sendable {
         /// The table of the first Martlet snapshot.
         var sources: [String: TableDefinition] = [:]
         var startedTableIDs: [String: UUID] = [:]
+        /// The column types of Cassandra's tables, also by the table ID in the directory's name.
+        var types: [String: [CQLType]] = [:]
+
+        mutating func addTypes(of table: TableDefinition, in folder: SSTableFolder, as name: String) {
+            guard folder.martlet.isEmpty else { return }
+            for label in [name, CassandraFolderName(folder.path)?.id.lowercased()].compactMap({ $0 }) {
+                for column in table.columns where types[label]?.contains(column.type) != true {
+                    types[label, default: []].append(column.type)
+                }
+            }
+        }
     }
 
     private let target: any ImportTarget
@@ -114,13 +133,13 @@ package struct TableImport: Sendable {
         }
         for pass in Pass.allCases {
             for (index, folder) in folders.enumerated() {
-                guard pass == .identify ? outcomes[index].isEmpty : outcomes[index].contains(where: \.isPending) else {
+                guard pass.identifies ? outcomes[index].isEmpty : outcomes[index].contains(where: \.isPending) else {
                     continue
                 }
                 var tables: [FolderTable] = []
                 do {
-                    tables = try await open(folder)
-                    if pass == .identify {
+                    tables = try await open(folder, findings)
+                    if pass.identifies {
                         outcomes[index] = try tables.map { try identify($0, in: folder, among: folders, &findings) }
                     } else {
                         try await perform(pass, on: tables, in: folder, &outcomes[index], &findings)
@@ -129,18 +148,30 @@ package struct TableImport: Sendable {
                     for file in tables.flatMap(\.files) { await file.close() }
                     throw stop
                 } catch {
-                    var labels: [String] = outcomes[index].compactMap(\.table)
-                    if let targetTable { labels.append("\(targetTable.keyspace).\(targetTable.name)") }
-                    if labels.isEmpty { labels = await folder.recoverLabels(on: disk) }
-                    findings.refusals.refuse(labels, because: "\(error)", in: folder)
-                    outcomes[index] = [
-                        Outcome(folder: folder.path, failure: "\(error)", warning: outcomes[index].first?.warning)
-                    ]
+                    if pass != .identify { await refuse(folder, because: "\(error)", &outcomes[index], &findings) }
                 }
                 for file in tables.flatMap(\.files) { await file.close() }
             }
         }
-        return outcomes.flatMap { $0 }
+        var all: [Outcome] = outcomes.flatMap { $0 }
+        let partial: Set<String> = Set(all.filter(\.hasSentRows).compactMap(\.table))
+            .filter { findings.refusals.reason(for: $0) != nil }
+        for index in all.indices where all[index].failure != nil {
+            all[index].isPartial = all[index].table.map(partial.contains) ?? false
+        }
+        return all
+    }
+
+    /// Records the failure of a whole directory.
+    private func refuse(
+        _ folder: SSTableFolder, because reason: String, _ outcomes: inout [Outcome], _ findings: inout Findings
+    ) async {
+        var labels: [String] = outcomes.compactMap(\.table)
+        if let targetTable { labels.append("\(targetTable.keyspace).\(targetTable.name)") }
+        if labels.isEmpty { labels = await folder.recoverLabels(on: disk) }
+        findings.refusals.refuse(labels, because: reason, in: folder)
+        if outcomes.isEmpty { outcomes = [Outcome(folder: folder.path)] }
+        for index in outcomes.indices where outcomes[index].isPending { outcomes[index].failure = reason }
     }
 
     /// Determines the table that SSTables are imported into, if any.
@@ -156,7 +187,10 @@ package struct TableImport: Sendable {
                     + "table. Create the view if it does not exist."
                 return Outcome(folder: folder.path, warning: warning, isSkipped: true)
             }
-            do { try requireMatch(of: table, with: folder, among: folders) } catch {
+            do {
+                try requireName(of: table)
+                try requireMatch(of: table, with: folder, among: folders)
+            } catch {
                 findings.refusals.refuse(folder.pathLabels, because: "\(error)", in: folder)
                 return Outcome(folder: folder.path, failure: "\(error)")
             }
@@ -168,6 +202,7 @@ package struct TableImport: Sendable {
             return Outcome(folder: folder.path, table: name, failure: failure)
         }
         findings.refusals.add(table, in: folder, as: name)
+        findings.addTypes(of: source, in: folder, as: name)
         if case .martlet? = table.files.first, !table.isView {
             let first: TableDefinition = findings.sources[name] ?? source
             findings.sources[name] = first
@@ -207,8 +242,7 @@ package struct TableImport: Sendable {
                 outcomes[index].failure = "\(error)"
                 // A view has no tombstones for its base table.
                 if table.isView { continue }
-                let isKnown: Bool = !(targetTable ?? table.definition).name.isEmpty
-                findings.refusals.refuse(folder.pathLabels + (isKnown ? [name] : []), because: "\(error)", in: folder)
+                findings.refusals.refuse(folder.pathLabels + [name], because: "\(error)", in: folder)
             }
         }
     }
@@ -222,15 +256,17 @@ package struct TableImport: Sendable {
         Outcome(folder: folder.path, warning: "The change log in \(folder.path) was skipped.", isSkipped: true)
     }
 
-    private func open(_ folder: SSTableFolder) async throws -> [FolderTable] {
+    private func open(_ folder: SSTableFolder, _ findings: Findings) async throws -> [FolderTable] {
         var existing: TableDefinition? = targetTable
         var namesKeyspace: Bool = false
         if existing == nil, let folderName = CassandraFolderName(folder.path), let keyspace = folderName.keyspace {
             existing = try target.table(keyspace, folderName.table)
             namesKeyspace = try target.hasKeyspace(keyspace)
         }
+        let types: [CQLType] = existing?.columns.map(\.type) ?? []
+        let found: [CQLType] = folder.martlet.isEmpty ? folder.pathLabels.flatMap { findings.types[$0] ?? [] } : []
         return try await FolderTable.tables(
-            in: folder, fallback: targetTable, types: existing?.columns.map(\.type) ?? [], namesKeyspace: namesKeyspace,
+            in: folder, fallback: targetTable, types: types + found, namesKeyspace: namesKeyspace,
             on: disk)
     }
 
@@ -365,14 +401,17 @@ package struct TableImport: Sendable {
         try target.table(folderTable.definition.keyspace, folderTable.definition.name)
     }
 
-    private func checkCanBeCreated(_ folderTable: FolderTable) throws(SSTableToolError) {
-        let (keyspace, name) = (folderTable.definition.keyspace, folderTable.definition.name)
-        guard !keyspace.isEmpty, !name.isEmpty else {
+    private func requireName(of folderTable: FolderTable) throws(SSTableToolError) {
+        guard !folderTable.definition.keyspace.isEmpty, !folderTable.definition.name.isEmpty else {
             throw SSTableToolError(
                 "Cannot determine the table of the SSTables in \(folderTable.path): there is no schema.cql, and the "
                     + "directory is not named KEYSPACE/TABLE-ID. Create the table and name it: nodetool import "
                     + "KEYSPACE TABLE DIRECTORY.")
         }
+    }
+
+    private func checkCanBeCreated(_ folderTable: FolderTable) throws(SSTableToolError) {
+        let keyspace: String = folderTable.definition.keyspace
         let hasKeyspace: Bool
         do { hasKeyspace = try target.hasKeyspace(keyspace) } catch { throw SSTableToolError("\(error)") }
         guard hasKeyspace else {
@@ -419,10 +458,14 @@ package struct TableImport: Sendable {
             byteCount += piece.bytes.count
             counts.add(piece.counts)
             guard byteCount >= TableImport.batchByteCount || batch.count >= TableImport.batchCount else { return }
+            outcome.hasSentRows = true
             try await target.write(batch, of: table.id)
             (batch, byteCount) = ([], 0)
         }
-        if !batch.isEmpty { try await target.write(batch, of: table.id) }
+        if !batch.isEmpty {
+            outcome.hasSentRows = true
+            try await target.write(batch, of: table.id)
+        }
         // Such a table stores each of its rows as a static row.
         if table.isStaticCompact { counts.rows += counts.staticRows }
         outcome.counts.add(counts)

@@ -61,6 +61,17 @@ import Testing
         let both = without.merging(second.files(generation: 2)) { $1 }
         #expect(try await cluster.failures(importing: both) == "")
         #expect(try await cluster.failures(importing: without) == "")
+        for node in ["a", "z"] {
+            for lacking in [without, without.filter { $0.key.hasSuffix("schema.cql") }] {
+                var files = both
+                for (path, bytes) in lacking { files["/in/\(node)" + path.dropFirst(3)] = bytes }
+                let disk = MemoryDisk(files)
+                let paths: [String] = ["/in/moved", "/in/\(node)"].sorted()
+                let outcomes = try await TableImport(to: MemoryCluster(), from: disk, nowSeconds: SampleTests.now)
+                    .run(try await FolderSearch.folders(paths, on: disk, withEmptyTables: true))
+                #expect(outcomes.map(\.failure) == [nil, nil])
+            }
+        }
         let program = SSTableTool(disk: MemoryDisk(both), nowSeconds: 0, write: { _ in }, writeError: { _ in })
         #expect(await program.run(.verify, ["/in"]) == 0)
     }

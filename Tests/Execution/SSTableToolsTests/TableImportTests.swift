@@ -162,4 +162,13 @@ import Testing
         #expect(try await cluster.failures(importing: files).contains("The table of /in/z is unknown"))
         #expect(cluster.writeCount == 0)
     }
+
+    @Test func aReadableFolderOfAnUnknownTableIsRefusedBeforeAnyTableIsCreated() async throws {
+        let files = Samples.files(of: Self.overlap, in: "/in/moved/overlap-5e770000000011f18000000000000019")
+            .merging(Samples.files(of: Self.overlap, in: "/in/tmp")) { $1 }
+        let cluster = MemoryCluster()
+        let outcomes = try await runImport(files, cluster)
+        #expect(outcomes[0].failure?.contains("The table of /in/tmp is unknown") == true)
+        #expect(cluster.tableNames.isEmpty && !outcomes.contains { $0.isPartial })
+    }
 }

@@ -194,7 +194,9 @@ struct ImportRoutes: Sendable {
             guard let failure = outcome.failure else { continue }
             let end: String = failure.hasSuffix(".") || failure.hasSuffix(";") ? "" : "."
             let partialNote: String =
-                outcome.counts.partitions > 0 ? " It was partly imported; importing it again is safe." : ""
+                outcome.isPartial
+                ? " It may be partly imported; importing it again is safe. Deleted rows may be visible until all its "
+                    + "directories are imported." : ""
             let reason: String = failure + end + partialNote
             if tables[reason] == nil { reasons.append(reason) }
             tables[reason, default: []].append(outcome.table.map { "\($0) (\(outcome.folder))" } ?? outcome.folder)

@@ -151,8 +151,21 @@ import Testing
             for node in cluster.nodes[1...] { await node.stop() }
             try await cluster.waitUntilSeenDown([1, 2])
             let query = [("keyspace", "k"), ("table", "u"), ("directory", "/data/snapshots/s")]
-            #expect(
-                try await Self.operate(cluster, "/import", query)?.contains("QUORUM, which an import needs") == true)
+            let reason: String = try await Self.operate(cluster, "/import", query) ?? ""
+            #expect(reason.contains("QUORUM, which an import needs"))
+            #expect(reason.contains("Deleted rows may be visible until all its directories are imported."))
+        }
+    }
+
+    @Test func aLongListIsCheckedBeforeAnyRowIsWritten() throws {
+        try WriteFixture.started().run { cluster in
+            try await Self.run(cluster, "CREATE TABLE k.u (k int PRIMARY KEY); INSERT INTO k.u (k) VALUES (1)")
+            #expect(try await Self.operate(cluster, "/snapshot", [("keyspace", "k"), ("tag", "s")]) == nil)
+            try await Self.run(cluster, "DROP TABLE k.u; CREATE TABLE k.u (k int PRIMARY KEY)")
+            try await cluster.waitUntilMembersAgree()
+            let query = Array(repeating: ("directory", "/data/snapshots/s"), count: 300) + [("directory", "/last")]
+            #expect(try await Self.operate(cluster, "/import", query)?.contains("/last does not exist") == true)
+            #expect(try await cluster.execute("SELECT k FROM k.u", .all) == [])
         }
     }
 }
