@@ -34,26 +34,25 @@ extension CopyValues {
         // `NULL` and `None` are valid Base64.
         guard options.hasBase64Blobs == nil, !hasPrefix || hasCapitals, let bytes = CopyValues.base64(text),
             !FieldAdvice.nullMarkers.contains(text.lowercased())
-        else { return try undoubtedHex(text, &clues) }
+        else { return try hex(text, &clues) }
         guard hasPrefix || text.allSatisfy(\.isHexDigit) else {
             clues.hasBase64 = true
             return bytes
         }
-        clues.hasAmbiguousHex = true
+
         // Base64 without a capital letter is rare, and so is a long text with digits but only one case.
         if !hasPrefix, hasCapitals,
             text.count < Self.certainHexByteCount || text != text.uppercased()
                 || text.count(where: \.isNumber) < text.count / 8
         {
             clues.hasDoubtfulHex = true
-            return try CQLType.blob.valueBytes(ofText: text)
         }
-        return try undoubtedHex(text, &clues)
+        return try hex(text, &clues)
     }
 
-    private func undoubtedHex(_ text: String, _ clues: inout ValueClues) throws -> [UInt8] {
+    private func hex(_ text: String, _ clues: inout ValueClues) throws -> [UInt8] {
         let bytes: [UInt8] = try CQLType.blob.valueBytes(ofText: text)
-        if text.utf8.count >= Self.certainHexByteCount { clues.hasCertainHex = true }
+        if !bytes.isEmpty { clues.hasHex = true }
         return bytes
     }
 

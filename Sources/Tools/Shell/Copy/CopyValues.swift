@@ -168,16 +168,7 @@ package struct CopyValues: Sendable {
     {
         func part(_ text: Scalars, _ type: CQLType) throws -> [UInt8] {
             let bare: Scalars = CopyValues.trimmed(text)
-            if type == .text || type == .ascii {
-                try checkTextElement(bare, isRewritten: isRewritten, &clues)
-            } else if bare.elementsEqual("null".unicodeScalars) {
-                throw Fault(message: "A collection cannot contain null; remove it")
-            } else if type == .blob, options.hasPythonCollections == nil,
-                CopyValues.isPythonBytes(String(bare.prefix(2)))
-            {
-                // The whole field is Python and must be rewritten, or its strings would keep their escapes.
-                throw Fault(String(bare), "Python's bytes need COLLECTIONFORMAT = 'python'")
-            }
+            try checkElement(bare, type, isRewritten: isRewritten, &clues)
             return try value(of: CopyValues.unquoted(bare), type, depth: depth + 1, isRewritten: isRewritten, &clues)
         }
         func partOrNull(_ text: Scalars, _ type: CQLType) throws -> [UInt8]? {
@@ -223,6 +214,19 @@ package struct CopyValues: Sendable {
             }
             return try CollectionValue.vector(elements, of: element)
         default: return try scalar(text, type, &clues)
+        }
+    }
+
+    private func checkElement(_ bare: Scalars, _ type: CQLType, isRewritten: Bool, _ clues: inout ValueClues) throws {
+        if type == .text || type == .ascii {
+            try checkTextElement(bare, isRewritten: isRewritten, &clues)
+        } else if bare.elementsEqual("null".unicodeScalars) {
+            throw Fault(message: "A collection cannot contain null; remove it")
+        } else if type == .blob, options.hasPythonCollections == nil,
+            CopyValues.isPythonBytes(String(bare.prefix(2)))
+        {
+            // The whole field is Python and must be rewritten, or its strings would keep their escapes.
+            throw Fault(String(bare), "Python's bytes need COLLECTIONFORMAT = 'python'")
         }
     }
 

@@ -22,14 +22,9 @@ struct MisreadingCheck {
     private var nullWordLocation: String?
     /// The first timestamp that looks like seconds or a date, with its location.
     private var doubtfulTimestamp: String?
-    /// By field index, whether the blobs of the current file have been found to be Base64, or read as hexadecimal.
+    private var base64Location: String?
+    /// By field index, the one notation of the current file's blobs. The sample decides it, or else the first value.
     private var isBase64: [Int: Bool] = [:]
-    /// The fields of the current file that are certainly hexadecimal. This outweighs Base64, which any word or typo can be.
-    private var hexIndexes: Set<Int> = []
-    /// By field index, where a blob of the current file was first read as Base64.
-    private var base64Locations: [Int: String] = [:]
-    /// The first of those whose column later proved to be hexadecimal.
-    private var misreadBase64Location: String?
     private var hasMixedBlobs: Bool = false
     /// Whether a collection has a backslash that is text in CQL and an escape in Python.
     private(set) var hasPythonEscapes: Bool = false
@@ -43,13 +38,15 @@ struct MisreadingCheck {
 
     /// Finds the columns of a file that have Base64 or hexadecimal blobs, before any of its rows is written.
     mutating func beginFile(sample: [[CSVField]], _ source: CopyRows) {
-        (isBase64, hexIndexes, base64Locations) = ([:], [], [:])
+        var votes: [Int: Int] = [:]
         for fields in sample {
-            for clue in (try? source.row(fields, timestamp: 0))?.clues ?? [] {
-                if clue.found.hasBase64 { isBase64[clue.index] = true }
-                if clue.found.hasCertainHex { hexIndexes.insert(clue.index) }
+            for (index, found) in (try? source.row(fields, timestamp: 0))?.clues ?? [] {
+                if found.hasBase64 { votes[index, default: 0] += 1 }
+                // Any word or typo can be Base64, but Base64 rarely looks like ordinary hexadecimal.
+                if found.hasHex { votes[index, default: 0] -= found.hasDoubtfulHex ? 1 : 10 }
             }
         }
+        isBase64 = votes.mapValues { $0 >= 0 }
     }
 
     /// Converts a row, unless it would be misread.
@@ -68,7 +65,7 @@ struct MisreadingCheck {
         }
         let row: CopyRow = try source.row(fields, timestamp: timestamp)
         for clue in row.clues { try checkBlobs(clue.found, at: clue.index) }
-        for clue in row.clues { note(clue.found, at: clue.index, location) }
+        for clue in row.clues { note(clue.found, location) }
         noteNames(fields, source, location)
         return row
     }
@@ -98,8 +95,8 @@ struct MisreadingCheck {
             },
             repeatedHeaderLocation.map { "the column names in \($0) were read as data. Remove that line" },
             hexLocation.map { "a blob in \($0) was read as hexadecimal. If that is wrong, use BLOBFORMAT = 'base64'" },
-            misreadBase64Location.map {
-                "blobs were read as Base64, first in \($0), but later ones are hexadecimal. Check them, and set BLOBFORMAT"
+            base64Location.map {
+                "blobs were read as Base64, first in \($0). If that is wrong, use BLOBFORMAT = 'hex'"
             },
             nullWordLocation.map {
                 "a word such as None in \($0) was read as text. If it means null, use COLLECTIONFORMAT = 'python'"
@@ -128,8 +125,8 @@ struct MisreadingCheck {
 
     private var hasDefaultEscape: Bool { options.dialect.escapesWithBackslash && !options.specifies("escape") }
 
-    private mutating func note(_ clues: ValueClues, at index: Int, _ location: () -> String) {
-        if clues.hasBase64, base64Locations[index] == nil { base64Locations[index] = location() }
+    private mutating func note(_ clues: ValueClues, _ location: () -> String) {
+        if clues.hasBase64, base64Location == nil { base64Location = location() }
         if clues.hasDoubtfulHex, hexLocation == nil { hexLocation = location() }
         if clues.hasNullWord, nullWordLocation == nil, options.hasPythonCollections == nil {
             nullWordLocation = location()
@@ -183,23 +180,22 @@ struct MisreadingCheck {
     }
 
     private mutating func checkBlobs(_ clues: ValueClues, at index: Int) throws(CopyValues.Fault) {
-        if clues.hasCertainHex, hexIndexes.insert(index).inserted, misreadBase64Location == nil {
-            misreadBase64Location = base64Locations[index]
-        }
-        if hexIndexes.contains(index) {
-            guard clues.hasBase64 else { return }
+        guard clues.hasBase64 || clues.hasHex else { return }
+        let isBase64Column: Bool = isBase64[index] ?? clues.hasBase64
+        isBase64[index] = isBase64Column
+        if isBase64Column, clues.hasHex {
+            hasMixedBlobs = true
             throw CopyValues.Fault(
-                message: "A blob is not hexadecimal, unlike others in its column. Correct it, or set BLOBFORMAT")
+                message:
+                    "A blob would be read as hexadecimal, but its column has Base64. If all are, use BLOBFORMAT = 'base64'"
+            )
         }
-        guard clues.hasBase64 || clues.hasAmbiguousHex else { return }
-        let wasHex: Bool = isBase64[index] == false
-        isBase64[index] = clues.hasBase64 || isBase64[index] == true
-        guard isBase64[index] == true, wasHex || clues.hasAmbiguousHex else { return }
-        hasMixedBlobs = true
-        throw CopyValues.Fault(
-            message: wasHex
-                ? "A blob is Base64, but earlier ones were read as hexadecimal. Import all rows with BLOBFORMAT = 'base64'"
-                : "A blob would be read as hexadecimal, but its column has Base64. Use BLOBFORMAT = 'base64'")
+        if !isBase64Column, clues.hasBase64 {
+            throw CopyValues.Fault(
+                message:
+                    "A blob is not hexadecimal, unlike others in its column. Correct it, or import all rows with BLOBFORMAT set"
+            )
+        }
     }
 
     private mutating func noteSpaces(_ fields: [CSVField], _ source: CopyRows) {
