@@ -125,3 +125,21 @@ def test_files_are_shown_without_a_node(cluster, restored):
     nodetool(cluster, "compact", number=3)
     cluster.run("stop", 3)
     assert ": good, " in sstable("verify", cluster.folder / "node3")
+
+
+@pytest.mark.parametrize("fault", ["Data.db is missing", "broken link", "manifest.json is truncated"])
+def test_a_partial_copy_is_refused(cluster, tmp_path, fault):
+    with tarfile.open(SNAPSHOTS) as archive:
+        archive.extractall(tmp_path, filter="data")
+    data = min(tmp_path.rglob("*-Data.db"))
+    if fault == "broken link":
+        (tmp_path / "node9").symlink_to(tmp_path / "unmounted")
+    elif "manifest" in fault:
+        data.with_name("manifest.json").write_text('{"files": ["nb-')
+    else:
+        data.with_name("manifest.json").unlink(missing_ok=True)
+        data.unlink()
+    command = [binary(), "nodetool", "-p", str(cluster.admin_port()), "import", str(tmp_path)]
+    refused = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    assert refused.returncode != 0
+    assert fault in refused.stderr

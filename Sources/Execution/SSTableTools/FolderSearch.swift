@@ -191,6 +191,7 @@ package struct FolderSearch {
         if others.contains("manifest") { folder.martlet = try await liveSSTables(in: path) }
         let manifest: String? = withEmptyTables ? try manifestName(among: names, in: path) : nil
         if let manifest { try await requireListedFiles(of: manifest, in: path, names) }
+        if withEmptyTables { try requireDataFiles(among: names, in: path, except: leftovers) }
         if !folder.isEmpty {
             folders.append(folder)
         } else if manifest != nil, schema != nil {
@@ -200,9 +201,12 @@ package struct FolderSearch {
         if holdsSnapshots, try await isKeyspace(path) { holdsSnapshots = false }
         for name in others {
             let childPath = "\(path)/\(name)"
-            guard try await onDisk({ () throws(DiskError) in try await disk.kind(of: childPath) }) == .directory else {
-                continue
+            let kind: DiskEntryKind? = try await onDisk { () throws(DiskError) in try await disk.kind(of: childPath) }
+            if kind == nil, withEmptyTables {
+                throw SSTableToolError(
+                    "\(childPath) is a broken link, or was just removed. Repair it, or move it away.")
             }
+            guard kind == .directory else { continue }
             var isArchive: Bool = FolderSearch.archiveNames.contains(name)
             if isArchive, folder.isEmpty, try await isKeyspace(childPath) { isArchive = false }
             // Incremental backups that were copied next to a snapshot belong to it.
@@ -257,6 +261,22 @@ package struct FolderSearch {
         return linked.first ?? (names.contains("tokenmap.json") ? nil : names.first { $0 == "manifest.json" })
     }
 
+    /// Rejects components without their data file, which may have held tombstones for rows in the others.
+    private func requireDataFiles(among names: [String], in path: String, except leftovers: Set<String>)
+        throws(SSTableToolError)
+    {
+        let present: Set<String> = Set(names)
+        for file in names.compactMap(CassandraFileName.init) where !leftovers.contains(file.sibling("")) {
+            // Cassandra writes these later, so they can outlive a compacted SSTable.
+            if ["Summary", "SAI", "SI_"].contains(where: file.component.hasPrefix) { continue }
+            let data: String = file.sibling(CassandraFileName.data)
+            if present.contains(data) { continue }
+            throw SSTableToolError(
+                "\(path)/\(data) is missing. Copy or unpack it, or remove that SSTable's other files; deleted rows may come back then."
+            )
+        }
+    }
+
     /// Rejects a partial copy of a snapshot, because a missing SSTable may have held tombstones for rows in the others.
     private func requireListedFiles(of name: String, in path: String, _ names: [String]) async throws(SSTableToolError)
     {
@@ -265,6 +285,9 @@ package struct FolderSearch {
             throw SSTableToolError(
                 "The snapshot in \(path) is incomplete: the table had corrupt or missing SSTables. Use another replica's, "
                     + "or remove \(name) to import what is there; deleted rows may come back then.")
+        }
+        guard let last = manifest.last(where: { !$0.isWhitespace }), "]}".contains(last) else {
+            throw SSTableToolError("\(path)/\(name) is truncated. Copy the snapshot again.")
         }
         let present: Set<String> = Set(names)
         for text in manifest.split(separator: "\"")

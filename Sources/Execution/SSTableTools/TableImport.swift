@@ -131,8 +131,10 @@ package struct TableImport: Sendable {
         var outcomes: [[Outcome]] = folders.map {
             Snapshot.isChangeLog(folder: $0.path) ? [TableImport.skippedLog(in: $0)] : []
         }
+        // The newest directory goes first, because its schema creates a missing table, and its tombstones cover older rows.
+        var newest: [Int64] = folders.map { _ in .min }
         for pass in Pass.allCases {
-            for (index, folder) in folders.enumerated() {
+            for (index, folder) in folders.enumerated().sorted(by: { newest[$0.offset] > newest[$1.offset] }) {
                 guard pass.identifies ? outcomes[index].isEmpty : outcomes[index].contains(where: \.isPending) else {
                     continue
                 }
@@ -140,6 +142,7 @@ package struct TableImport: Sendable {
                 do {
                     tables = try await open(folder, findings)
                     if pass.identifies {
+                        newest[index] = tables.flatMap(\.files).map(\.latestTimestamp).max() ?? .min
                         outcomes[index] = try tables.map { try identify($0, in: folder, among: folders, &findings) }
                     } else {
                         try await perform(pass, on: tables, in: folder, &outcomes[index], &findings)

@@ -65,6 +65,7 @@ import Testing
             for lacking in [without, without.filter { $0.key.hasSuffix("schema.cql") }] {
                 var files = both
                 for (path, bytes) in lacking { files["/in/\(node)" + path.dropFirst(3)] = bytes }
+                files["/in/\(node)\(Cassandra3File.folder.dropFirst(3))/manifest.json"] = Array("{}".utf8)
                 let disk = MemoryDisk(files)
                 let paths: [String] = ["/in/moved", "/in/\(node)"].sorted()
                 let outcomes = try await TableImport(to: MemoryCluster(), from: disk, nowSeconds: SampleTests.now)

@@ -167,8 +167,10 @@ struct ImportRoutes: Sendable {
                 "\(outcome.table ?? outcome.folder) was imported: \(outcome.counts.rows) rows in "
                     + "\(outcome.counts.partitions) partitions, from \(outcome.folder)."
             }
+            let tables: [String: [TableImport.Outcome]] = Dictionary(grouping: outcomes) { $0.table ?? $0.folder }
+            let failedCount: Int = tables.values.count { $0.contains { $0.failure != nil } }
             throw .unavailable(
-                "\(outcomes.count - succeeded.count) of \(outcomes.count) tables were not imported"
+                "\(failedCount) of \(tables.count) tables were not imported"
                     + (succeeded.isEmpty ? "" : ", the others were") + ". "
                     + (failures(outcomes) + done + warnings).joined(separator: "\n"))
         }

@@ -138,7 +138,7 @@ import Testing
             try await cluster.waitUntilMembersAgree()
             let names: [(String, String)] = isNamed ? [("keyspace", "k"), ("table", "u")] : []
             let reason: String = try await Self.operate(cluster, "/import", names + [("directory", "/in")]) ?? ""
-            #expect(reason.contains("2 of 2 tables were not imported") && !reason.contains("any table"))
+            #expect(reason.contains("tables were not imported. ") && !reason.contains("any table"))
             #expect(try await cluster.execute("SELECT k FROM k.u", .all) == [])
         }
     }
