@@ -55,7 +55,11 @@ def test_slow_batches_name_their_tables(pair):
             for key, table in enumerate(tables):
                 batch.add(session.prepare(f"INSERT INTO k.{table} (k) VALUES (?)"), [key])
             session.execute(batch)
+        session.execute("USE k")
+        session.execute("BEGIN BATCH INSERT INTO a (k) VALUES (1); INSERT INTO b (k) VALUES (2) APPLY BATCH")
+        session.execute("SELECT count(*) FROM b")
     shapes = {each["statement"] for each in json.loads(get(pair, "/slow"))["requests"]}
+    assert any(shape.endswith("FROM b of k.b") for shape in shapes)
     assert {shape for shape in shapes if "BATCH" in shape} == {"BATCH on k.a", "BATCH on k.a, k.b"}
 
 

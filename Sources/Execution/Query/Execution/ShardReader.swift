@@ -84,13 +84,7 @@ final class ShardReader: @unchecked Sendable {
         let isAcrossPartitions: Bool = read.commands.count > 1 || !plan.restrictions.namesPartitions
         let placement: Placement? = plan.table.isComputed ? nil : try? proxy.placements.entry(of: plan.table).placement
         let deferredCount: Int = node.deferredTombstones.take(for: read.commands, of: plan.table)
-        defer {
-            if plan.restrictions.allowsFiltering {
-                node.costlyReads.noteFiltering(read, plan, context) {
-                    (store.table(plan.table.definition.id)?.leastPartitionCount ?? 0) * group.executors.count
-                }
-            }
-        }
+        defer { if plan.restrictions.allowsFiltering { noteFiltering(read, plan, context) } }
         do {
             try await execute(read, plan, bindings, context)
             read.run.tombstones.report(atLeast: deferredCount)
@@ -169,6 +163,12 @@ final class ShardReader: @unchecked Sendable {
             try await readStored(read, plan, context)
         }
         try read.run.finish()
+    }
+
+    private func noteFiltering(_ read: SelectRead, _ plan: SelectPlan, _ context: RequestContext) {
+        node.costlyReads.noteFiltering(read, plan, context) {
+            (store.table(plan.table.definition.id)?.leastPartitionCount ?? 0) * group.executors.count
+        }
     }
 
     private func liveRows(

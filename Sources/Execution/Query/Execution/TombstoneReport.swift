@@ -19,8 +19,9 @@ package struct TombstoneReport: Sendable {
 
     init(_ read: SelectRead, _ plan: SelectPlan, _ context: RequestContext, isFailure: Bool) {
         table = plan.table.definition
-        partitionKey = read.lastPartitionKey
         isSinglePartition = plan.restrictions.namesPartitions && read.commands.count == 1
+        // The last partition of an IN says nothing about where the tombstones are.
+        partitionKey = isSinglePartition || !plan.restrictions.namesPartitions ? read.lastPartitionKey : []
         rowCount = read.run.rowCount
         tombstoneCount = read.run.tombstoneCount
         client = context.client

@@ -161,10 +161,9 @@ extension ShardExecutor {
         defer { turnStepCount &+= run.rowCount / 4 &+ run.rows.count >> 10 &+ run.tombstoneCount }
         for _ in 0..<turnLimit {
             guard let progress = try? run.drive(cursor), isBelowTombstoneWarning(run.tombstoneCount, request),
-                mayRespond(byteCount: run.rows.count, request)
+                mayRespond(byteCount: run.rows.count, request), !node.costlyReads.lacksFiltering(of: run, progress)
             else { break }
             switch progress {
-            case .finished where isUnrecordedScan(run), .pageIsFull where isUnrecordedScan(run): return nil
             case .finished: return (try? run.finish()) == nil ? nil : false
             case .pageIsFull: return run.isDone ? false : request.partCount == 0 ? true : nil
             case .yielding where run.rows.count < 2 << 20: turnStepCount &+= SelectRun.stepsPerYield
@@ -172,10 +171,6 @@ extension ShardExecutor {
             }
         }
         return nil
-    }
-
-    private func isUnrecordedScan(_ run: SelectRun) -> Bool {
-        run.rejectedRowCount > 0 && node.costlyReads.lacksFiltering(of: run)
     }
 
     /// Holds back the response until other replicas' digests match for the rows that the run has read.

@@ -71,8 +71,9 @@ package final class CostlyReads: Sendable {
     }
 
     /// Whether a read of the hot path, which does not know its client, must be repeated to be recorded.
-    func lacksFiltering(of run: SelectRun) -> Bool {
-        Self.isCostly(rejecting: run.rejectedRowCount, returning: run.rowCount) && run.plan.restrictions.allowsFiltering
+    func lacksFiltering(of run: SelectRun, _ progress: SelectRun.Progress) -> Bool {
+        progress != .yielding && Self.isCostly(rejecting: run.rejectedRowCount, returning: run.rowCount)
+            && run.plan.restrictions.allowsFiltering
             && !recent.contains { $0.table == run.plan.table.definition.id && $0.cause == .filtering }
     }
 

@@ -54,7 +54,7 @@ struct DashboardRoutes: Sendable {
             AdminRoute(.get, "/") { (_) throws(AdminFailure) in .page(Array(DashboardPage.text.utf8)) },
             .get("/overview") { (_) throws(AdminFailure) in try await self.overview() },
             .get("/overview/tables") { (request) throws(AdminFailure) in try await self.topTables(request) },
-            .get("/slow") { (_) throws(AdminFailure) in .record(["requests": .array(try self.slowReports())]) },
+            .get("/slow") { (_) throws(AdminFailure) in .record(["requests": .array(self.slowReports())]) },
             AdminRoute(
                 .post, "/query",
                 forCaller: { (request, caller) throws(AdminFailure) in
@@ -99,7 +99,7 @@ struct DashboardRoutes: Sendable {
             "changes": .array(try await membership.ringChanges()),
             "streams": .array(try await membership.streamReports()),
             "repairs": .array(services.repair.current == nil ? [] : try repairs.repairReports()),
-            "slow": .array(try slowReports()), "epoch": .big(metadata.epoch), "keyspaces": .texts(keyspaces),
+            "slow": .array(slowReports()), "epoch": .big(metadata.epoch), "keyspaces": .texts(keyspaces),
             "continuous_repair": .boolean(services.repair.current?.continuous.isEnabled ?? false),
             "views": .array(await services.views.statuses().map(\.json)), "consumers": consumers,
             "drain": .optional(draining.phase?.rawValue), "gossip": .boolean(await services.gossip.isGossipRunning()),
@@ -118,19 +118,12 @@ struct DashboardRoutes: Sendable {
         ])
     }
 
-    private func slowReports() throws(AdminFailure) -> [JSONValue] {
-        let requests: [SlowRequest] = slowRequests.all
-        guard !requests.isEmpty else { return [] }
-        var names: [UUID: String] = [:]
-        for table in StoredTables.all(in: try source.current().metadata) {
-            names[table.id] = " of \(table.keyspace).\(table.name)"
-        }
-        return requests.map { request in
-            let name: String = request.table.flatMap { names[$0] } ?? ""
-            return .record([
+    private func slowReports() -> [JSONValue] {
+        slowRequests.all.map { request in
+            .record([
                 "ended_ms": .big(request.endedMilliseconds), "count": .integer(request.count),
                 "duration_ms": .decimal((Double(request.durationNanoseconds) / 100_000).rounded() / 10),
-                "statement": .string(request.statement + name), "client": .string(request.client),
+                "statement": .string(request.statement), "client": .string(request.client),
                 "reason": .string(request.reason),
             ])
         }

@@ -3,6 +3,7 @@ import Cluster
 import Environment
 import NodeRuntime
 import Query
+import Storage
 
 /// Slow request records and server-pushed events.
 extension Session {
@@ -12,7 +13,8 @@ extension Session {
         let shape: String? = executor.shape(slot: tag.slot, number: tag.statement)
         statements.slowRequests?.note(
             shape ?? (kind == .read ? "a read of one partition" : "a write of one row"),
-            table: shape == nil ? executor.requests.table(at: tag.slot) : nil, client: connection?.remoteAddress,
+            table: executor.requests.table(at: tag.slot).flatMap { executor.store.table($0)?.definition },
+            client: connection?.remoteAddress,
             shard: executor.loop.index,
             duration: duration, operations: kind == .read ? [.read] : [.write])
     }

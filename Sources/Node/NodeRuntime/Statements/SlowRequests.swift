@@ -2,7 +2,7 @@ package import Cluster
 package import DataModel
 package import Environment
 package import Logging
-package import Primitives
+import Primitives
 import Synchronization
 
 /// The slow executions of one statement: their count, and a time breakdown of the slowest.
@@ -13,8 +13,7 @@ package struct SlowRequest: Sendable {
     package let durationNanoseconds: UInt64
     /// The statement without its values.
     package let statement: String
-    /// The table, if `statement` does not name it.
-    package var table: UUID?
+
     package let client: String
     let queuedNanoseconds: UInt64
     /// The work that stalled its shard in the meantime.
@@ -109,6 +108,14 @@ package final class SlowRequests: Sendable {
         return names.isEmpty ? "BATCH" : "BATCH on " + names.sorted().prefix(tableLimit).joined(separator: ", ") + rest
     }
 
+    /// Adds the table to a statement that does not name its keyspace.
+    private static func naming(_ table: TableDefinition?, in statement: String) -> String {
+        guard let table else { return statement }
+        let name: String = "\(table.keyspace).\(table.name)"
+        return statement.lowercased().filter { $0 != "\"" }.contains(name.lowercased())
+            ? statement : "\(statement) of \(name)"
+    }
+
     func noteWait(for cause: WaitHistory.Cause, during wait: Range<UInt64>) {
         state.withLock { $0.waits.note(cause, during: wait) }
     }
@@ -125,12 +132,12 @@ package final class SlowRequests: Sendable {
     ///   - queued: the part of it spent in the queue.
     ///   - operations: what the statement does, which decides the waits that can explain it.
     package func note(
-        _ statement: String, table: UUID? = nil, client: SocketAddress?, shard: Int, duration: UInt64,
+        _ statement: String, table: TableDefinition? = nil, client: SocketAddress?, shard: Int, duration: UInt64,
         queued: UInt64 = 0, rowCount: Int? = nil, operations: [WaitingOperation] = []
     ) {
         let now: UInt64 = time.monotonicNanoseconds
         let ended: Int64 = time.wallMicroseconds / 1_000
-        let key = Key(statement: statement, table: table)
+        let key = Key(statement: statement, table: table?.id)
         let logEntry: (request: SlowRequest, log: Logger, suppressed: Int)? = state.withLock { state in
             let longest: UInt64 = state.count(key, ended)
             let suppressed: Int? = state.limiter.admits(now)
@@ -139,7 +146,8 @@ package final class SlowRequests: Sendable {
             let isLongest: Bool = duration > longest &+ longest / 8
             guard isLongest || suppressed != nil else { return nil }
             let request = SlowRequest(
-                endedMilliseconds: ended, durationNanoseconds: duration, statement: statement, table: table,
+                endedMilliseconds: ended, durationNanoseconds: duration,
+                statement: SlowRequests.naming(table, in: statement),
                 client: client.map { "\($0)" } ?? "", queuedNanoseconds: queued,
                 stallShares: stalls.shares(shard: shard, from: now &- duration &+ queued, to: now),
                 waits: state.waits.breakdown(of: min(now, now &- duration &+ queued)..<now, operations),
@@ -152,7 +160,8 @@ package final class SlowRequests: Sendable {
         log.info(
             "A request was slow",
             metadata: [
-                "milliseconds": "\(duration / 1_000_000)", "statement": "\(statement)", "reason": "\(request.reason)",
+                "milliseconds": "\(duration / 1_000_000)", "statement": "\(request.statement)",
+                "reason": "\(request.reason)",
                 "client": "\(request.client)", "suppressed": "\(suppressed)",
             ])
     }

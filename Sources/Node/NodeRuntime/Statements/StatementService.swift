@@ -186,13 +186,19 @@ package final class StatementService: @unchecked Sendable {
         let duration: UInt64 = time.monotonicNanoseconds &- request.arrivedNanoseconds
         guard duration >= slowNanoseconds, !request.awaitsJob, !request.readsChanges else { return }
         let queued: UInt64 = (request.startedNanoseconds ?? request.arrivedNanoseconds) &- request.arrivedNanoseconds
-        let written: [CompiledTable] = request.statements.compactMap {
-            if case .modification(let plan) = $0.plan { plan.table } else { nil }
+        var (tables, isBatch): ([CompiledTable], Bool) = ([], request.kind == .batch)
+        for statement in request.statements {
+            switch statement.plan {
+            case .select(let plan): tables.append(plan.table)
+            case .modification(let plan): tables.append(plan.table)
+            case .batch(let batch): (tables, isBatch) = (batch.plans.map(\.table), true)
+            default: break
+            }
         }
         slowRequests?.note(
-            request.kind == .batch
-                ? SlowRequests.batchShape(written.lazy.map { $0.definition }) : StatementShape.of(request.text),
-            client: request.client, shard: executor.loop.index, duration: duration,
+            isBatch ? SlowRequests.batchShape(tables.lazy.map { $0.definition }) : StatementShape.of(request.text),
+            table: isBatch ? nil : tables.first?.definition, client: request.client, shard: executor.loop.index,
+            duration: duration,
             queued: queued, rowCount: rowCount, operations: request.operations)
     }
 }
