@@ -89,7 +89,8 @@ struct CopyInput {
     mutating func row(_ fields: [CSVField], _ rows: CopyRows, timestamp: Int64) throws(CopyValues.Fault) -> CopyRow {
         if sampledFileIndex != fileIndex {
             sampledFileIndex = fileIndex
-            misreadings.beginFile(sample: rows.markers.contains { $0.type.containsBlob } ? bufferedRows() : [], rows)
+            misreadings.beginFile(
+                sample: rows.markers.contains { $0.type.containsBlob } ? [fields] + bufferedRows() : [], rows)
         }
         let (line, path): (Int, String?) = (reader.rowLine, path)
         return try misreadings.row(fields, rows, timestamp: timestamp) { CopyInput.location(ofLine: line, in: path) }
