@@ -197,12 +197,12 @@ def test_the_dashboard_leads_with_a_hot_partition(cluster: MartletCluster, tmp_p
 
 
 def test_reads_report_the_tombstones_that_were_scanned_for_them(cluster: MartletCluster) -> None:
-    start(cluster, 2, "tombstone_failure_threshold=5000", factor=1)
+    start(cluster, 2, "tombstone_failure_threshold=18000", factor=1)
     cases = {f"queue{number}{is_traced}": (number, is_traced) for number in (1, 2) for is_traced in (False, True)}
     with cluster.session(1) as session:
         for table in cases:
             session.execute(f"CREATE TABLE k.{table} (k text, c int, PRIMARY KEY (k, c))")
-            write(session, f"DELETE FROM k.{table} WHERE k = 'jobs' AND c = ?", ((row,) for row in range(8_000)))
+            write(session, f"DELETE FROM k.{table} WHERE k = 'jobs' AND c = ?", ((row,) for row in range(20_000)))
     cluster.run("down")
     cluster.run("up")
     for table, (number, is_traced) in cases.items():
@@ -211,7 +211,7 @@ def test_reads_report_the_tombstones_that_were_scanned_for_them(cluster: Martlet
                 session.prepare(f"SELECT * FROM k.{table} WHERE k = ? LIMIT 1"), ("jobs",), trace=is_traced
             )
         counts = re.findall(r"(\d+) tombstone cells", str(result.response_future.warnings))
-        assert [int(count) for count in counts] == [pytest.approx(8_000, rel=0.2)], table
+        assert [int(count) for count in counts] == [pytest.approx(20_000, rel=0.2)], table
         assert counts[0] in finding(cluster, "tombstone_reads", f"k.{table.lower()}, partition jobs")["evidence"]
 
 
