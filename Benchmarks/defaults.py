@@ -57,7 +57,7 @@ STATEMENTS: dict[str, str] = {
     "Insert with a materialized view": "INSERT INTO k.viewed (k, n) VALUES (?, ?)",
     "Logged batch of two partitions": f"BEGIN BATCH {'UPDATE k.w SET n = ? WHERE k = ?; ' * 2}APPLY BATCH",
     "Conditional insert": "INSERT INTO k.locks (k, n) VALUES (?, ?) IF NOT EXISTS",
-    "Transaction over two partitions": f"BEGIN TRANSACTION {'UPDATE k.serial SET n = ? WHERE k = ?; ' * 2}COMMIT TRANSACTION",
+    "Transaction, two rows": f"BEGIN TRANSACTION {'UPDATE k.serial SET n = ? WHERE k = ?; ' * 2}COMMIT TRANSACTION",
 }
 
 
@@ -68,7 +68,8 @@ def bench(nodes: Cluster, workload: str, in_flight: int, *options: str) -> str:
     command += ["--in-flight", str(in_flight // 8), "--replication-factor", str(count), "--consistency", "QUORUM"]
     command += ["--warmup", "1s", "--format", "json", *options]
     report: dict[str, Any] = json.loads(subprocess.check_output(command))
-    return f"{report['requests_per_second']:,.0f} | {report['latency_us']['p99'] / 1000:.1f} | {report['server_cpu_us']:,.1f}"
+    p99: float = report["latency_us"]["p99"] / 1000
+    return f"{report['requests_per_second']:,.0f} | {p99:.1f} | {report['server_cpu_us']:,.1f}"
 
 
 def workloads() -> None:
