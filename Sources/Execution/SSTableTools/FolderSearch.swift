@@ -22,6 +22,8 @@ package struct SSTableFolder: Sendable {
     package var martlet: [MartletFile] = []
     /// The CQL file that defines the tables, in this directory or its nearest searched ancestor.
     package var schemaPath: String?
+    /// Snapshot or backup directories that were left out, although their table directories have no other SSTables.
+    var omittedArchives: [String] = []
 
     var isEmpty: Bool { cassandra.isEmpty && martlet.isEmpty }
 
@@ -83,6 +85,8 @@ package struct FolderSearch {
     private var snapshots: [String] = []
     /// Snapshot or backup directories that were not searched, although there are no live SSTables next to them.
     private var skipped: [String] = []
+    /// Like `skipped`, but in a table's directory, where they may also be left from a TRUNCATE or DROP.
+    private var omitted: [String] = []
     /// Whether a data directory or a restored table was found. Snapshot links there only repeat the node's snapshots.
     private var ignoresLinks: Bool = false
 
@@ -116,17 +120,26 @@ package struct FolderSearch {
         case .file: try await addFile(file: path)
         case .directory:
             try await visit(path, schemaPath: nil, depth: 0)
-            if withEmptyTables, !folders.isEmpty, let first = skipped.first {
-                throw SSTableToolError(
-                    "\(first) would be skipped. Name each directory to import, or move that one away.")
-            }
             if ignoresLinks, folders.isEmpty { try await dropLinkedSnapshots() }
             // A copied snapshot may still be nested in its original directories.
             let isOneSnapshot: Bool = Set(snapshots.map { $0.split(separator: "/").last }).count == 1
             if folders.isEmpty, isOneSnapshot {
+                (skipped, omitted) = ([], [])
                 for snapshot in snapshots { try await visit(snapshot, schemaPath: nil, depth: 1) }
             }
-            guard folders.isEmpty else { return }
+            guard folders.isEmpty else {
+                if withEmptyTables, let first = skipped.first {
+                    throw SSTableToolError(
+                        "\(first) would be skipped. Name each directory to import, or move that one away.")
+                }
+                if !ignoresLinks { folders[0].omittedArchives = omitted }
+                return
+            }
+            if let backups = omitted.first(where: { $0.hasSuffix("/backups") }) {
+                throw SSTableToolError(
+                    "There are no live SSTables in \(path). Name one snapshot of each table together with its incremental "
+                        + "backups, such as \(backups).")
+            }
             guard snapshots.isEmpty || isOneSnapshot && !emptyTables.isEmpty else {
                 throw SSTableToolError(
                     "There are no SSTables in \(path), but it contains several snapshots: name one of them, such as "
@@ -222,7 +235,9 @@ package struct FolderSearch {
                 snapshots += kept.map { "\(childPath)/\($0)" }
                 let isBesideLive: Bool =
                     names.contains("layout") || !folder.cassandra.isEmpty || CassandraFolderName(path) != nil
-                if !kept.isEmpty, !isBesideLive { skipped.append(childPath) }
+                if kept.isEmpty { continue }
+                if !isBesideLive || name == "backups" && manifest == "manifest.json" { skipped.append(childPath) }
+                if folder.isEmpty, !names.contains("layout") { omitted.append(childPath) }
             } else if !FolderSearch.systemNames.contains(name) {
                 try await visit(childPath, schemaPath: folder.schemaPath, depth: depth + 1)
             }

@@ -163,6 +163,13 @@ package struct TableImport: Sendable {
             all[index].isPartial = all[index].table.map(partial.contains) ?? false
         }
         return all
+            + folders.flatMap(\.omittedArchives).map { path in
+                Outcome(
+                    folder: path,
+                    warning:
+                        "\(path) was skipped, and its table has no live SSTables there. To import it, name it too.",
+                    isSkipped: true)
+            }
     }
 
     /// Records the failure of a whole directory.

@@ -19,6 +19,23 @@ import Testing
             try await FolderSearch.folders(["/in"], on: disk))
     }
 
+    @Test func noSnapshotOrBackupIsLeftOutSilently() async throws {
+        let table = "k/t-\(String(repeating: "a", count: 32))"
+        let snapshot = "/in/n1/\(table)/snapshots/tag"
+        var files: [String: [UInt8]] = [
+            "\(snapshot)/nb-1-big-Data.db": [1], "\(snapshot)/manifest.json": Array("{}".utf8),
+        ]
+        for (place, advice) in [(snapshot, "would be skipped"), ("/in/n1/\(table)", "with its incremental backups")] {
+            let disk = MemoryDisk(files.merging(["\(place)/backups/nb-2-big-Data.db": [1]]) { $1 })
+            let error = await #expect(throws: SSTableToolError.self) {
+                try await FolderSearch.folders(["/in"], on: disk, withEmptyTables: true)
+            }
+            #expect(String(describing: error).contains(advice))
+        }
+        files["/in/n2/\(table)/nb-2-big-Data.db"] = [1]
+        #expect(try await runImport(files, MemoryCluster()).last?.warning?.contains("snapshots was skipped") == true)
+    }
+
     /// How many rows the whole sample has.
     private func rowCount(_ cluster: MemoryCluster, _ name: String) throws -> Int {
         try #require(cluster.contents(of: name)).rows(now: SampleTests.now).count
