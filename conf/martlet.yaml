@@ -46,7 +46,7 @@ commitlog_directory: ''
 # --- Cluster and internode connections ---
 
 # The seed nodes, as a comma-separated list of host or host:port. All addresses of a host name are used. Give all nodes the
-# same two or three seeds. A node without seeds creates a new cluster. So does the first seed, if the others know no cluster
+# same two or three seeds. A node without seeds creates a new cluster. So does the lowest seed, if the others know no cluster
 # or do not answer for 30 seconds. Members also use the seeds to find nodes whose address has changed.
 seeds: ''
 
