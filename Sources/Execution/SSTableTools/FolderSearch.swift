@@ -22,8 +22,8 @@ package struct SSTableFolder: Sendable {
     package var martlet: [MartletFile] = []
     /// The CQL file that defines the tables, in this directory or its nearest searched ancestor.
     package var schemaPath: String?
-    /// Snapshot or backup directories that were left out, although their table directories have no other SSTables.
-    var omittedArchives: [String] = []
+    /// What the search has left out, although it may hold rows or tombstones.
+    var omissions: [(path: String, reason: String)] = []
 
     var isEmpty: Bool { cassandra.isEmpty && martlet.isEmpty }
 
@@ -69,6 +69,9 @@ package struct FolderSearch {
     /// The names of directories that hold older data than the live SSTables next to them. They are searched only if the
     /// user names them. Keyspaces may also have these names.
     private static let archiveNames: Set<String> = ["snapshots", "backups"]
+    private static let packedSuffixes: [String] = [".tar", ".tgz", ".zip", ".7z", ".gz", ".bz2", ".xz", ".zst", ".lz4"]
+    /// The automatic snapshots of Cassandra and ScyllaDB.
+    private static let deletedPrefixes: [String] = ["truncated-", "dropped-", "pre-drop-"]
     private static let systemNames: Set<String> = [
         "system", "system_auth", "system_cluster_metadata", "system_distributed", "system_schema", "system_traces",
     ]
@@ -87,6 +90,8 @@ package struct FolderSearch {
     private var skipped: [String] = []
     /// Like `skipped`, but in a table's directory, where they may also be left from a TRUNCATE or DROP.
     private var omitted: [String] = []
+    /// Packed files, and snapshot directories without contents.
+    private var unread: [(path: String, reason: String)] = []
     /// Whether a data directory or a restored table was found. Snapshot links there only repeat the node's snapshots.
     private var ignoresLinks: Bool = false
 
@@ -108,6 +113,7 @@ package struct FolderSearch {
             while path.count > 1, path.hasSuffix("/") { path = path.dropLast() }
             try await search.start(String(path))
             all += search.folders + search.emptyTables
+            if !all.isEmpty { all[all.count - 1].omissions += search.unread }
         }
         for index in all.indices where withEmptyTables { try await all[index].readStaleTokens(on: disk) }
         return all
@@ -125,14 +131,29 @@ package struct FolderSearch {
             let isOneSnapshot: Bool = Set(snapshots.map { $0.split(separator: "/").last }).count == 1
             if folders.isEmpty, isOneSnapshot {
                 (skipped, omitted) = ([], [])
-                for snapshot in snapshots { try await visit(snapshot, schemaPath: nil, depth: 1) }
+                for snapshot in snapshots {
+                    if CassandraFolderName(snapshot) != nil,
+                        Self.deletedPrefixes.contains(where: { snapshot.contains("/snapshots/\($0)") })
+                    {
+                        throw SSTableToolError(
+                            "\(snapshot) holds rows from before a TRUNCATE or DROP. Name it to import them, or leave it out."
+                        )
+                    }
+                    try await visit(snapshot, schemaPath: nil, depth: 1)
+                }
             }
             guard folders.isEmpty else {
                 if withEmptyTables, let first = skipped.first {
                     throw SSTableToolError(
                         "\(first) would be skipped. Name each directory to import, or move that one away.")
                 }
-                if !ignoresLinks { folders[0].omittedArchives = omitted }
+                for path in omitted where !ignoresLinks {
+                    unread.append(
+                        (
+                            path,
+                            "Its table has no live SSTables there. Name it too, unless it predates a TRUNCATE or DROP."
+                        ))
+                }
                 return
             }
             if let backups = omitted.first(where: { $0.hasSuffix("/backups") }) {
@@ -210,9 +231,17 @@ package struct FolderSearch {
         } else if manifest != nil, schema != nil {
             emptyTables.append(folder)
         }
+        noteUnread(others, in: path, hasContents: !folder.isEmpty || manifest != nil)
+        try await descend(into: others, of: folder, manifest: manifest, depth: depth)
+    }
+
+    private mutating func descend(into names: [String], of folder: SSTableFolder, manifest: String?, depth: Int)
+        async throws(SSTableToolError)
+    {
+        let (disk, path): (any Disk, String) = (disk, folder.path)
         var holdsSnapshots: Bool = depth == 0 && (path.hasSuffix("/snapshots") || path == "snapshots")
         if holdsSnapshots, try await isKeyspace(path) { holdsSnapshots = false }
-        for name in others {
+        for name in names {
             let childPath = "\(path)/\(name)"
             let kind: DiskEntryKind? = try await onDisk { () throws(DiskError) in try await disk.kind(of: childPath) }
             if kind == nil, withEmptyTables {
@@ -238,10 +267,31 @@ package struct FolderSearch {
                 if kept.isEmpty { continue }
                 if !isBesideLive || name == "backups" && manifest == "manifest.json" { skipped.append(childPath) }
                 if folder.isEmpty, !names.contains("layout") { omitted.append(childPath) }
-            } else if !FolderSearch.systemNames.contains(name) {
+            } else if !Self.isSystem(name),
+                path.split(separator: "/").last != "backups" || Self.keyspace(ofMartletFolder: name) != "system"
+            {
                 try await visit(childPath, schemaPath: folder.schemaPath, depth: depth + 1)
             }
         }
+    }
+
+    private mutating func noteUnread(_ names: [String], in path: String, hasContents: Bool) {
+        for name in names where Self.packedSuffixes.contains(where: name.hasSuffix) {
+            unread.append(("\(path)/\(name)", "If it holds further SSTables, unpack it and import again."))
+        }
+        let parts: [Substring] = path.split(separator: "/")
+        let isSnapshot: Bool =
+            parts.dropLast().last == "snapshots" || Self.keyspace(ofMartletFolder: String(parts.last ?? "")) != nil
+        if isSnapshot, !hasContents, names.allSatisfy({ $0 == Self.schemaName }) {
+            unread.append((path, "It has neither SSTables nor a manifest, so the copy may be incomplete."))
+        }
+    }
+
+    /// Returns the keyspace in a name of the form `KEYSPACE.TABLE-ID`.
+    private static func keyspace(ofMartletFolder name: String) -> String? {
+        let parts: [Substring] = name.split(separator: ".")
+        return parts.count == 2 && parts[1].suffix(32).allSatisfy({ $0.isHexDigit || $0 == "-" }) && parts[1].count > 33
+            ? String(parts[0]) : nil
     }
 
     /// Whether a directory contains Cassandra table directories (`TABLE-ID`) and is not itself inside one.

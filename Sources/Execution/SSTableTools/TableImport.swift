@@ -162,14 +162,11 @@ package struct TableImport: Sendable {
         for index in all.indices where all[index].failure != nil {
             all[index].isPartial = all[index].table.map(partial.contains) ?? false
         }
+        for (path, reason) in folders.flatMap(\.omissions)
+        where !folders.contains(where: { "\($0.path)/".hasPrefix(path + "/") }) {
+            all.append(Outcome(folder: path, warning: "\(path) was skipped. \(reason)", isSkipped: true))
+        }
         return all
-            + folders.flatMap(\.omittedArchives).map { path in
-                Outcome(
-                    folder: path,
-                    warning:
-                        "\(path) was skipped, and its table has no live SSTables there. To import it, name it too.",
-                    isSkipped: true)
-            }
     }
 
     /// Records the failure of a whole directory.

@@ -34,6 +34,14 @@ import Testing
         }
         files["/in/n2/\(table)/nb-2-big-Data.db"] = [1]
         #expect(try await runImport(files, MemoryCluster()).last?.warning?.contains("snapshots was skipped") == true)
+        for path in ["n3.tgz", "backups/1.sst.gz", "k.\(table.dropFirst(2))/schema.cql"] {
+            let outcomes = try await runImport(
+                ["/in/\(table)/nb-2-big-Data.db": [1], "/in/z/\(path)": [1]], MemoryCluster())
+            #expect(outcomes.last?.warning?.hasPrefix("/in/z/") == true, "\(path)")
+        }
+        await #expect(throws: SSTableToolError.self) {
+            try await runImport(["/in/\(table)/snapshots/truncated-1-t/nb-1-big-Data.db": [1]], MemoryCluster())
+        }
     }
 
     /// How many rows the whole sample has.
