@@ -143,3 +143,17 @@ def test_a_partial_copy_is_refused(cluster, tmp_path, fault):
     refused = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     assert refused.returncode != 0
     assert fault in refused.stderr
+
+
+@pytest.mark.parametrize("names", [(), ("packed", "t")])
+def test_both_forms_of_the_import_warn_of_what_they_skip(cluster, tmp_path, names):
+    replication = {"class": "SimpleStrategy", "replication_factor": 3}
+    cluster.cql(1, f"CREATE KEYSPACE IF NOT EXISTS packed WITH replication = {replication}")
+    cluster.cql(1, "CREATE TABLE IF NOT EXISTS packed.t (k int PRIMARY KEY); INSERT INTO packed.t (k) VALUES (1)")
+    nodetool(cluster, "snapshot", "-t", f"s{len(names)}", "packed")
+    (tmp_path / "node1").symlink_to(cluster.folder / f"node1/data/snapshots/s{len(names)}")
+    (tmp_path / "node2.tgz").touch()
+    (tmp_path / "node3").mkdir()
+    command = [binary(), "nodetool", "-p", str(cluster.admin_port()), "import", *names, str(tmp_path)]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True)
+    assert re.findall(r"(node[\w.]+) was skipped", done.stderr) == ["node2.tgz", "node3"]

@@ -23,7 +23,7 @@ package struct SSTableFolder: Sendable {
     /// The CQL file that defines the tables, in this directory or its nearest searched ancestor.
     package var schemaPath: String?
     /// What the search has left out, although it may hold rows or tombstones.
-    var omissions: [(path: String, reason: String)] = []
+    package var warnings: [String] = []
 
     var isEmpty: Bool { cassandra.isEmpty && martlet.isEmpty }
 
@@ -90,6 +90,8 @@ package struct FolderSearch {
     private var skipped: [String] = []
     /// Like `skipped`, but in a table's directory, where they may also be left from a TRUNCATE or DROP.
     private var omitted: [String] = []
+    /// The snapshots that were taken for want of live SSTables, without being named.
+    private var assumed: [String] = []
     /// Packed files, and snapshot directories without contents.
     private var unread: [(path: String, reason: String)] = []
     /// Whether a data directory or a restored table was found. Snapshot links there only repeat the node's snapshots.
@@ -107,16 +109,36 @@ package struct FolderSearch {
         async throws(SSTableToolError) -> [SSTableFolder]
     {
         var all: [SSTableFolder] = []
+        var unread: [(path: String, reason: String)] = []
+        var assumed: [String] = []
         for path in paths {
             var search = FolderSearch(disk, withEmptyTables: withEmptyTables)
             var path: Substring = path[...]
             while path.count > 1, path.hasSuffix("/") { path = path.dropLast() }
             try await search.start(String(path))
             all += search.folders + search.emptyTables
-            if !all.isEmpty { all[all.count - 1].omissions += search.unread }
+            unread += search.unread
+            assumed += search.assumed
+        }
+        if withEmptyTables { try reject(assumed, besideLiveTablesIn: all) }
+        for (path, reason) in unread where !all.contains(where: { "\($0.path)/".hasPrefix(path + "/") }) {
+            all[0].warnings.append("\(path) was skipped. \(reason)")
         }
         for index in all.indices where withEmptyTables { try await all[index].readStaleTokens(on: disk) }
         return all
+    }
+
+    /// In a live data directory, a table that has only a snapshot was truncated or dropped.
+    private static func reject(_ snapshots: [String], besideLiveTablesIn folders: [SSTableFolder])
+        throws(SSTableToolError)
+    {
+        let tables: [[Substring]] = folders.filter { !$0.cassandra.isEmpty }.map { $0.path.split(separator: "/") }
+        let roots: Set<[Substring]> = Set(
+            tables.filter { CassandraFolderName(String($0.last ?? "")) != nil }.map { Array($0.dropLast(2)) })
+        if let snapshot = snapshots.first(where: { roots.contains(Array($0.split(separator: "/").dropLast(4))) }) {
+            throw SSTableToolError(
+                "\(snapshot) may hold rows from before a TRUNCATE or DROP. Name it to import them, or leave it out.")
+        }
     }
 
     private mutating func start(_ path: String) async throws(SSTableToolError) {
@@ -130,7 +152,7 @@ package struct FolderSearch {
             // A copied snapshot may still be nested in its original directories.
             let isOneSnapshot: Bool = Set(snapshots.map { $0.split(separator: "/").last }).count == 1
             if folders.isEmpty, isOneSnapshot {
-                (skipped, omitted) = ([], [])
+                (skipped, omitted, assumed) = ([], [], snapshots)
                 for snapshot in snapshots {
                     if CassandraFolderName(snapshot) != nil,
                         Self.deletedPrefixes.contains(where: { snapshot.contains("/snapshots/\($0)") })
@@ -232,6 +254,9 @@ package struct FolderSearch {
             emptyTables.append(folder)
         }
         noteUnread(others, in: path, hasContents: !folder.isEmpty || manifest != nil)
+        if depth == 1, names.isEmpty, !ignoresLinks, CassandraFolderName(path) == nil, !path.hasSuffix("/lost+found") {
+            unread.append((path, "It is empty, so the copy may be incomplete."))
+        }
         try await descend(into: others, of: folder, manifest: manifest, depth: depth)
     }
 
@@ -268,7 +293,7 @@ package struct FolderSearch {
                 if !isBesideLive || name == "backups" && manifest == "manifest.json" { skipped.append(childPath) }
                 if folder.isEmpty, !names.contains("layout") { omitted.append(childPath) }
             } else if !Self.isSystem(name),
-                path.split(separator: "/").last != "backups" || Self.keyspace(ofMartletFolder: name) != "system"
+                Self.keyspace(ofMartletFolder: name) != "system"
             {
                 try await visit(childPath, schemaPath: folder.schemaPath, depth: depth + 1)
             }

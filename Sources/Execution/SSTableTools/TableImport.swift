@@ -162,10 +162,6 @@ package struct TableImport: Sendable {
         for index in all.indices where all[index].failure != nil {
             all[index].isPartial = all[index].table.map(partial.contains) ?? false
         }
-        for (path, reason) in folders.flatMap(\.omissions)
-        where !folders.contains(where: { "\($0.path)/".hasPrefix(path + "/") }) {
-            all.append(Outcome(folder: path, warning: "\(path) was skipped. \(reason)", isSkipped: true))
-        }
         return all
     }
 

@@ -33,12 +33,19 @@ import Testing
             #expect(String(describing: error).contains(advice))
         }
         files["/in/n2/\(table)/nb-2-big-Data.db"] = [1]
-        #expect(try await runImport(files, MemoryCluster()).last?.warning?.contains("snapshots was skipped") == true)
-        for path in ["n3.tgz", "backups/1.sst.gz", "k.\(table.dropFirst(2))/schema.cql"] {
-            let outcomes = try await runImport(
-                ["/in/\(table)/nb-2-big-Data.db": [1], "/in/z/\(path)": [1]], MemoryCluster())
-            #expect(outcomes.last?.warning?.hasPrefix("/in/z/") == true, "\(path)")
+        func warnings(_ files: [String: [UInt8]], _ paths: [String] = ["/in"]) async throws -> String {
+            try await FolderSearch.folders(paths, on: MemoryDisk(files), withEmptyTables: true).flatMap(\.warnings)
+                .joined()
         }
+        #expect(try await warnings(files).contains("snapshots was skipped"))
+        #expect(try await warnings(files, ["/in/n1", "/in/n2"]) == "")
+        for path in ["n3.tgz", "backups/1.sst.gz", "k.\(table.dropFirst(2))/schema.cql"] {
+            #expect(
+                try await warnings(["/in/\(table)/nb-2-big-Data.db": [1], "/in/z/\(path)": [1]]).hasPrefix("/in/z/"))
+        }
+        let recreated = "/in/n1/\(table.dropLast())b"
+        files["\(recreated)/nb-2-big-Data.db"] = [1]
+        await #expect(throws: SSTableToolError.self) { try await warnings(files, ["/in/n1/\(table)", recreated]) }
         await #expect(throws: SSTableToolError.self) {
             try await runImport(["/in/\(table)/snapshots/truncated-1-t/nb-1-big-Data.db": [1]], MemoryCluster())
         }

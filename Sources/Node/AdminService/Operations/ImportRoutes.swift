@@ -63,7 +63,7 @@ struct ImportRoutes: Sendable {
                 }
                 var warnings: [String] = try await services.backups.archiver.confirmImport(
                     into: targetTable, since: start)
-                if let warning = ImportRoutes.warning(for: targetTable, services) { warnings.append(warning) }
+                warnings += folders.flatMap(\.warnings) + [Self.warning(for: targetTable, services)].compactMap { $0 }
                 return .record([
                     "files": .integer(files.count),
                     "warning": .optional(warnings.isEmpty ? nil : warnings.joined(separator: "\n")),
@@ -81,7 +81,8 @@ struct ImportRoutes: Sendable {
                 into: targetTable, verifies: verifies, progress: progress
             )
             let report: JSONValue = try ImportRoutes.report(
-                try await tableImport.run(folders), staleFolder: stale, hasMissedQuorum: target.hasMissedQuorum)
+                try await tableImport.run(folders), searchWarnings: folders.flatMap(\.warnings), staleFolder: stale,
+                hasMissedQuorum: target.hasMissedQuorum)
             try await requireOpenArchive(services)
             return report
         }
@@ -146,12 +147,14 @@ struct ImportRoutes: Sendable {
     }
 
     /// - Throws: if any table failed, with the reasons and a list of what was imported.
-    private static func report(_ all: [TableImport.Outcome], staleFolder: String?, hasMissedQuorum: Bool)
+    private static func report(
+        _ all: [TableImport.Outcome], searchWarnings: [String], staleFolder: String?, hasMissedQuorum: Bool
+    )
         throws(AdminFailure) -> JSONValue
     {
         let outcomes: [TableImport.Outcome] = all.filter { !$0.isSkipped }
         let succeeded: [TableImport.Outcome] = outcomes.filter { $0.failure == nil }
-        var warnings: [String] = all.compactMap(\.warning)
+        var warnings: [String] = searchWarnings + all.compactMap(\.warning)
         if hasMissedQuorum {
             warnings.append(
                 "Too few replicas were up for QUORUM, so some rows were written at ONE, and reads can miss them. "
