@@ -113,7 +113,8 @@ package struct FolderSearch {
         var assumed: [String] = []
         for path in paths {
             var search = FolderSearch(disk, withEmptyTables: withEmptyTables)
-            var path: Substring = path[...]
+            var path: Substring = path.replacing("/./", with: "/")[...]
+            if path.hasSuffix("/.") { path = path.dropLast() }
             while path.count > 1, path.hasSuffix("/") { path = path.dropLast() }
             try await search.start(String(path))
             all += search.folders + search.emptyTables
