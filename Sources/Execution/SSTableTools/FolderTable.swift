@@ -67,6 +67,8 @@ package struct FolderTable: Sendable {
     var hasDeclaredTypes: Bool = false
     /// Whether the column IDs of `definition` were recorded, rather than derived from the column names.
     var hasColumnIDs: Bool = true
+    /// The schemas of the same Martlet table in all directories of the import.
+    var versions: [TableDefinition] = []
     /// The options and indexes in the schema file that Martlet rejects.
     var omissions: [String] = []
     /// The warnings about options of other servers, or the error for one that forbids creating the table.

@@ -14,6 +14,7 @@ package enum SnapshotColumns {
     package static func canLink(_ folders: [SSTableFolder], into table: TableDefinition, on disk: any Disk) async throws
         -> Bool
     {
+        var found: [(table: TableDefinition, hasIDs: Bool, path: String)] = []
         for folder in folders where !folder.martlet.isEmpty {
             for file in folder.martlet {
                 let sstable: SSTable = try await SSTable.open(path: file.path, disk: disk)
@@ -27,11 +28,29 @@ package enum SnapshotColumns {
             let schema: SchemaText = try SchemaText(
                 text, path: path, columnTypes: hasIDs ? [] : table.columns.map(\.type))
             guard let declared = schema.tables.first(where: { $0.id == table.id }) else { continue }
-            if try mapping(from: schema.stored(declared), hasIDs: hasIDs, to: table, path: folder.path) != nil {
-                return false
-            }
+            found.append((try schema.stored(declared), hasIDs, folder.path))
         }
-        return true
+        let versions: [TableDefinition] = found.filter(\.hasIDs).map(\.table)
+        return try found.allSatisfy {
+            try mapping(from: $0.table, among: versions, hasIDs: $0.hasIDs, to: table, path: $0.path) == nil
+        }
+    }
+
+    /// Removes the columns that another imported schema shows to have been dropped, unless the table was created to recover them.
+    private static func removingDropped(
+        from snapshot: TableDefinition, among versions: [TableDefinition], for table: TableDefinition
+    ) -> TableDefinition {
+        func isDropped(_ column: ColumnDefinition) -> Bool {
+            let later: [TableDefinition] = versions.filter { version in
+                column.id < version.nextColumnID
+                    && !(version.statics + version.regulars).contains { $0.id == column.id }
+            }
+            guard let live = counterpart(of: column, in: table) else { return !later.isEmpty }
+            return (table.id != snapshot.id || live.id != column.id)
+                && later.contains { counterpart(of: column, in: $0) != nil }
+        }
+        let remaining: [ColumnDefinition] = (snapshot.statics + snapshot.regulars).filter { !isDropped($0) }
+        return snapshot.replacingColumns(snapshot.partitionKey + snapshot.clustering + remaining)
     }
 
     /// Schema files written by release 1.0 contain neither the column IDs nor the user-defined types.
@@ -47,12 +66,17 @@ package enum SnapshotColumns {
             )
         }
         return try mapping(
-            from: folderTable.definition, hasIDs: folderTable.hasColumnIDs, to: table, path: folderTable.path)
+            from: folderTable.definition, among: folderTable.versions, hasIDs: folderTable.hasColumnIDs, to: table,
+            path: folderTable.path)
     }
 
-    private static func mapping(from snapshot: TableDefinition, hasIDs: Bool, to table: TableDefinition, path: String)
+    private static func mapping(
+        from declared: TableDefinition, among versions: [TableDefinition], hasIDs: Bool, to table: TableDefinition,
+        path: String
+    )
         throws -> ColumnMapping?
     {
+        let snapshot: TableDefinition = hasIDs ? removingDropped(from: declared, among: versions, for: table) : declared
         let keepsIDs: Bool = snapshot.id == table.id && (!hasIDs || hasSameIDs(snapshot, table))
         try requireTypes(of: snapshot, in: table, keepsIDs: keepsIDs, path: path)
         var targets: [UInt16: ColumnMapping.Target] = [:]
@@ -61,9 +85,13 @@ package enum SnapshotColumns {
             let hidden: ColumnDefinition? = isHidden ? table.hiddenColumns.last : nil
             if let liveColumn = hidden ?? counterpart(of: column, in: table) {
                 if isHidden, !keepsIDs, !canRead(column, as: liveColumn) { throw mismatch(column, table, path: path) }
-                let drops: [Int64?] = [
-                    snapshot.droppedColumns.first { $0.id == column.id }?.droppedAt, droppedAt(liveColumn, in: table),
-                ]
+                // A column that keeps its ID when it is added again has a drop time instead.
+                let schemas: [TableDefinition] =
+                    [snapshot] + versions.filter { counterpart(of: column, in: $0)?.id == column.id }
+                let drops: [Int64?] =
+                    schemas.map { $0.droppedColumns.first { $0.id == column.id }?.droppedAt } + [
+                        droppedAt(liveColumn, in: table)
+                    ]
                 targets[column.id] = ColumnMapping.Target(id: liveColumn.id, droppedAt: drops.compactMap { $0 }.max())
             } else if droppedAt(column, in: table) == nil {
                 throw SSTableToolError(

@@ -79,6 +79,8 @@ package struct TableImport: Sendable {
         /// The table of the first Martlet snapshot.
         var sources: [String: TableDefinition] = [:]
         var startedTableIDs: [String: UUID] = [:]
+        /// The distinct schemas of each Martlet table that have column IDs.
+        var versions: [UUID: [TableDefinition]] = [:]
         /// The column types of Cassandra's tables, also by the table ID in the directory's name.
         var types: [String: [CQLType]] = [:]
 
@@ -209,6 +211,9 @@ package struct TableImport: Sendable {
         if case .martlet? = table.files.first, !table.isView {
             let first: TableDefinition = findings.sources[name] ?? source
             findings.sources[name] = first
+            if table.hasColumnIDs, findings.versions[source.id]?.contains(source) != true {
+                findings.versions[source.id, default: []].append(source)
+            }
             if first.id != source.id {
                 let names: [String] = [first, source].map { "\($0.keyspace).\($0.name) with id \($0.id)" }
                 let reason: String =
@@ -270,7 +275,12 @@ package struct TableImport: Sendable {
         let found: [CQLType] = folder.martlet.isEmpty ? folder.pathLabels.flatMap { findings.types[$0] ?? [] } : []
         return try await FolderTable.tables(
             in: folder, fallback: targetTable, types: types + found, namesKeyspace: namesKeyspace,
-            on: disk)
+            on: disk
+        ).map { opened in
+            var table: FolderTable = opened
+            table.versions = findings.versions[table.definition.id] ?? []
+            return table
+        }
     }
 
     /// Validates SSTables against their table, and creates it if it is missing. Writes no rows.

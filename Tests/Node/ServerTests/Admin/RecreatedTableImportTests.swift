@@ -113,6 +113,32 @@ import Testing
         }
     }
 
+    @Test(arguments: [true, false], [true, false])
+    func columnsThatALaterDirectoryDropsStayDropped(isCreated: Bool, isReadded: Bool) throws {
+        try WriteFixture.started().run { cluster in
+            let scripts = [
+                "CREATE TABLE k.u (k int PRIMARY KEY, gone int, v int); INSERT INTO k.u (k, gone, v) VALUES (1, 1, 1)",
+                "ALTER TABLE k.u DROP gone; " + (isReadded ? "ALTER TABLE k.u DROP v; ALTER TABLE k.u ADD v int; " : "")
+                    + "INSERT INTO k.u (k, v) VALUES (2, 2)",
+            ]
+            let disk = cluster.nodes[0].machine.disk
+            for (tag, script) in zip(["a", "b"], scripts) {
+                try await Self.run(cluster, script)
+                #expect(try await Self.operate(cluster, "/snapshot", [("keyspace", "k"), ("tag", tag)]) == nil)
+                for path in disk.files(under: "/data/snapshots/\(tag)") where path.contains("/k.u-") {
+                    let name = try #require(path.split(separator: "/").last)
+                    disk.putFile(try #require(disk.contents(of: path)), at: "/in/\(tag)/\(name)")
+                }
+            }
+            let before = try await cluster.execute("SELECT * FROM k.u", .all)
+            try await Self.run(
+                cluster, "DROP TABLE k.u" + (isCreated ? "; CREATE TABLE k.u (k int PRIMARY KEY, v int)" : ""))
+            try await cluster.waitUntilMembersAgree()
+            #expect(try await Self.operate(cluster, "/import", [("directory", "/in")]) == nil)
+            #expect(try await cluster.execute("SELECT * FROM k.u", .all) == before)
+        }
+    }
+
     @Test(arguments: ["corrupt SSTable", "corrupt schema", "old schema"], [true, false])
     func noRowIsWrittenIfTheFolderWithItsTombstoneFails(fault: String, isNamed: Bool) throws {
         try WriteFixture.started().run { cluster in
