@@ -76,6 +76,13 @@ package struct FolderTable: Sendable {
     /// Whether the schema file specifies `WITH COMPACT STORAGE`. `definition` has it only for Martlet's own SSTables.
     var declaresCompactStorage: Bool = false
 
+    /// Orders the directories of a table. Each added or dropped column of a Martlet table raises `schema` by one.
+    var recency: (schema: Int, timestamp: Int64) {
+        let timestamp: Int64 = files.map(\.latestTimestamp).max() ?? .min
+        guard case .martlet? = files.first else { return (0, timestamp) }
+        return (2 * Int(definition.nextColumnID) - definition.statics.count - definition.regulars.count, timestamp)
+    }
+
     /// The drop times of the Cassandra table's columns, in microseconds.
     var droppedAt: [String: Int64] {
         Dictionary(definition.droppedColumns.map { ($0.name, $0.droppedAt) }) { max($0, $1) }

@@ -105,7 +105,7 @@ package enum SnapshotColumns {
         if keepsIDs { return nil }
         if !hasIDs { try requireUnambiguousIDs(of: snapshot, path: path) }
         try requireLayout(of: snapshot, in: table, path: path)
-        try requireNames(of: snapshot, in: table, path: path)
+        try requireNames(of: snapshot, among: versions, in: table, path: path)
         return ColumnMapping(tableID: table.id, targets: targets, nextColumnID: snapshot.nextColumnID)
     }
 
@@ -208,7 +208,9 @@ package enum SnapshotColumns {
     }
 
     /// Keys and fields are stored by position. Only in the same table can another name there be taken for a rename.
-    private static func requireNames(of snapshot: TableDefinition, in table: TableDefinition, path: String) throws {
+    private static func requireNames(
+        of snapshot: TableDefinition, among versions: [TableDefinition], in table: TableDefinition, path: String
+    ) throws {
         func hasOtherFields(_ old: CQLType, _ new: CQLType) -> Bool {
             if case .userDefined(let old, _) = old, case .userDefined(let new, _) = new,
                 !new.fieldNames.starts(with: old.fieldNames)
@@ -218,8 +220,11 @@ package enum SnapshotColumns {
             return zip(old.parts, new.parts).contains(where: hasOtherFields)
         }
         for column in snapshot.visibleColumns {
+            let renamed: [ColumnDefinition] = versions.compactMap { counterpart(of: column, in: $0) }.filter {
+                $0.id == column.id
+            }
             guard let other = counterpart(of: column, in: table),
-                other.name != column.name || hasOtherFields(column.type, other.type)
+                ([column] + renamed).allSatisfy({ other.name != $0.name || hasOtherFields($0.type, other.type) })
             else { continue }
             throw SSTableToolError(
                 "The snapshot of \(snapshot.keyspace).\(snapshot.name) in \(path) has the column \(column.name), which has another "

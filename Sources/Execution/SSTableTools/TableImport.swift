@@ -134,7 +134,7 @@ package struct TableImport: Sendable {
             Snapshot.isChangeLog(folder: $0.path) ? [TableImport.skippedLog(in: $0)] : []
         }
         // The newest directory goes first, because its schema creates a missing table, and its tombstones cover older rows.
-        var newest: [Int64] = folders.map { _ in .min }
+        var newest: [(schema: Int, timestamp: Int64)] = folders.map { _ in (0, .min) }
         for pass in Pass.allCases {
             for (index, folder) in folders.enumerated().sorted(by: { newest[$0.offset] > newest[$1.offset] }) {
                 guard pass.identifies ? outcomes[index].isEmpty : outcomes[index].contains(where: \.isPending) else {
@@ -144,7 +144,7 @@ package struct TableImport: Sendable {
                 do {
                     tables = try await open(folder, findings)
                     if pass.identifies {
-                        newest[index] = tables.flatMap(\.files).map(\.latestTimestamp).max() ?? .min
+                        newest[index] = tables.map(\.recency).max(by: <) ?? (0, .min)
                         outcomes[index] = try tables.map { try identify($0, in: folder, among: folders, &findings) }
                     } else {
                         try await perform(pass, on: tables, in: folder, &outcomes[index], &findings)

@@ -117,9 +117,10 @@ import Testing
     func columnsThatALaterDirectoryDropsStayDropped(isCreated: Bool, isReadded: Bool) throws {
         try WriteFixture.started().run { cluster in
             let scripts = [
-                "CREATE TABLE k.u (k int PRIMARY KEY, gone int, v int); INSERT INTO k.u (k, gone, v) VALUES (1, 1, 1)",
-                "ALTER TABLE k.u DROP gone; " + (isReadded ? "ALTER TABLE k.u DROP v; ALTER TABLE k.u ADD v int; " : "")
-                    + "INSERT INTO k.u (k, v) VALUES (2, 2)",
+                "CREATE TABLE k.u (j int PRIMARY KEY, gone int, v int); INSERT INTO k.u (j, gone, v) VALUES (1, 1, 1)",
+                "ALTER TABLE k.u DROP gone; ALTER TABLE k.u RENAME j TO k; "
+                    + (isReadded ? "ALTER TABLE k.u DROP v; ALTER TABLE k.u ADD v int; " : "")
+                    + "INSERT INTO k.u (k) VALUES (2) USING TIMESTAMP 1",
             ]
             let disk = cluster.nodes[0].machine.disk
             for (tag, script) in zip(["a", "b"], scripts) {
