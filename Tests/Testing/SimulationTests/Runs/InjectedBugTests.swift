@@ -140,7 +140,11 @@ extension RunTests {
         Planted(
             plant: .readPastProposal, work: [.transactions],
             faults: [event(500, 5_500, .unreliableMessages(probability: 0.1))], rules: [.transactionsAreSerializable]),
-        Planted(plant: .commitAtArrivalTime, work: [.transactions], faults: [], rules: [.transactionsAreSerializable]),
+        Planted(
+            plant: .commitAtArrivalTime, work: [.transactions],
+            // Later transactions overtake those of the distant coordinator.
+            faults: [1, 2].map { event(0, 6_000, .slowLink(0, $0, milliseconds: 30)) },
+            rules: [.transactionsAreSerializable]),
         Planted(
             plant: .copyIsNewWrite, work: [.transactions], faults: [], rules: [.transactionsApplyOnce],
             lengthMilliseconds: 2_000),
