@@ -90,6 +90,8 @@ struct UnusualRingActions {
                     return await ring.begin("/ring/assassinate", [("node", "\(id)")], at: console.someNode())
                 }
             }
+            // A forced change also skips the replicas that a fault makes unreachable, and together they can be a quorum.
+            if console.hasFaults { site.traffic.noteQuorumLoss() }
         }
     }
 
