@@ -294,7 +294,7 @@ package struct FolderSearch {
                 if !isBesideLive || name == "backups" && manifest == "manifest.json" { skipped.append(childPath) }
                 if folder.isEmpty, !names.contains("layout") { omitted.append(childPath) }
             } else if !Self.isSystem(name),
-                Self.keyspace(ofMartletFolder: name) != "system"
+                Snapshot.parts(of: name)?.keyspace != "system"
             {
                 try await visit(childPath, schemaPath: folder.schemaPath, depth: depth + 1)
             }
@@ -307,17 +307,10 @@ package struct FolderSearch {
         }
         let parts: [Substring] = path.split(separator: "/")
         let isSnapshot: Bool =
-            parts.dropLast().last == "snapshots" || Self.keyspace(ofMartletFolder: String(parts.last ?? "")) != nil
+            parts.dropLast().last == "snapshots" || Snapshot.parts(of: String(parts.last ?? "")) != nil
         if isSnapshot, !hasContents, names.allSatisfy({ $0 == Self.schemaName }) {
             unread.append((path, "It has neither SSTables nor a manifest, so the copy may be incomplete."))
         }
-    }
-
-    /// Returns the keyspace in a name of the form `KEYSPACE.TABLE-ID`.
-    private static func keyspace(ofMartletFolder name: String) -> String? {
-        let parts: [Substring] = name.split(separator: ".")
-        return parts.count == 2 && parts[1].suffix(32).allSatisfy({ $0.isHexDigit || $0 == "-" }) && parts[1].count > 33
-            ? String(parts[0]) : nil
     }
 
     /// Whether a directory contains Cassandra table directories (`TABLE-ID`) and is not itself inside one.

@@ -40,7 +40,7 @@ import Testing
         #expect(try await warnings(files).contains("snapshots was skipped"))
         #expect(try await warnings(files, ["/in/n1", "/in/n2"]) == "")
         #expect(try await warnings(files, ["/in/.", snapshot]) == "")
-        for path in ["n3.tgz", "backups/1.sst.gz", "k.\(table.dropFirst(2))/schema.cql"] {
+        for path in ["n3.tgz", "backups/1.sst.gz", "k.t-aaaaaaaa-aaaa-4aaa-aaaa-aaaaaaaaaaaa/schema.cql"] {
             #expect(
                 try await warnings(["/in/\(table)/nb-2-big-Data.db": [1], "/in/z/\(path)": [1]]).hasPrefix("/in/z/"))
         }
