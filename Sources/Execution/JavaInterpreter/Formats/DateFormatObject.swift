@@ -75,7 +75,7 @@ final class DateFormatObject: JavaObject {
 
     func format(_ time: Int, on machine: Machine) throws -> Text {
         let offset: Int = try zone.offsetMilliseconds(at: time)
-        let moment: Moment = Moment(milliseconds: time &+ offset)
+        let moment: Moment = Moment(milliseconds: time).advanced(by: offset)
         return try machine.join(items.count, "", [], "") { index in
             switch items[index] {
             case .literal(let unit): return [unit]

@@ -136,4 +136,10 @@ struct Moment {
     var hour: Int { millisecondOfDay / 3_600_000 }
     var minute: Int { millisecondOfDay / 60_000 % 60 }
     var second: Int { millisecondOfDay / 1_000 % 60 }
+
+    /// The result may lie outside the milliseconds that a `long` can count.
+    func advanced(by milliseconds: Int) -> Moment {
+        let shift: Moment = Moment(milliseconds: millisecondOfDay + milliseconds)
+        return Moment(days: days + shift.days, millisecondOfDay: shift.millisecondOfDay)
+    }
 }
