@@ -129,7 +129,7 @@ struct BackupDriver {
         guard plan.metadata.formats >= .wholeTransactions else { return try await holdAndUpload(on: nodes, order) }
         let truncations: [Int64] = truncationStamps(plan)
         var results: [(NodeID, Result<JSONValue, BackupError>)] = nodes.map { ($0, .success(.null)) }
-        for stage in [NodeBackup.Stage.record, .capture, .upload] {
+        for stage in NodeBackup.Stage.allCases {
             if stage == .upload, !nodes.isEmpty, run.attempt <= BackupDriver.recaptureAttemptCount {
                 try await requireUndisturbedCapture(plan, on: nodes, truncations)
             }
@@ -149,6 +149,7 @@ struct BackupDriver {
     }
 
     /// Throws after an event that the tails cannot record. No SSTable has been uploaded yet, so another attempt is cheap.
+    /// The tails must have stopped, or such an event could follow this check.
     private func requireUndisturbedCapture(_ plan: BackupPlan, on nodes: [NodeID], _ truncations: [Int64]) async throws
     {
         let current: ClusterMetadata = try await run.change().metadata

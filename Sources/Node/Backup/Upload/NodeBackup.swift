@@ -12,8 +12,8 @@ import Storage
 struct NodeBackup {
     /// The `stage` of a task's input. All nodes finish one before any starts the next. Before format 15, a `BackupHold` is followed
     /// by one task without a stage.
-    enum Stage: String {
-        case record, capture, upload
+    enum Stage: String, CaseIterable {
+        case record, capture, stop, upload
 
         init?(_ input: JSONValue) { self.init(rawValue: input["stage"].plainText) }
     }
@@ -59,8 +59,12 @@ struct NodeBackup {
             return .null
         }
         let order: BackupOrder = try BackupOrder(json: task.input)
+        if stage == .upload {
+            task.hold?.release()
+            return try await upload(state, order)
+        }
         let catalog: BackupCatalog = try await readCatalog(order.catalog)
-        if stage != .upload {
+        if stage != .stop {
             let startedMicroseconds: Int64 = context.now
             state.waiting = try await capture(catalog, order).reversed()
             state.microseconds = (startedMicroseconds, context.now)
@@ -72,7 +76,7 @@ struct NodeBackup {
         try await state.tail.finish(task, of: catalog)
         if !state.tail.segments.isEmpty { _ = try requireUnchangedMetadata(catalog, order) }
         try Task.checkCancellation()
-        return try await upload(state, order)
+        return stage == .stop ? .null : try await upload(state, order)
     }
 
     private func upload(_ state: State, _ order: BackupOrder) async throws -> JSONValue {

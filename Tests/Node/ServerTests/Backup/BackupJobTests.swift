@@ -25,7 +25,7 @@ extension RestoringCluster {
         try await outcome(submit(kind, .cluster) { $0.backup = backup })
     }
 
-    fileprivate func listed() async throws -> [BackupManifest] {
+    func listed() async throws -> [BackupManifest] {
         try await service { try await $0.list(BackupURL("s3://bucket")).backups }
     }
 

@@ -11,6 +11,7 @@ import NodeRuntime
 import Primitives
 import SimulatedHost
 import Simulation
+import Synchronization
 import Testing
 
 @testable import Backup
@@ -119,6 +120,31 @@ private struct StalledObjectService: ObjectService {
             #expect(outcome.failure == nil && outcome.warnings.isEmpty)
             try await test.write("DROP TABLE k.late")
             #expect(try await test.restore(.table(keyspace: "k", name: "late")).failure == nil)
+        }
+    }
+
+    @Test(arguments: ["CREATE TABLE k.late (id int PRIMARY KEY)", "TRUNCATE k.t"])
+    func aChangeBeforeTheTailStopsRepeatsTheCapture(statement: String) throws {
+        try RestoringCluster.run(1, factor: 1) { test in
+            // The node reads the catalog to capture, and again to stop its tail.
+            let readCount = Mutex(0)
+            test.objects.intercept = { request in
+                guard request.operation == .get, request.key.contains("catalog") else { return nil }
+                return readCount.withLock { exchange(&$0, with: $0 + 1) } > 0 ? .beforeEffect : nil
+            }
+            let job = try await test.submit(.backup, .cluster)
+            for _ in 0..<1_000 where readCount.withLock({ $0 < 2 }) {
+                try await test.nodes.letTimePass(.milliseconds(10))
+            }
+            let firstCatalogs = test.bucket.keys.filter { $0.hasSuffix(".catalog") }
+            try #require(!firstCatalogs.isEmpty)
+            try await test.nodes.query(statement)
+            test.objects.intercept = nil
+            let outcome = try await test.outcome(job)
+            #expect(outcome.failure == nil)
+            #expect(outcome.warnings == [])
+            let manifest = try #require(try await test.listed().first)
+            #expect(!firstCatalogs.contains(manifest.catalogs[0].key))
         }
     }
 
