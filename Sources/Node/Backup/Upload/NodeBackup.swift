@@ -61,6 +61,8 @@ struct NodeBackup {
         let order: BackupOrder = try BackupOrder(json: task.input)
         if stage == .upload {
             task.hold?.release()
+            // A cancellation discards the captured files.
+            try Task.checkCancellation()
             return try await upload(state, order)
         }
         let catalog: BackupCatalog = try await readCatalog(order.catalog)
