@@ -74,7 +74,7 @@ spec:
                   matchLabels: {app: martlet}
       containers:
         - name: martlet
-          image: martlet:1.21
+          image: martlet:1.22
           env:
             - {name: MARTLET_CLUSTER_NAME, value: martlet}
             - {name: MARTLET_SEEDS, value: "martlet-0.martlet,martlet-1.martlet,martlet-2.martlet"}

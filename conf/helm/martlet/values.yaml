@@ -1,6 +1,6 @@
 # The manual is docs/operating/kubernetes.md. Values marked "fixed" cannot change after the installation.
 
-image: martlet:1.21
+image: martlet:1.22
 imagePullPolicy: IfNotPresent
 # Names of Secrets.
 imagePullSecrets: []

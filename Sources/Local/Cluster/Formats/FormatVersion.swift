@@ -77,7 +77,7 @@ package struct FormatVersion: RawRepresentable, Hashable, Comparable, Sendable, 
     package static let indexFilters: FormatVersion = FormatVersion(rawValue: 15)
 
     /// The newest version that this release supports.
-    package static let newest: FormatVersion = rangeStates
+    package static let newest = FormatVersion(rawValue: 16)
 
     /// The version that a cluster must write before a view is created or restored.
     package static func needed(for view: ViewDefinition, of base: TableDefinition) -> FormatVersion {
