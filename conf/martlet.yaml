@@ -763,8 +763,8 @@ transaction_id_retention: 0s
 # The lowest level that is logged: trace, debug, info, notice, warning, error or critical.
 log_level: info
 
-# Log levels of individual components, such as sessions=debug, schema=warning. The components are admin, audit, cluster,
-# hints, internode, node, schema, sessions and storage.
+# Log levels of individual components, such as sessions=debug, schema=warning. The components are access, admin, audit,
+# backup, changes, cluster, hints, internode, node, schema, sessions, storage and views.
 log_level_overrides: ''
 
 # The file that the log is appended to; empty for standard error.
