@@ -8,7 +8,7 @@ struct PageLimits {
     /// `.max` if the result is not paged.
     private(set) var pageSize: Int
     /// The size in bytes at which a page is full.
-    let pageByteCount: Int
+    private(set) var pageByteCount: Int
     let perPartitionLimit: Int
     private(set) var rowCount: Int = 0
     /// The number of rows that LIMIT still allows.
@@ -38,6 +38,8 @@ struct PageLimits {
 
     /// Replaces the LIMIT of a run that has only buffered rows so far.
     mutating func replaceLimit(_ limit: Int) { remaining = limit }
+
+    mutating func shortenPage(toByteCount byteCount: Int) { pageByteCount = min(pageByteCount, byteCount) }
 
     mutating func beginPartition() { remainingInPartition = perPartitionLimit }
 

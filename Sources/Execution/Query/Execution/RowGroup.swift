@@ -63,7 +63,7 @@ final class RowGroup {
                     firstRowOutputs.append(try SelectorEvaluation.fixed(output.selector, position, bindings, &budget))
                 } else {
                     let value: [UInt8]? = try SelectorEvaluation.value(output.selector, position, bindings, [])
-                    firstRowOutputs.append(.term(.constant(try budget.keep(value))))
+                    firstRowOutputs.append(.term(.constant(try budget.keep(value, bindings))))
                 }
             }
         }
@@ -76,7 +76,7 @@ final class RowGroup {
             if let value = try SelectorEvaluation.value(argument, position, bindings, []) {
                 // A count retains no values, and a small value is not worth the cast.
                 let isCounted: Bool = value.count > 1_024 && !(states[index] is CountState)
-                try states[index].add(isCounted ? budget.keep(value) : value)
+                try states[index].add(isCounted ? budget.keep(value, bindings) : value)
                 if plan.callsUserFunctions, let state = states[index] as? UserAggregateState {
                     let byteCount: Int = state.heldByteCount
                     try budget.add(stateByteCount: byteCount)
@@ -116,7 +116,8 @@ final class RowGroup {
                 try bindings.meter.add(0)  // too much work is still an error
             } else {
                 let selector: CompiledSelector = firstRowOutputs.isEmpty ? output.selector : firstRowOutputs[index]
-                values.append(try budget.keep(SelectorEvaluation.value(selector, bindings, aggregates: results)))
+                values.append(
+                    try budget.keep(SelectorEvaluation.value(selector, bindings, aggregates: results), bindings))
             }
         }
         reset(bindings)

@@ -33,6 +33,8 @@ final class SelectRead: @unchecked Sendable {
     let resultLimit: Int
     let consistency: Consistency
     let deadline: Deadline
+    /// When a large page stops growing, so that it does not time out. Set once the page is large.
+    private var pageDeadline: Deadline?
     let cancellation: ReadCancellation?
     private let host: Host
 
@@ -69,6 +71,8 @@ final class SelectRead: @unchecked Sendable {
         }
         try SelectRead.checkSorting(plan, limit: limit, pageSize: context.pageSize)
         var bindings: Bindings = bindings
+        let memory = ResultMemory(byteLimit: context.permit?.byteLimit ?? .max, permit: nil)
+        bindings.resultMemory = memory
         if plan.ranksText || !plan.textCalls.isEmpty, textRead == nil {
             bindings.texts = try TextSearchState(plan, bindings)
         }
@@ -81,7 +85,7 @@ final class SelectRead: @unchecked Sendable {
             limit: max(resultLimit, plan.isHybrid ? SelectRead.fusedCount : 0),
             perPartitionLimit: perPartition,
             pageSize: plan.sortsRows ? -1 : context.pageSize, resuming: resuming, tombstones: tombstones,
-            pageByteCount: SelectRead.pageByteCount(plan, context))
+            pageByteCount: SelectRead.pageByteCount(plan, context, memory))
         (run.permit, run.offset) = (context.permit, offset)
         self.isResuming = resuming != nil
         let slices: [ClusteringSlice] = try plan.restrictions.slices(plan.table, bindings)
@@ -109,12 +113,13 @@ final class SelectRead: @unchecked Sendable {
         }
     }
 
-    /// The size at which a page ends early. Sending a large page would delay the requests of higher priority.
-    private static func pageByteCount(_ plan: SelectPlan, _ context: RequestContext) -> Int {
+    /// The size at which a page ends early, which leaves room for its last row. With low priority, sending a large
+    /// page would delay the requests of higher priority.
+    private static func pageByteCount(_ plan: SelectPlan, _ context: RequestContext, _ memory: ResultMemory) -> Int {
         guard let permit = context.permit, context.pageSize > 0, !plan.isAggregate, !plan.sortsRows,
             !plan.table.isComputed
         else { return .max }
-        return permit.hasLowPriority ? 128 << 10 : min(permit.byteLimit, SelectRun.maximumByteCount) / 2
+        return permit.hasLowPriority ? 128 << 10 : memory.byteLimit / 4 * 3
     }
 
     /// Counts the memory of the keys of an IN. Returns nil if the caller must drop the read, wait for memory and make it again.
@@ -124,17 +129,19 @@ final class SelectRead: @unchecked Sendable {
 
     /// Counts the memory that a run holds, and waits until it may take more.
     func reserveMemory(for run: SelectRun) async throws(CQLError) {
-        guard run.reportMemory(), let permit = run.permit else { return }
-        if run.sortBuffer.byteCount > permit.byteLimit { run.sortAndTrim() }
-        guard run.rows.count + run.sortBuffer.byteCount <= permit.byteLimit else {
-            let advice: String =
-                plan.isRanked ? "use a smaller LIMIT or OFFSET or fewer columns" : "use a smaller page size"
-            throw .invalid(
-                message:
-                    "The result is larger than \(permit.byteLimit) bytes; \(advice), or raise memory_budget"
-            )
+        run.bindings.resultMemory?.endSlice(resultByteCount: run.rows.count + run.sortBuffer.byteCount)
+        if run.reportMemory() {
+            if run.sortBuffer.byteCount > run.byteLimit { run.sortAndTrim() }
+            guard run.rows.count + run.sortBuffer.byteCount <= run.byteLimit else { throw run.tooLarge }
+            try await waitForMemory()
         }
-        try await waitForMemory()
+        if run === self.run, run.rows.count > run.byteLimit / 4, run.limits.pageByteCount < .max { endSlowPage() }
+    }
+
+    /// Ends a large page after its next row, once it has used half of the time that was left when it became large.
+    private func endSlowPage() {
+        pageDeadline = pageDeadline ?? Deadline(deadline.remaining(host.time) / 2, host.time)
+        if pageDeadline?.hasPassed(host.time) == true { run.limits.shortenPage(toByteCount: run.rows.count + 1) }
     }
 
     func expect(byteCount: Int) async throws(CQLError) {

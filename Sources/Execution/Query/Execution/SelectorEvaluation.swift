@@ -5,7 +5,8 @@ import Primitives
 package enum SelectorEvaluation {
     /// Evaluates a selector for the current row. `aggregates` holds the results of finished aggregates.
     static func value(
-        _ selector: CompiledSelector, _ position: CurrentPosition, _ bindings: Bindings, _ aggregates: [[UInt8]?]
+        _ selector: CompiledSelector, _ position: CurrentPosition, _ bindings: Bindings, _ aggregates: [[UInt8]?],
+        within outer: ValueBudget = ValueBudget()
     ) throws -> [UInt8]? {
         switch selector {
         case .column(let column): return try position.array(column, bindings.meter)
@@ -19,11 +20,11 @@ package enum SelectorEvaluation {
         case .call(let function, let arguments):
             var values: [[UInt8]?] = []
             values.reserveCapacity(arguments.count)
-            var budget: ValueBudget = ValueBudget()
+            var budget: ValueBudget = outer.nested
             for argument in arguments {
-                let part: [UInt8]? = try value(argument, position, bindings, aggregates)
+                let part: [UInt8]? = try value(argument, position, bindings, aggregates, within: budget)
                 if part == nil { try checkSet(argument, of: function, bindings) }
-                try budget.add(part, of: function)
+                try budget.add(part, of: function, in: bindings.resultMemory)
                 values.append(part)
             }
             return try function.call(values, bindings)
@@ -48,7 +49,8 @@ package enum SelectorEvaluation {
         _ selector: CompiledSelector, _ position: CurrentPosition, _ bindings: Bindings, _ budget: inout ValueBudget
     ) throws -> CompiledSelector {
         switch selector {
-        case .column, .cellTimes: return .term(.constant(try budget.keep(value(selector, position, bindings, []))))
+        case .column, .cellTimes:
+            return .term(.constant(try budget.keep(value(selector, position, bindings, []), bindings)))
         case .term, .aggregate: return selector
         case .call(let function, let arguments):
             var fixedArguments: [CompiledSelector] = []
@@ -59,7 +61,8 @@ package enum SelectorEvaluation {
 
     /// Evaluates a selector for a group. Any remaining columns are null.
     static func value(
-        _ selector: CompiledSelector, _ bindings: Bindings, aggregates: [[UInt8]?]
+        _ selector: CompiledSelector, _ bindings: Bindings, aggregates: [[UInt8]?],
+        within outer: ValueBudget = ValueBudget()
     ) throws -> [UInt8]? {
         switch selector {
         case .column, .cellTimes: return nil
@@ -67,11 +70,11 @@ package enum SelectorEvaluation {
         case .call(let function, let arguments):
             var values: [[UInt8]?] = []
             values.reserveCapacity(arguments.count)
-            var budget: ValueBudget = ValueBudget()
+            var budget: ValueBudget = outer.nested
             for argument in arguments {
-                let part: [UInt8]? = try value(argument, bindings, aggregates: aggregates)
+                let part: [UInt8]? = try value(argument, bindings, aggregates: aggregates, within: budget)
                 if part == nil { try checkSet(argument, of: function, bindings) }
-                try budget.add(part, of: function)
+                try budget.add(part, of: function, in: bindings.resultMemory)
                 values.append(part)
             }
             return try function.call(values, bindings)

@@ -28,7 +28,7 @@ final class AggregateMemory: Sendable {
         }
     }
 
-    static let byteLimit: Int = 2 * SelectRun.maximumByteCount
+    static let byteLimit: Int = 2 * ResultMemory.maximumByteCount
     /// The memory that a group may hold outside the shared limit, so that large aggregates cannot make small ones fail.
     static let exemptByteCount: Int = 1 << 20
 

@@ -181,7 +181,7 @@ extension ScalarFunction {
             let name: String = column.name.lowercased() == column.name ? column.name : "\"\(column.name)\""
             return Array(((index == 0 ? "" : ", ") + JSONValue.quoted(name) + ": ").utf8)
         }
-        return ScalarFunction("json", types, returns: .text) { arguments, _ throws(CQLError) in
+        return ScalarFunction("json", types, returns: .text) { arguments, bindings throws(CQLError) in
             var output: ByteWriter = ByteWriter()
             output.write(UInt8(ascii: "{"))
             for index in arguments.indices {
@@ -191,6 +191,10 @@ extension ScalarFunction {
                     types[index].writeJSON(of: value.span.bytes, to: &output)
                 } else {
                     output.writeUTF8("null")
+                }
+                // Escapes can make the text six times as large as the values.
+                if output.count > ResultMemory.unclaimedByteCount {
+                    try bindings.resultMemory?.claim(valueByteCount: output.count)
                 }
             }
             output.write(UInt8(ascii: "}"))

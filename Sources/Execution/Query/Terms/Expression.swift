@@ -26,6 +26,8 @@ package struct Bindings: Sendable {
     var document: [String: JSONValue]?
     /// Set for a SELECT that ranks by text, or calls `bm25` or `snippets`.
     var texts: TextSearchState?
+    /// Set for a SELECT on the general path.
+    var resultMemory: ResultMemory?
 
     package init(values: [TermValue], nowMicroseconds: Int64, timeUUIDs: TimeUUIDSource?) {
         self.values = values

@@ -7,6 +7,8 @@ import Synchronization
 /// for them to grow. At the limit, one read at a time may overdraw the account, so that it finishes and frees its share.
 package final class ReadMemory: Sendable {
     package let limit: Int
+    /// The largest result that one read may build, by overdrawing the account if necessary.
+    package let resultLimit: Int
     let reserved: Atomic<Int> = Atomic(0)
     let smallReadCount: Atomic<Int> = Atomic(0)
     private let buffered: Atomic<Int> = Atomic(0)
@@ -22,8 +24,9 @@ package final class ReadMemory: Sendable {
     /// What a read may hold without a reservation.
     static var smallReadByteCount: Int { 64 << 10 }
 
-    package init(limit: Int) {
+    package init(limit: Int, resultLimit: Int) {
         self.limit = limit
+        self.resultLimit = resultLimit
     }
 
     /// The size of the responses that are complete and have not been sent.
@@ -77,7 +80,7 @@ package final class ReadMemory: Sendable {
     package func hasSmallSlot(forBusyClient isBusy: Bool = false) -> Bool {
         let slotCount: Int = limit / 2 / ReadMemory.smallReadByteCount
         return smallReadCount.load(ordering: .relaxed) < (isBusy ? slotCount / 4 * 3 : slotCount)
-            && bufferedByteCount < limit / 2 * 3
+            && bufferedByteCount < limit / 2 + resultLimit
     }
 
     /// Records that a read is waiting for memory.

@@ -65,7 +65,7 @@ package final class ReadPermit: Sendable {
     package var mayReadMegabytes: Bool { forecast?.mayReachMegabytes ?? false }
 
     /// The largest result that the read may build.
-    package var byteLimit: Int { memory.limit }
+    package var byteLimit: Int { memory.resultLimit }
 
     package var isReleased: Bool { account.withLock { $0.isReleased } }
 
@@ -111,6 +111,24 @@ package final class ReadPermit: Sendable {
         }
     }
 
+    /// Counts memory for a read that cannot wait. If it returns false, the read must drop its data and call `waitForOverdraft`.
+    package func claim(_ byteCount: Int) -> Bool {
+        let isGranted: Bool = account.withLock { account in
+            account.used + byteCount <= account.reserved || promote(&account) && mayGrow(&account)
+        }
+        if isGranted { use(byteCount) }
+        return isGranted
+    }
+
+    /// Waits until no `claim` can fail. Returns false at the deadline.
+    package func waitForOverdraft(until deadline: UInt64) async -> Bool {
+        account.withLock { account in
+            if account.reserved > 0 { reserve(max(account.used, ReadPermit.minimumByteCount), &account) }
+        }
+        memory.runPromotions()
+        return await poll(until: deadline) { takeOverdraft(&$0) && promote(&$0, hasTurn: true) }
+    }
+
     /// Counts memory that the read is about to take, after waiting for it. Returns false at the deadline.
     package func expect(_ byteCount: Int, until deadline: UInt64) async -> Bool {
         guard byteCount > ReadMemory.smallReadByteCount else { return true }
@@ -150,8 +168,10 @@ package final class ReadPermit: Sendable {
         return true
     }
 
-    private func mayGrow(_ account: inout Account) -> Bool {
-        if account.isReleased || account.hasOverdraft || !memory.isExhausted { return true }
+    private func mayGrow(_ account: inout Account) -> Bool { !memory.isExhausted || takeOverdraft(&account) }
+
+    private func takeOverdraft(_ account: inout Account) -> Bool {
+        if account.isReleased || account.hasOverdraft { return true }
         account.hasOverdraft = memory.beginOverdraft()
         return account.hasOverdraft
     }
@@ -160,8 +180,12 @@ package final class ReadPermit: Sendable {
     package func waitForMemory(until deadline: UInt64) async -> Bool {
         if reservedByteCount == 0 { return await waitForPromotion(until: deadline) }
         // Few reads have a reservation, so they can poll.
+        return await poll(until: deadline, for: mayGrow)
+    }
+
+    private func poll(until deadline: UInt64, for condition: (inout Account) -> Bool) async -> Bool {
         var delay: UInt64 = 1_000_000
-        while !account.withLock({ mayGrow(&$0) }) {
+        while !account.withLock({ condition(&$0) }) {
             let now: UInt64 = scheduler.host.time.monotonicNanoseconds
             guard now < deadline else { return false }
             memory.noteShortage(at: now)

@@ -21,8 +21,9 @@ package final class ReadScheduler: Sendable {
     private static var minimumSliceNanoseconds: UInt64 { 20_000 }
 
     package init(byteLimit: Int, host: Host) {
-        self.coordinators = ReadMemory(limit: byteLimit / 3 * 2)
-        self.replicas = ReadMemory(limit: byteLimit / 3)
+        // The largest result is a quarter of the node's budget, because sending it takes up to two further copies.
+        self.coordinators = ReadMemory(limit: byteLimit / 3 * 2, resultLimit: byteLimit / 3 * 4)
+        self.replicas = ReadMemory(limit: byteLimit / 3, resultLimit: byteLimit / 3)
         self.host = host
         self.nextTurns = Mutex(Array(repeating: [:], count: host.loops.count))
     }

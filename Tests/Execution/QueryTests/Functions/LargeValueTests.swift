@@ -41,7 +41,9 @@ import Testing
             node.message("SELECT [\(list("max(b)", 65))] FROM t")
                 == "The arguments of construct are larger than 67108864 bytes")
         for item in ["collection_count([max(b)])", "collection_count([b]) + count(k)"] {
-            #expect(throws: SelectRun.tooLarge) { try node.run("SELECT \(list(item, 257)) FROM t") }
+            #expect(throws: ResultMemory.tooLarge(limit: 256 << 20)) {
+                try node.run("SELECT \(list(item, 257)) FROM t")
+            }
         }
         try node.run("SELECT \(list("count(b)", 257)) FROM t")
     }

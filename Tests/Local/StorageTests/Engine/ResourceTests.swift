@@ -50,6 +50,23 @@ import Testing
         }
     }
 
+    @Test func oneReadAtATimeClaimsMoreThanTheLimit() throws {
+        let reads = scheduler()
+        try world.run(on: reads.host.loops[0]) {
+            let permits = (0..<2).map { _ in ReadPermit(reads, reads.coordinators, shares: 1_000) }
+            #expect(permits.allSatisfy { $0.claim(16 << 20) })
+            #expect(permits[0].claim(40 << 20) && !permits[1].claim(1 << 20))
+            permits[1].use(-(16 << 20))
+            #expect(await !permits[1].waitForOverdraft(until: reads.host.time.monotonicNanoseconds + 1_000_000))
+            #expect(permits[1].reservedByteCount < 1 << 20)
+            permits[0].release()
+            #expect(await permits[1].waitForOverdraft(until: .max))
+            #expect(permits[1].claim(40 << 20) && permits[1].claim(20 << 20))
+            permits[1].release()
+            #expect(reads.coordinators.byteCount == 0)
+        }
+    }
+
     @Test func aForecastRisesAtOnceAndFallsSlowly() {
         let (reads, forecast) = (scheduler(), ReadForecast())
         func start() -> ReadPermit { ReadPermit(reads, reads.coordinators, forecast: forecast, shares: 1_000) }
