@@ -21,7 +21,7 @@ package final class PageWriter: @unchecked Sendable {
     private var liveRowCount = 0
     /// Counts only tombstones within their grace period.
     private var tombstoneCount = 0
-    /// Dead rows that the background scan passed for this page. They are reported, but the limit ignores them.
+    /// Tombstones that are reported, but that the limit ignores, such as those that the background scan has passed.
     private var searchedCount: Int = 0
     /// The last position included, if a limit ended the page.
     private var covered: ReadMark?
@@ -210,7 +210,8 @@ package final class PageWriter: @unchecked Sendable {
             let body: Int = mutation.beginStaticRow(&bytes)
             bytes.write(row)
             mutation.endBody(body, &bytes)
-            hasLiveStatic = try hashRow(row)
+            hasLiveStatic = try countTombstones(in: row).isLive
+            try hashRow(row)
             // Each page of a partition repeats its static row, so a large one would leave no space for rows.
             if fragment?.start == 0 { byteLimit = min(request.byteLimit, PageWriter.maximumByteLimit) + row.byteCount }
         }
@@ -236,8 +237,13 @@ package final class PageWriter: @unchecked Sendable {
             room.put(row)
             hashed.take(room)
         } else {
-            if request.omitsDeadRows, try omitDeadRows(cursor, row.bytes, clustering.bytes) { return }
-            isLive = try hashRow(row.bytes, clustering: clustering.bytes)
+            let tombstones: (count: Int, isLive: Bool) = try countTombstones(in: row.bytes)
+            isLive = tombstones.isLive
+            if request.omitsDeadRows, !isLive {
+                omitted.tombstoneCount += tombstones.count
+                return try omitDeadRows(cursor, row.bytes, clustering.bytes)
+            }
+            try hashRow(row.bytes, clustering: clustering.bytes)
         }
         if request.isDigest, isLive {
             unwrittenByteCount &+= 8 &+ clustering.count &+ row.count
@@ -256,28 +262,22 @@ package final class PageWriter: @unchecked Sendable {
         }
     }
 
-    /// Omits the current row and any following rows known to be dead. Returns false if the row has live data.
-    private func omitDeadRows(
-        _ cursor: ReadCursor?, _ row: RawSpan, _ clustering: RawSpan
-    ) throws(StorageError) -> Bool {
+    /// Omits the current row, which is dead, and any following rows known to be dead.
+    private func omitDeadRows(_ cursor: ReadCursor?, _ row: RawSpan, _ clustering: RawSpan) throws(StorageError) {
         do throws(DecodingError) {
-            guard let count = try countTombstones(ofDead: row) else { return false }
             hasOmittedRows = true
-            tombstoneCount += count
-            omitted.tombstoneCount += count
             defer { if tombstoneCount > 0 { searchedCount += cursor?.takeSearchedCount() ?? 0 } }
             if let cursor, let skippedRows = cursor.skipDeadRows(at: request.nowSeconds, comparison: comparison(cursor))
             {
                 deadSum += skippedRows.sum
                 addEdges(skippedRows.edges)
-                return true
+                return
             }
             let sum = try DeadRowSum(
                 row, clustering: clustering, now: request.nowSeconds, graceStart: request.graceStart,
                 scratch: &scratch)
             deadSum += sum
             if sum.isEdge { addEdges([[UInt8](copying: clustering) + [0]]) }
-            return true
         } catch {
             throw .decoding(error)
         }
@@ -299,20 +299,16 @@ package final class PageWriter: @unchecked Sendable {
         omitted.edges = omitted.edges.enumerated().filter { $0.offset % 2 == 1 }.map(\.element)
     }
 
-    /// Returns the tombstone count of a dead row, or nil if the row has live data.
-    private func countTombstones(ofDead row: RawSpan) throws(DecodingError) -> Int? {
-        let (now, graceStart): (Int64, Int64) = (request.nowSeconds, request.graceStart)
-        var reader = try RowReader(row)
-        if reader.marker?.isLive(at: now) ?? false { return nil }
-        var count: Int = reader.isDeleted(since: graceStart) ? 1 : 0
-        while let cell = try reader.next() {
-            if !cell.isLive(at: now) {
-                if cell.seconds >= graceStart { count += 1 }
-            } else if cell.column != HiddenColumn.writtenValues {
-                return nil
-            }
+    /// Adds the tombstones of a row to those of the page.
+    private func countTombstones(in row: RawSpan) throws(StorageError) -> (count: Int, isLive: Bool) {
+        do throws(DecodingError) {
+            let found: (count: Int, isLive: Bool) = try RowTombstones.count(
+                in: row, now: request.nowSeconds, graceStart: request.graceStart)
+            tombstoneCount += found.count
+            return found
+        } catch {
+            throw .decoding(error)
         }
-        return count == 0 && reader.isTombstone(since: graceStart) ? 1 : count
     }
 
     /// Closes the open partition, and marks the page as full if it has reached a limit.
@@ -321,11 +317,16 @@ package final class PageWriter: @unchecked Sendable {
         fragment = nil
         open.mutation.beginRanges(&bytes)
         var rangeTombstoneCount = 0
+        var previous: RangeDeletion?
         for range in ranges {
             open.mutation.range(
                 start: range.start.span.bytes, end: range.end.span.bytes, range.deletion, to: &bytes)
             guard range.deletion.localSeconds >= request.graceStart else { continue }
-            if isReached(range) { rangeTombstoneCount += 1 }
+            if isReached(range) {
+                rangeTombstoneCount += 1
+                if range.hasTwoBounds(beside: previous) { searchedCount += 1 }
+                previous = range
+            }
             hashed.write(range.start)
             hashed.write(range.end)
             hash(range.deletion)
@@ -362,19 +363,8 @@ package final class PageWriter: @unchecked Sendable {
         return stopClustering?.withUnsafeBytes { range.isReached(at: $0, isReversed: isReversed) } ?? true
     }
 
-    /// Hashes a row and counts its tombstones. Returns whether it has live data.
-    private func hashRow(_ row: RawSpan, clustering: RawSpan? = nil) throws(StorageError) -> Bool {
+    private func hashRow(_ row: RawSpan, clustering: RawSpan? = nil) throws(StorageError) {
         do throws(DecodingError) {
-            var reader = try RowReader(row)
-            var isLive: Bool = reader.marker?.isLive(at: request.nowSeconds) ?? false
-            if reader.isDeleted(since: request.graceStart) { tombstoneCount += 1 }
-            while let cell = try reader.next() {
-                if !cell.isLive(at: request.nowSeconds) {
-                    if cell.seconds >= request.graceStart { tombstoneCount += 1 }
-                } else if cell.column != HiddenColumn.writtenValues {
-                    isLive = true
-                }
-            }
             let start: Int = hashed.count
             if let clustering {
                 hashed.write(UInt32(truncatingIfNeeded: clustering.byteCount))
@@ -385,7 +375,6 @@ package final class PageWriter: @unchecked Sendable {
             let isAnythingLeft: Bool = try RowPurge.purge(
                 row, now: request.nowSeconds, graceStart: request.graceStart, purgeableBefore: .max, to: &hashed)
             if !isAnythingLeft { hashed.truncate(to: start) }
-            return isLive
         } catch {
             throw .decoding(error)
         }

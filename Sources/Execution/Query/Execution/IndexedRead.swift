@@ -199,6 +199,10 @@ final class IndexedRead: @unchecked Sendable {
     private func readRows(_ commands: [ReadCommand], isComplete: Bool) async throws -> Bool {
         matchCount += commands.reduce(0) { $0 + $1.slices.count }
         if !commands.isEmpty {
+            // No page size avoids the dead rows that stale entries name, and their number bounds the work.
+            let limit: TombstoneLimit = read.run.tombstoneLimit
+            if !namesPartitions { read.run.tombstoneLimit.isEnforced = false }
+            defer { read.run.tombstoneLimit = limit }
             try await reader.read(commands, endsInside: !isComplete, read, plan, context)
             if read.run.isPageFull || read.run.isDone { return true }
         }

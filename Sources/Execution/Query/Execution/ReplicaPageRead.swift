@@ -366,7 +366,7 @@ final class ReplicaPageRead: @unchecked Sendable {
                 let page: MergedPage = sized.merged
                 let earlierRowCount: Int = run.rowCount
                 let reportedCount: Int = run.tombstoneCount + page.reportedTombstoneCount
-                run.tombstones.add(page.omittedTombstoneCount)
+                run.tombstones.add(omitted: page.omittedTombstoneCount, counted: page.reportedTombstoneCount)
                 let endsInside: Bool = page.covered?.clustering != nil || part.endsInside
                 let isFull: Bool = try await read.drive(
                     run, page.cursor(isReversed: isReversed), on: proxy.loop, endsInside: endsInside)

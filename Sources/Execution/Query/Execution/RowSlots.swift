@@ -29,7 +29,7 @@ public final class RowSlots {
     public private(set) var assembled = ByteWriter.unallocated()
     /// Whether the row marker or any cell is live.
     public private(set) var isLive = false
-    /// Dead cells that are not past `gc_grace_seconds`.
+    /// The count of `RowTombstones`.
     public private(set) var tombstoneCount = 0
     private let graceSeconds: Int64
     private let columns: [CompiledColumn]
@@ -83,9 +83,10 @@ public final class RowSlots {
         if let marker = reader.marker, marker.isLive(at: now) { isLive = true }
         if keepsWritten { try readWrittenKeys(span) }
         if !hasReaddedColumns { try reader.move(to: fillPlain(bytes, from: reader.offset, reader.baseTimestamp)) }
+        var tombstones = RowTombstones(graceStart: graceStart(at: now))
         while let cell = try reader.next() {
             guard cell.isLive(at: now) else {
-                if cell.seconds >= graceStart(at: now) { tombstoneCount &+= 1 }
+                tombstones.add(deadCell: cell)
                 continue
             }
             guard Int(cell.column) < slotByID.count else { continue }
@@ -103,21 +104,15 @@ public final class RowSlots {
             }
         }
         closeMultiCell()
-        guard needsSecondPass else { return }
-        if let visibility { isLive = try visibility.isVisible(span, isLive: isLive, now: now) }
-        for slot in unorderedSlots where values[slot].hasValue { normalize(slot) }
+        if needsSecondPass {
+            if let visibility { isLive = try visibility.isVisible(span, isLive: isLive, now: now) }
+            for slot in unorderedSlots where values[slot].hasValue { normalize(slot) }
+        }
+        tombstoneCount = tombstones.count(of: reader, isLive: isLive)
     }
 
     /// The time, in seconds, before which tombstones are past `gc_grace_seconds`.
     func graceStart(at now: Int64) -> Int64 { GracePeriod(seconds: graceSeconds).start(at: now) }
-
-    /// Returns whether the current row, which is dead, itself counts as a tombstone.
-    func isTombstone(at now: Int64) throws(DecodingError) -> Bool {
-        if row.isEmpty { return true }
-        let span = unsafe RawSpan(_unsafeBytes: row)
-        let reader = try RowReader(span)
-        return reader.isTombstone(since: graceStart(at: now))
-    }
 
     /// Decodes the leading cells that have no TTL, no cell path and the row's timestamp. That covers all cells of most
     /// rows, at a fraction of the cost of `RowReader`.

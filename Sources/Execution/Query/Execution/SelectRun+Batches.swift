@@ -27,7 +27,7 @@ extension SelectRun {
             if let count = prefilter?.countRejected(remainingRows), count > 0 {
                 rejectedRowCount &+= count
                 partition.recordRow()
-                if group != nil { tombstones.countAggregatedRows(count) }
+                tombstones.countLiveRows(count)
                 stepCount += 1 + count / 8
                 remainingRows = UnsafeBufferPointer(rebasing: remainingRows[count...])
                 continue
@@ -60,7 +60,7 @@ extension SelectRun {
             guard plan.countsEveryRow, group.isOpen else { return 0 }
             while count < batch.count, batch[count].body[0] == RowFlags.marker.rawValue { count &+= 1 }
             group.count(rows: count)
-            tombstones.countAggregatedRows(count)
+            tombstones.countLiveRows(count)
         } else if let projection {
             let rowLimit: Int = min(missingRowCount, arePartitions ? .max : limits.remainingInPartition)
             reserve(rowCount: batch.count)

@@ -27,10 +27,9 @@ extension SelectRun {
     func append(_ part: SelectRun, isCut: Bool) throws(CQLError) -> Bool {
         guard !isCut, limits.hasRoom(for: part.rowCount), rows.count + part.rows.count <= SelectRun.maximumByteCount
         else { return false }
-        beginCommand()
         tombstones.add(part.tombstones)
         rejectedRowCount += part.rejectedRowCount
-        try tombstoneLimit.check(tombstones.pageCount)
+        try tombstoneLimit.check(part.tombstones.pageCount)
         guard part.rowCount > 0 else { return true }
         part.rows.withUnsafeBytes { rows.write($0) }
         limits.append(part.limits)

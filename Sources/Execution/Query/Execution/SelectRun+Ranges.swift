@@ -19,14 +19,19 @@ extension SelectRun {
     func countRanges(upTo clustering: UnsafeRawBufferPointer) {
         guard !limits.isPartitionDone else { return }
         while rangesAhead.last?.isReached(at: clustering, isReversed: plan.isReversed) == true {
-            rangesAhead.removeLast()
-            tombstones.add(1)
+            countNextRange()
         }
     }
 
     /// Counts the range tombstones after the last row, unless PER PARTITION LIMIT has ended the partition.
     func countRemainingRanges() {
-        if !limits.isPartitionDone { tombstones.add(rangesAhead.count) }
+        while !limits.isPartitionDone, !rangesAhead.isEmpty { countNextRange() }
         rangesAhead = []
+    }
+
+    private func countNextRange() {
+        let range: RangeDeletion = rangesAhead.removeLast()
+        tombstones.add(1)
+        if range.hasTwoBounds(beside: rangesAhead.last) { tombstones.searchedCount += 1 }
     }
 }

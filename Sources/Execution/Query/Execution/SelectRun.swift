@@ -48,7 +48,7 @@ package final class SelectRun: @unchecked Sendable {
     private(set) var filters: PreparedFilters
     /// The cost of text analysis since the last yield, in steps.
     var analysisStepCount: Int = 0
-    let tombstoneLimit: TombstoneLimit
+    var tombstoneLimit: TombstoneLimit
     var tombstones: TombstoneCounter
     /// The live rows that filters have rejected.
     var rejectedRowCount: Int = 0
@@ -85,8 +85,11 @@ package final class SelectRun: @unchecked Sendable {
             pageSize: plan.isAggregate && plan.groupColumnCount == 0 ? .max : pageSize, pageByteCount: pageByteCount,
             limit: limit, perPartitionLimit: perPartitionLimit, resuming: resuming)
         self.tombstoneLimit = tombstones
+        // A sorted result is always a single page.
+        if plan.sortsRows { self.tombstoneLimit.isEnforced = false }
         self.tombstones = TombstoneCounter(
-            innerPageSize: min(plan.isAggregate && pageSize > 0 ? pageSize : .max, SelectRun.maximumInnerPageSize))
+            innerPageSize: plan.returnsEveryRow
+                ? .max : min(pageSize > 0 ? pageSize : .max, SelectRun.maximumInnerPageSize))
         self.resumedKey = resuming.flatMap { $0.rowMark.isEmpty ? nil : $0.partitionKey }
         if plan.isAggregate { self.group = RowGroup(plan, bindings) }
     }
@@ -204,9 +207,10 @@ package final class SelectRun: @unchecked Sendable {
 
     var missingRowCount: Int { limits.missingRowCount }
 
-    /// Starts the statement's next partition or range. The tombstone limit applies to each partition of an IN.
+    /// Starts the statement's next partition or range. The tombstone limit applies to each partition that an IN
+    /// or an index names.
     func beginCommand() {
-        if plan.restrictions.namesPartitions { tombstones.beginPage() }
+        if !plan.isScan { tombstones.beginPage() }
     }
 
     /// Returns how many tombstones a replica may scan for `rowCountToFetch` rows, or nil for no limit.
@@ -259,10 +263,8 @@ package final class SelectRun: @unchecked Sendable {
         try position.enterRow(clustering: clustering, row: row, now: now)
         if !rangesAhead.isEmpty { countRanges(upTo: clustering) }
         let deadCount: Int = position.regulars.tombstoneCount
-        tombstones.add(deadCount)
-        if deadCount > 0 || !position.regulars.isLive {
-            // A deleted row has no dead cells, but counts as one tombstone.
-            if deadCount == 0, try position.regulars.isTombstone(at: now) { tombstones.add(1) }
+        if deadCount > 0 {
+            tombstones.add(deadCount)
             if tombstones.checksEachRow { try tombstoneLimit.check(tombstones.pageCount) }
         }
         guard position.regulars.isLive else {
@@ -270,7 +272,7 @@ package final class SelectRun: @unchecked Sendable {
             if tombstones.count > 0 { tombstones.searchedCount += cursor.takeSearchedCount() }
             return true
         }
-        if group != nil { tombstones.countAggregatedRows(1) }
+        tombstones.countLiveRows(1)
         partition.recordRow()
         guard try matchesFilters() else {
             rejectedRowCount &+= 1

@@ -5,6 +5,8 @@ import DataModel
 package struct TombstoneLimit: Sendable {
     /// Whether tombstones are counted. They are not in local system tables and virtual tables.
     let isCounted: Bool
+    /// False while tombstones only cause a warning, because a client could not avoid them by using smaller pages.
+    var isEnforced: Bool
     private let count: Int
     private let consistency: Consistency
     private let address: InetAddress
@@ -19,16 +21,17 @@ package struct TombstoneLimit: Sendable {
     /// - Parameter count: nil for no limit.
     init(count: Int?, consistency: Consistency, address: InetAddress) {
         self.isCounted = count != nil
+        self.isEnforced = count != nil
         self.count = count ?? .max
         self.consistency = consistency
         self.address = address
     }
 
     /// Returns how many more tombstones a page may scan after `scannedCount`, or nil for no limit.
-    func remaining(after scannedCount: Int) -> Int? { isCounted ? max(0, count - scannedCount) : nil }
+    func remaining(after scannedCount: Int) -> Int? { isEnforced ? max(0, count - scannedCount) : nil }
 
     func check(_ scannedCount: Int) throws(CQLError) {
-        guard scannedCount > count else { return }
+        guard scannedCount > count, isEnforced else { return }
         throw .readFailure(
             consistency, received: 0, required: 1,
             failures: [ReplicaFailure(address: address, reason: .readTooManyTombstones)], isDataPresent: false)
@@ -37,7 +40,8 @@ package struct TombstoneLimit: Sendable {
 
 /// Counts the tombstones that a SELECT scans, in total and in the page to which the `TombstoneLimit` applies.
 ///
-/// An aggregate reads its rows in internal pages, each of which has the full limit.
+/// A filter or an aggregate can scan any number of live rows for one page of its result. It counts them in internal
+/// pages, each of which has the full limit, so it fails only where reading the same rows in pages would.
 ///
 /// Hot: runs once per row read.
 struct TombstoneCounter {
@@ -63,6 +67,12 @@ struct TombstoneCounter {
 
     mutating func add(_ tombstoneCount: Int) { count += tombstoneCount }
 
+    /// Adds what a replica has left out of a page. Only the part that it has `counted` itself brings the limit nearer.
+    mutating func add(omitted: Int, counted: Int) {
+        count += min(omitted, counted)
+        searchedCount += max(0, omitted - counted)
+    }
+
     mutating func add(_ other: TombstoneCounter) {
         count += other.count
         searchedCount += other.searchedCount
@@ -71,23 +81,23 @@ struct TombstoneCounter {
     /// Raises the reported number to at least `total`.
     mutating func report(atLeast total: Int) { searchedCount = max(searchedCount, total - count) }
 
-    mutating func reset() { (count, countBeforePage, searchedCount) = (0, 0, 0) }
+    mutating func reset() { (count, countBeforePage, searchedCount, innerPageRowCount) = (0, 0, 0, 0) }
 
-    mutating func beginPage() { countBeforePage = count }
+    mutating func beginPage() { (countBeforePage, innerPageRowCount) = (count, 0) }
 
-    /// Counts live rows of an aggregate, and begins the next internal page when they fill the current one.
-    mutating func countAggregatedRows(_ rowCount: Int) {
+    /// Counts live rows, and begins the next internal page when they fill the current one.
+    mutating func countLiveRows(_ rowCount: Int) {
         innerPageRowCount += rowCount
         guard innerPageRowCount >= innerPageSize else { return }
         innerPageRowCount %= innerPageSize
-        beginPage()
+        countBeforePage = count
     }
 
     /// Returns how many more tombstones a replica may scan for `rowCount` rows, or nil for no limit.
     ///
     /// A request that spans several internal pages gets the limit of each. Smaller requests would slow aggregates.
     func replicaLimit(_ limit: TombstoneLimit, rowCount: Int, after scannedCount: Int) -> Int? {
-        let laterPageCount: Int = (rowCount - 1) / innerPageSize
+        let laterPageCount: Int = (innerPageRowCount + rowCount - 1) / innerPageSize
         return limit.remaining(after: scannedCount).map { $0 + laterPageCount * (limit.remaining(after: 0) ?? 0) }
     }
 }

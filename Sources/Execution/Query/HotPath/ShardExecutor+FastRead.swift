@@ -183,7 +183,7 @@ extension ShardExecutor {
         try run.position.regulars.fill(row, now: run.now)
         let isLive: Bool = run.position.regulars.isLive
         if request.partCount > 0,
-            !isBelowTombstoneWarning(run.position.regulars.tombstoneCount + (isLive ? 0 : 1), request)
+            !isBelowTombstoneWarning(run.position.regulars.tombstoneCount, request)
         {
             throw CQLError.invalid(message: "The general path counts the tombstones of all partitions")
         }

@@ -1,4 +1,5 @@
 import CQL
+import Cluster
 import DataModel
 import SimulatedHost
 import Testing
@@ -82,5 +83,64 @@ import Testing
         #expect(try cluster.rows("SELECT DISTINCT k FROM t") == ["1"])
         #expect(try cluster.pages("SELECT c FROM t WHERE k = 1", size: 3).joined().count == 20)
         #expect(failsForTombstones("SELECT c FROM t WHERE k = 1", cluster))
+    }
+
+    @Test(arguments: [1, 3]) func aFilterCountsByThePageSizeOfTheClient(nodes: Int) throws {
+        let cluster = try cluster(nodes)
+        try insertNulls(cluster, key: 1, rows: 0..<30)
+        try cluster.run("INSERT INTO t (k, c, v) VALUES (1, 30, 7)", .all)
+        for keys in ["", "k = 1 AND", "k IN (1, 2) AND"] {
+            let text = "SELECT c FROM t WHERE \(keys) v = 7 ALLOW FILTERING"
+            #expect(failsForTombstones(text, cluster))
+            #expect(try cluster.pages(text, size: 5) == [["30"]])
+        }
+    }
+
+    @Test(arguments: [1, 3]) func readsThatCannotBePagedDoNotFail(nodes: Int) throws {
+        var limits = QueryLimits()
+        limits.tombstoneFailureCount = 10
+        let cluster = try ClusterUnderTest(
+            nodes: nodes, replication: ClusterUnderTest.simple(nodes), limits: limits, formats: .newest,
+            "CREATE TABLE t (k int, c int, v int, w int, PRIMARY KEY (k, c))", "CREATE INDEX ON t (v) USING 'sai'")
+        for row in 0..<60 {
+            try cluster.run("INSERT INTO t (k, c, v, w) VALUES (1, \(row), \(row % 2), null)", .all)
+            if row % 2 == 0 { try cluster.run("DELETE FROM t WHERE k = 1 AND c = \(row)", .all) }
+        }
+        #expect(failsForTombstones("SELECT c FROM t", cluster))
+        #expect(try cluster.rows("SELECT c FROM t ORDER BY v LIMIT 1") == ["1"])
+        #expect(try cluster.rows("SELECT c FROM t WHERE k = 1 ORDER BY v LIMIT 1") == ["1"])
+        #expect(try cluster.rows("SELECT c FROM t WHERE k IN (1, 2) ORDER BY c").count == 30)
+        #expect(try cluster.rows("SELECT c FROM t WHERE v = 0") == [])
+    }
+
+    @Test(arguments: [1, 3]) func everyPathCountsAsCassandraDoes(nodes: Int) throws {
+        var limits = QueryLimits()
+        limits.tombstoneWarnCount = 0
+        let cluster = try ClusterUnderTest(
+            nodes: nodes, replication: ClusterUnderTest.simple(nodes), limits: limits, formats: .newest,
+            "CREATE TABLE t (k int, c int, v int, s set<int>, m map<decimal, int>, l list<int> static, PRIMARY KEY (k, c))"
+        )
+        let row = "WHERE k = # AND c = 1"
+        let cases: [([String], Int)] = [
+            (["INSERT INTO t (k, c, s, m, l) VALUES (#, 1, {1}, {1.0: 1}, [1])"], 0),
+            (["INSERT INTO t (k, c, s, m) VALUES (#, 1, null, {})"], 0),
+            (["INSERT INTO t (k, c, v, s) VALUES (#, 1, null, {1})"], 1),
+            (["INSERT INTO t (k, c, v, m) VALUES (#, 1, 1, {1.0: 1}) USING TTL 1"], 2),
+            (["INSERT INTO t (k, c) VALUES (#, 1) USING TTL 1"], 1),
+            (["DELETE s, m FROM t \(row)"], 1),
+            (["UPDATE t SET s = s - {1, 2} \(row)"], 2),
+            (["DELETE FROM t \(row)", "INSERT INTO t (k, c) VALUES (#, 1)"], 0),
+            (["DELETE FROM t \(row)", "DELETE v FROM t \(row)"], 1),
+            (["DELETE FROM t WHERE k = # AND c > 1 AND c < 5"], 2),
+            (["DELETE FROM t WHERE k = # AND c < 5", "DELETE FROM t WHERE k = # AND c >= 5"], 3),
+        ]
+        for (key, (statements, expected)) in cases.enumerated() {
+            for text in statements { try cluster.run(text.replacing("#", with: "\(key)"), .all) }
+            try cluster.world.run(for: .seconds(2))
+            for keys in ["k = \(key)", "k IN (\(key), -1)", "token(k) = token(\(key))"] {
+                let warning = try cluster.run("SELECT * FROM t WHERE \(keys)").warnings.first
+                #expect(warning?.split(separator: " ")[5] ?? "0" == "\(expected)", "\(statements), \(keys)")
+            }
+        }
     }
 }
