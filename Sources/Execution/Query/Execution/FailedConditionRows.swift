@@ -17,6 +17,7 @@ struct FailedConditionRows {
         self.work = work
         self.stored = stored
         var conditionColumns: [CompiledColumn] = []
+        var seen: Set<ObjectIdentifier> = []
         var checksExistence = false
         for step in work.steps {
             switch step.plan.condition {
@@ -25,7 +26,7 @@ struct FailedConditionRows {
             case .columns(let conditions):
                 let all: [CompiledColumn] = conditions.map(\.column)
                 for column in all.filter({ $0.kind != .static }) + all.filter({ $0.kind == .static })
-                where !conditionColumns.contains(where: { $0 === column }) {
+                where seen.insert(ObjectIdentifier(column)).inserted {
                     conditionColumns.append(column)
                 }
             }
@@ -69,9 +70,11 @@ struct FailedConditionRows {
 
     private func values(_ position: CurrentPosition) throws -> [[UInt8]?] {
         var values: [[UInt8]?] = []
+        let shownStatics = Set(statics.map { ObjectIdentifier($0) })
         for column in columns {
             let isHidden: Bool =
-                column.kind == .static ? !statics.contains { $0 === column } : column.kind == .regular && !showsRegulars
+                column.kind == .static
+                ? !shownStatics.contains(ObjectIdentifier(column)) : column.kind == .regular && !showsRegulars
             let value: [UInt8]? = isHidden ? nil : try position.array(column)
             values.append(work.showsMasks ? try column.masked(value, work.steps[0].bindings) : value)
         }

@@ -102,7 +102,10 @@ package struct FunctionArgument: Sendable {
 
     /// Returns the first of the terms' inferred types that all terms fit.
     private static func commonType(_ terms: [Term]) -> CQLType? {
-        terms.compactMap(inferType).first { type in terms.allSatisfy { fit($0, to: type) != .none } }
+        var tried: Set<CQLType> = []
+        return terms.compactMap(inferType).first { type in
+            tried.insert(type).inserted && terms.allSatisfy { fit($0, to: type) != .none }
+        }
     }
 }
 

@@ -12,6 +12,7 @@ struct AnalyzedFilter: Sendable {
     private var query: TextQuery?
     /// The words of each value that an equality, IN or CONTAINS accepts.
     private var accepted: Set<[[UInt8]]> = []
+    private var bounds: [(comparison: ComparisonOperator, text: [UInt8])] = []
     private var patterns: LikeWords?
 
     init(_ filter: Filter, _ bindings: borrowing Bindings) throws(CQLError) {
@@ -19,6 +20,13 @@ struct AnalyzedFilter: Sendable {
         self.query = try filter.check.textCondition?.query(bindings)
         guard let analysis = filter.analysis else { return }
         switch filter.check {
+        case .compare(let comparison, let bound) where comparison.isRange:
+            bounds = [(comparison, analysis.sortText(of: try filter.required(bound, bindings)))]
+        case .between(let low, let high):
+            bounds = [
+                (.greaterOrEqual, analysis.sortText(of: try filter.required(low, bindings))),
+                (.lessOrEqual, analysis.sortText(of: try filter.required(high, bindings))),
+            ]
         case .compare(_, let expression), .contains(let expression, _), .containsKey(let expression, _),
             .notContains(let expression, _), .notContainsKey(let expression, _):
             accepted = [analysis.words(of: try filter.required(expression, bindings))]
@@ -45,6 +53,10 @@ struct AnalyzedFilter: Sendable {
 
     func matches(_ value: [UInt8], _ cache: inout RowWords) throws(CQLError) -> Bool {
         guard let analysis = filter.analysis else { return query?.matches(value) ?? false }
+        if filter.isRange {
+            let text: [UInt8] = analysis.sortText(of: value)
+            return bounds.allSatisfy { Filter.holds($0.comparison, filter.column.form.order(text, $0.text)) }
+        }
         return switch filter.check {
         case .like: words(of: value, analysis, &cache).contains { patterns?.matches($0) ?? false }
         case .contains: try contains(value, analysis, inKeys: false)

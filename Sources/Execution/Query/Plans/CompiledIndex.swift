@@ -64,17 +64,19 @@ package final class CompiledIndex: Sendable {
     /// Returns whether the index serves an `inet` range filter in which IPv4 addresses compare in their IPv6 form.
     /// Clustering columns keep their own order.
     func comparesAsIPv6(_ condition: Filter) -> Bool {
-        guard condition.column === column, definition.family == .attached, type == .inet, column.kind != .clustering
-        else { return false }
-        switch condition.check {
-        case .compare(let comparison, _): return comparison.isRange
-        case .between: return true
-        default: return false
-        }
+        condition.column === column && definition.family == .attached && type == .inet && column.kind != .clustering
+            && condition.isRange
     }
 
     /// Returns whether it can find the rows that match a restriction, even if that restriction needs ALLOW FILTERING.
-    func canSearch(_ check: Filter.Check) -> Bool {
+    func canSearch(_ condition: Filter) -> Bool {
+        guard condition.column === column else { return false }
+        if let analysis = condition.analysis {
+            if condition.isRange { return ordersValues && analysis == target.analysis }
+            // The terms are useless for text that another index has analyzed differently.
+            guard analysis == self.analysis(for: condition) else { return false }
+        }
+        let check: Filter.Check = condition.check.simplified
         if serves(check) || servesMembership(check) { return true }
         if isVectorIndex || target.analysis != nil || definition.isFullText { return false }
         switch check {

@@ -37,6 +37,14 @@ package struct Filter: Sendable {
 
     var analyzesText: Bool { analysis != nil || check.textCondition != nil }
 
+    var isRange: Bool {
+        switch check {
+        case .compare(let comparison, _): comparison.isRange
+        case .between: true
+        default: false
+        }
+    }
+
     var isInequality: Bool { if case .compare(.notEqual, _) = check { true } else { false } }
 
     /// Whether the filter is CONTAINS or CONTAINS KEY.

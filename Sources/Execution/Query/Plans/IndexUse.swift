@@ -213,7 +213,7 @@ struct IndexPlanner {
         }
         for case .any(let alternatives) in conjuncts {
             let searched: [[Conjunct<IndexUse>]] = alternatives.map { uses(of: $0) }
-            if !searched.contains(where: \.isEmpty) { found.append(.any(searched)) }
+            if !searched.contains(where: \.isEmpty) { found += searched.count == 1 ? searched[0] : [.any(searched)] }
         }
         return found
     }
@@ -221,13 +221,8 @@ struct IndexPlanner {
     private func uses(all filters: [Filter]) -> [IndexUse] {
         var uses: [IndexUse] = []
         for index in table.indexes {
-            // An index's terms are useless for text that another index has analyzed differently.
-            let conditions: [Filter] = filters.filter {
-                $0.analysis == nil || $0.analysis == index.analysis(for: $0)
-            }
             var range: IndexUse?
-            for condition in conditions
-            where condition.column === index.column && index.canSearch(condition.check.simplified) {
+            for condition in filters where index.canSearch(condition) {
                 if condition.check.isJoined {
                     if range == nil {
                         range = IndexUse(index: index, checks: [], comparesAsIPv6: condition.comparesAsIPv6)
@@ -264,7 +259,7 @@ extension Filter.Check {
     }
 
     /// The check with a single-value IN converted to an equality.
-    fileprivate var simplified: Filter.Check {
+    var simplified: Filter.Check {
         guard case .isIn(.expressions(let values)) = self, values.count == 1 else { return self }
         return .compare(.equal, values[0])
     }

@@ -201,12 +201,9 @@ package final class SelectPlan: Sendable {
         self.masked = masked
         // A ranking reveals about as much as a restriction, and a score reveals term frequencies in the unmasked text.
         let ranked: [CompiledColumn] = (order.indexes + textCalls.scores.map(\.index)).map(\.column)
-        let restricted: [CompiledColumn] =
+        self.restrictedMasks =
             table.hasMasks
-            ? table.columns.filter { column in (restrictions.columns(of: table) + ranked).contains { $0 === column } }
-            : []
-        let restrictedMasks: [CompiledColumn] = restricted.filter { $0.mask != nil }
-        self.restrictedMasks = restrictedMasks
+            ? table.columns(among: restrictions.columns(of: table) + ranked).filter { $0.mask != nil } : []
         let acceptsEveryRow: Bool =
             restrictions.filters.isEmpty && grouping.columnCount == 0 && !isDistinct && !order.sortsRows
             && order.annOrdering == nil
@@ -234,5 +231,13 @@ package final class SelectPlan: Sendable {
         columns += order.indexes.map(\.column)
         let ids: Set<UInt16> = Set(columns.filter { !$0.isPrimaryKey }.map(\.definition.id))
         return ids.count == table.statics.count + table.regulars.count ? nil : ids.sorted()
+    }
+}
+
+extension CompiledTable {
+    /// Returns each of some columns once, in the order of the table.
+    func columns(among others: [CompiledColumn]) -> [CompiledColumn] {
+        let identifiers = Set(others.map { ObjectIdentifier($0) })
+        return columns.filter { identifiers.contains(ObjectIdentifier($0)) }
     }
 }

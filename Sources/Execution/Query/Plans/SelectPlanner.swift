@@ -22,15 +22,16 @@ package struct SelectPlanner {
         var analyzer = WhereAnalyzer(table, purpose: .select(allowsFiltering: statement.allowsFiltering))
         var restrictions = try analyzer.analyze(statement.whereClause, &binder)
         restrictions.allowsFiltering = statement.allowsFiltering
+        let ordering: ValueOrdering? = valueOrdering(statement, restrictions)
         for position in restrictions.filters.indices {
             let filter: Filter = restrictions.filters[position]
-            restrictions.filters[position].analysis = table.analysis(for: filter)
-            restrictions.filters[position].comparesAsIPv6 = table.indexes.contains {
-                $0.comparesAsIPv6(restrictions.filters[position])
-            }
+            // Bounds follow the order, or paging by the last value would skip and repeat rows.
+            let boundsOrder: Bool = filter.isRange && filter.column === ordering?.index.column
+            restrictions.filters[position].analysis =
+                boundsOrder ? ordering?.index.target.analysis : table.analysis(for: filter)
+            restrictions.filters[position].comparesAsIPv6 = table.indexes.contains { $0.comparesAsIPv6(filter) }
         }
-        let isRanked: Bool =
-            statement.orderBy.contains(where: \.isRanking) || valueOrdering(statement, restrictions) != nil
+        let isRanked: Bool = statement.orderBy.contains(where: \.isRanking) || ordering != nil
         let indexes: IndexPlanner = IndexPlanner(table, restrictions, isRanked: isRanked)
         try checkIndexes(indexes, restrictions, statement, isRanked: isRanked)
         let grouping: Grouping = try groupBy(statement.groupBy, restrictions)

@@ -22,21 +22,39 @@ struct CombinedSearch {
         let wantsPartitions: Bool = command.combination.goal == .partitions
         if wantsPartitions { command.after?.clustering = ClusteringBound.afterEverything }
         var response: IndexResponse = try await table.searchOneIndex(command, pacer)
-        for lookup in command.combination.alternatives {
-            guard case .places = response else { break }
-            await pacer.yield()
-            let other: IndexResponse = try await table.searchOneIndex(command.searching(lookup), pacer)
-            response = IndexResponse(inOrder: [response, other], limit: max(1, command.placeLimit))
+        if case .places = response, !command.combination.alternatives.isEmpty {
+            response = try await uniting(response, withAlternativesOf: command)
         }
         guard wantsPartitions, case .places(let rowKeys, let isComplete, _) = response else { return response }
         let keys: [IndexedRowKey] = rowKeys.map { IndexedRowKey(token: $0.token, key: $0.key, clustering: []) }
         return IndexResponse(inOrder: [.places(keys, isComplete: isComplete)])
     }
 
+    /// Merges only when the matches exceed the limit, so that the work grows linearly with the number of alternatives.
+    private func uniting(_ first: IndexResponse, withAlternativesOf command: IndexCommand) async throws(StorageError)
+        -> IndexResponse
+    {
+        let limit: Int = max(1, command.placeLimit)
+        var responses: [IndexResponse] = [first]
+        var unmergedCount: Int = 0
+        for lookup in command.combination.alternatives {
+            await pacer.yield()
+            let response: IndexResponse = try await table.searchOneIndex(command.searching(lookup), pacer)
+            guard case .places(let rowKeys, _, _) = response else { return response }
+            responses.append(response)
+            unmergedCount += rowKeys.count
+            guard unmergedCount >= limit else { continue }
+            responses = [IndexResponse(inOrder: responses, limit: limit)]
+            unmergedCount = 0
+        }
+        return IndexResponse(inOrder: responses, limit: limit)
+    }
+
     /// Returns all rows if a lookup is beyond the limit, or if its index is not ready.
     func rows(of lookups: [IndexLookup], _ command: IndexCommand) async throws(StorageError) -> RowSet {
         let limit: Int = min(max(1, command.combination.filterLimit), RowSet.maximumCount)
         var sets: [RowSet] = []
+        var rowCount: Int = 0
         for lookup in lookups {
             var search: IndexCommand = command.searching(lookup)
             (search.combination, search.placeLimit, search.entryLimit) = (IndexCombination(), limit, limit)
@@ -53,7 +71,10 @@ struct CombinedSearch {
             if !sets.isEmpty { await pacer.yield() }
             guard case .rows(let rows) = try await table.searchOneIndex(search, pacer) else { return .all }
             sets.append(rows)
-            if sets.reduce(0, { $0 + $1.count }) > 2 * limit { sets = [RowSet(uniting: sets, limit: limit)] }
+            rowCount += rows.count
+            guard rowCount > 2 * limit else { continue }
+            sets = [RowSet(uniting: sets, limit: limit)]
+            rowCount = sets[0].count
         }
         return RowSet(uniting: sets, limit: limit)
     }

@@ -48,10 +48,15 @@ struct FirstValues: EntryCollector {
     }
 }
 
+extension TextAnalysis {
+    /// Returns the text that ORDER BY and its bounds compare.
+    package func sortText(of value: [UInt8]) -> [UInt8] { words(of: value).first ?? value }
+}
+
 extension IndexTarget {
     /// Returns the sort key of a row. Its first `IndexTerm.byteLimit` bytes equal those of the row's index entry.
     package func order(of value: [UInt8], at rowKey: [UInt8], isDescending: Bool) -> [UInt8]? {
-        let analyzed: [UInt8] = analysis?.words(of: value).first ?? value
+        let analyzed: [UInt8] = analysis?.sortText(of: value) ?? value
         var writer: ByteWriter = ByteWriter(capacity: analyzed.count + 8)
         guard writeTerm(of: analyzed.span.bytes, to: &writer) else { return nil }
         return FirstValues.order(Array(writer.array().dropFirst()), rowKey, isDescending: isDescending)
