@@ -5,8 +5,8 @@ package import Storage
 /// An index search request to a replica, and the encoding of its response:
 ///
 ///     request  := table UUID · index u64 · row limit u32 · entry limit u32 · flags u8 (1 one partition, 2 after a row,
-///                 4 nearest, 8 text, 16 combination) · partitions, as in a read · [after: bytes] · [vector: bytes] · u16 count
-///                 · terms * · [text] · [combination] · [shares u16]
+///                 4 nearest, 8 text, 16 combination, 32 time) · partitions, as in a read · [after: bytes]
+///                 · [vector: bytes] · u16 count · terms * · [text] · [combination] · [seconds i64] · [shares u16]
 ///     terms    := 0 · term | flags u8 (1 range, 2 end, 4 pattern, 8 `IndexPattern.isEnd`) · start · [end] · [pattern]
 ///     response := 0, too many | 0 · 1, index not ready | 1 or 2, complete · u32 count · row key * · [horizon f32]
 ///                 | 3 · ranked | 4 · statistics | 5 · u32 count · (sort key · row key) * | 6 · row set
@@ -30,6 +30,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         if command.nearestTo != nil { flags |= 4 }
         if command.text != nil { flags |= 8 }
         if command.combination != IndexCombination() { flags |= 16 }
+        if command.nowSeconds != .min { flags |= 32 }
         writer.write(flags)
         PageRequest.write(command.partitions, to: &writer)
         if let after = command.after { IndexSearchRequest.write(after.bytes, to: &writer) }
@@ -38,6 +39,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         for terms in command.terms { IndexSearchRequest.write(terms, to: &writer) }
         if let text = command.text { IndexSearchRequest.write(text, to: &writer) }
         if flags & 16 != 0 { IndexSearchRequest.write(command.combination, to: &writer) }
+        if flags & 32 != 0 { writer.write(command.nowSeconds) }
         if command.shares < ServiceLevel.fullShares { writer.write(UInt16(clamping: command.shares)) }
     }
 
@@ -48,7 +50,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         let placeLimit = Int(try reader.readUInt32())
         let entryLimit = Int(try reader.readUInt32())
         let flags = try reader.readUInt8()
-        guard flags & ~31 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a search") }
+        guard flags & ~63 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a search") }
         let partitions = try PageRequest.readPartitions(&reader, isSinglePartition: flags & 1 != 0)
         var after: IndexedRowKey?
         if flags & 2 != 0 {
@@ -61,6 +63,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         let text: TextSearch? = flags & 8 == 0 ? nil : try IndexSearchRequest.readText(&reader)
         let combination: IndexCombination =
             flags & 16 == 0 ? IndexCombination() : try IndexSearchRequest.readCombination(&reader)
+        let nowSeconds: Int64 = flags & 32 == 0 ? .min : try reader.readInt64()
         let shares: Int = reader.isAtEnd ? ServiceLevel.fullShares : Int(try reader.readUInt16())
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after a search") }
         self.command = IndexCommand(
@@ -70,6 +73,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         self.command.text = text
         self.command.combination = combination
         self.command.shares = shares
+        self.command.nowSeconds = nowSeconds
     }
 
     static func write(_ bytes: [UInt8], to writer: inout ByteWriter) {

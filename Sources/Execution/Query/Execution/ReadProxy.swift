@@ -127,7 +127,7 @@ final class ReadProxy: @unchecked Sendable {
         else { return nil }
         return try await read.admit(search) { (search: IndexCommand) in
             await coordination.reads.searchEachNode(
-                IndexSearchRequest(table: table.definition.id, command: search), plans, context.consistency,
+                request(search, of: table, for: read), plans, context.consistency,
                 timeoutMilliseconds: read.deadline.remainingMilliseconds(host.time) / 2, trace: context.trace)
         }
     }
@@ -144,6 +144,12 @@ final class ReadProxy: @unchecked Sendable {
         return try await read.admit(search) { try await send($0, replicas, table, read, context) } ?? .tooMany
     }
 
+    private func request(_ search: IndexCommand, of table: CompiledTable, for read: SelectRead) -> IndexSearchRequest {
+        var request = IndexSearchRequest(table: table.definition.id, command: search)
+        if coordination.view.messages.formats >= .newest { request.command.nowSeconds = read.run.now }
+        return request
+    }
+
     private func send(
         _ search: IndexCommand, _ replicas: ReplicaPlan?, _ table: CompiledTable, _ read: SelectRead,
         _ context: RequestContext
@@ -154,7 +160,7 @@ final class ReadProxy: @unchecked Sendable {
         guard remainingMilliseconds > 0 else { throw timeout }
         do {
             let response: IndexResponse = try await coordination.reads.searchIndex(
-                IndexSearchRequest(table: table.definition.id, command: search), replicas, context.consistency,
+                request(search, of: table, for: read), replicas, context.consistency,
                 timeoutMilliseconds: remainingMilliseconds, trace: context.trace)
             if read.deadline.hasPassed(host.time) { throw timeout }
             return response

@@ -47,7 +47,7 @@ final class ShardDirectory: @unchecked Sendable {
         self.manifestFile = ManifestFile(
             path: folder + "/manifest", magic: ShardManifest.magic, disk: host.disk, hasCopy: true)
         self.nextGeneration = manifest.nextGeneration
-        self.manifestFormat = stripe == .all ? options.manifestFormat : .rangeStates
+        self.manifestFormat = stripe == .all ? options.manifestFormat : max(options.manifestFormat, .rangeStates)
         self.sstableFormat = options.sstableFormat
     }
 
@@ -95,7 +95,7 @@ final class ShardDirectory: @unchecked Sendable {
         await manifestGate.enter()
         defer { manifestGate.leave() }
         if format > manifestFormat { try await manifestFile.write(manifest.encoded(format)) }
-        manifestFormat = stripe == .all ? format : .rangeStates
+        manifestFormat = stripe == .all ? format : max(format, .rangeStates)
     }
 
     /// Whether SSTables may be made by an `Extraction`. Earlier releases take their estimated counts for corruption.

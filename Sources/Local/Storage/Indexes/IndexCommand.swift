@@ -103,6 +103,8 @@ public struct IndexCommand: Hashable, Sendable {
     public var deadlineNanoseconds: UInt64 = .max
     /// The shares of the client's service level.
     package var shares: Int = ServiceLevel.fullShares
+    /// The time of the read, at which expired entries are skipped. A replica's own clock could be ahead of it.
+    package var nowSeconds: Int64 = .min
 
     public init(
         index: UInt64, terms: [IndexTerms], partitions: PartitionRange, after: IndexedRowKey? = nil, placeLimit: Int,

@@ -34,23 +34,28 @@ struct IndexEntryScan<Collector: EntryCollector> {
     /// The ordinals of the tokens at both ends of `slice`.
     private let ordinals: (first: UInt64, last: UInt64)
     private let stripe: TokenStripe
+    private let nowSeconds: Int64
     private let isReversed: Bool
-    /// One in this many entries outside `slice` counts. A single partition is soon cheaper to read without the index.
+    /// One in this many entries that have expired or are outside `slice` counts. A single partition
+    /// is soon cheaper to read without the index.
     private let skipsPerEntry: Int
     private var skipCount: Int = 0
 
     init(_ collector: Collector, _ command: IndexCommand, _ stripe: TokenStripe, _ budget: SearchBudget) {
         (self.collector, self.budget, self.stripe, slice) = (collector, budget, stripe, command.rowKeySlice)
         ordinals = (RowKeyBound(slice.start)?.ordinal ?? .max, RowKeyBound(slice.end)?.ordinal ?? .max)
+        nowSeconds = command.nowSeconds
         isReversed = command.combination.goal == .descending
         skipsPerEntry = if case .one = command.partitions { 1 } else { 64 }
     }
 
     var isAborted: Bool { budget.isAborted || remainingCount < 0 }
 
-    /// Passes an entry on if it is in the searched range.
+    /// Passes an entry on if it is in the searched range and has not expired.
     @inline(__always)
-    mutating func visit(_ term: UnsafeRawBufferPointer, _ rowKey: UnsafeRawBufferPointer) -> EntryStep {
+    mutating func visit(_ term: UnsafeRawBufferPointer, _ rowKey: UnsafeRawBufferPointer, expiry: IndexExpiry)
+        -> EntryStep
+    {
         guard let token = IndexedRowKey.token(in: rowKey), stripe.contains(token) else { return .nextEntry }
         if token.ordinal <= ordinals.first, slice.start.withUnsafeBytes({ ByteOrder.compare(rowKey, $0) < 0 }) {
             return skip(.nextEntry)
@@ -58,6 +63,7 @@ struct IndexEntryScan<Collector: EntryCollector> {
         if token.ordinal >= ordinals.last, slice.end.withUnsafeBytes({ ByteOrder.compare(rowKey, $0) >= 0 }) {
             return skip(isReversed ? .nextEntry : .nextTerm)
         }
+        if expiry.hasPassed(at: nowSeconds) { return skip(.nextEntry) }
         remainingCount &-= 1
         return remainingCount < 0 ? .nextSource : collector.add(term, rowKey)
     }
@@ -92,7 +98,9 @@ struct IndexEntryScan<Collector: EntryCollector> {
             rowKey.removeAll()
             item.writeRowKey(to: &rowKey)
             let key: UnsafeRawBufferPointer = rowKey.withUnsafeBytes { $0 }
-            let step: EntryStep = item.withTerm { pattern?.matches($0) == false ? .nextTerm : visit($0, key) }
+            let step: EntryStep = item.withTerm {
+                pattern?.matches($0) == false ? .nextTerm : visit($0, key, expiry: item.expiry)
+            }
             if step == .nextTerm, !isReversed { unread = run.end(from: index)..<unread.upperBound }
             if step == .nextSource { unread = 0..<0 }
             #if PLANTS
@@ -165,14 +173,18 @@ struct IndexEntryScan<Collector: EntryCollector> {
     /// Returns nil if all rows precede the searched range.
     @inline(__always)
     private mutating func scan(_ segment: BlockSegment, _ rows: inout SegmentRows) -> EntryStep? {
-        if segment.rowCount == 1 { return visit(segment.key, BlockRow(at: segment.restartPointer(0)).suffix) }
+        if segment.rowCount == 1 {
+            let row = BlockRow(at: segment.restartPointer(0))
+            return visit(segment.key, row.suffix, expiry: IndexExpiry(entry: row.body))
+        }
         if isReversed { rows.beginBackwards(segment, before: slice.end) }
         guard isReversed ? rows.previous() : rows.seek(segment, slice.start) else {
             _ = skip(.nextEntry)
             return segment.rowCount == 0 ? .nextEntry : nil
         }
         repeat {
-            if case let step = visit(segment.key, rows.clustering), step != .nextEntry { return step }
+            let step: EntryStep = visit(segment.key, rows.clustering, expiry: IndexExpiry(entry: rows.body))
+            if step != .nextEntry { return step }
         } while isReversed ? rows.previous() : rows.next()
         return .nextEntry
     }

@@ -19,7 +19,7 @@ extension IndexFileWriter {
             {
                 numbers.removeAll(keepingCapacity: true)
                 VectorMath.append(value, isNormal: isNormal, to: &numbers)
-                sorter.add(numbers, at: index.target.rowKey(of: cursor))
+                sorter.add(numbers, at: index.target.rowKey(of: cursor), expiry: try expiry(of: cursor))
             }
             guard pacer.shouldYield() else { continue }
             try await pacer.throttleAndYield()

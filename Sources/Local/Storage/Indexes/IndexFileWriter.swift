@@ -24,9 +24,17 @@ struct IndexFileWriter {
 
     var name: String { index.fileName(generation) }
 
+    /// Release 1.21 would merge duplicate entries without keeping the later expiry.
+    private var keepsExpiry: Bool { shard.directory.manifestFormat >= .indexExpiry }
+
+    /// Returns the expiry to store for the entries at a cursor's position.
+    func expiry(of cursor: ReadCursor) throws(StorageError) -> IndexExpiry {
+        keepsExpiry ? try index.target.expiry(of: cursor) : .never
+    }
+
     /// Writes the in-memory entries of the memtable that was flushed to the SSTable.
     func write(_ entries: MemtableIndex) async throws(StorageError) -> SSTable {
-        try await write(IndexRunCursor(entries.runs))
+        try await write(IndexRunCursor(entries.runs, keepsExpiry: keepsExpiry))
     }
 
     /// Merges the index files of the compacted SSTables.
@@ -62,7 +70,8 @@ struct IndexFileWriter {
             let terms: [[UInt8]] = try index.target.terms(of: cursor, at: step)
             if !terms.isEmpty {
                 let rowKey: [UInt8] = index.target.rowKey(of: cursor)
-                for term in terms { sorter.add(term, rowKey) }
+                let expiry: IndexExpiry = try expiry(of: cursor)
+                for term in terms { sorter.add(term, rowKey, expiry: expiry) }
             }
             if work.shouldYield(cursor, at: step) { await Task.yield() }
             guard pacer.shouldYield() else { continue }

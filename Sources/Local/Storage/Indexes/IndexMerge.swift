@@ -1,6 +1,7 @@
 import DataModel
 
-/// Merges the files of one index. Unlike table data, they have no tombstones, and rows with equal keys are identical.
+/// Merges the files of one index. Unlike table data, they have no tombstones, and rows with equal keys differ only in
+/// their expiry.
 struct IndexMerge {
     private enum Step { case needsAdvance, reached, ended }
 
@@ -78,9 +79,13 @@ struct IndexMerge {
             let order: Int =
                 first < 0
                 ? -1 : ByteOrder.compare(sources[index].cursor.clustering, sources[first].cursor.clustering)
-            // Skip duplicates.
-            if order == 0 { sources[index].row = .needsAdvance }
             if order < 0 { first = index }
+            guard order == 0 else { continue }
+            // Of duplicates, the one that expires last remains.
+            let isLater: Bool =
+                IndexExpiry(entry: sources[index].cursor.row) > IndexExpiry(entry: sources[first].cursor.row)
+            sources[isLater ? first : index].row = .needsAdvance
+            if isLater { first = index }
         }
         guard first >= 0 else { return .end }
         current = first

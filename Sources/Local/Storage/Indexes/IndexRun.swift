@@ -8,27 +8,30 @@ import Primitives
 final class IndexRun: @unchecked Sendable {
     /// Holds the fields that decide most comparisons inline. The remainder is in a record:
     ///
-    ///     record := [length of rest u32, if long] · [term, if over eight bytes]
+    ///     record := [expiry u32] · [length of rest u32, if long] · [term, if over eight bytes]
     ///             · rest: the row key after its token
     struct Entry {
         /// The first bytes of the term, as an integer.
         let prefix: UInt64
         /// The row key's token, as an ordinal.
         let ordinal: UInt64
+        /// Where the record continues after the expiry. `hasExpiry` is set if there is one.
         let offset: UInt32
         let termByteCount: UInt16
         /// The length of the row key after its token, or `longRest` if the length is stored in the record.
         let restByteCount: UInt16
 
         static let longRest: UInt16 = .max
+        static let hasExpiry: UInt32 = 0x8000_0000
 
         fileprivate init(
             prefix: UInt64, ordinal: UInt64, _ term: UnsafeRawBufferPointer, _ rest: UnsafeRawBufferPointer,
-            to records: inout ByteWriter
+            expiry: IndexExpiry, to records: inout ByteWriter
         ) {
             self.prefix = prefix
             self.ordinal = ordinal
-            offset = UInt32(truncatingIfNeeded: records.count)
+            if expiry != .never { records.write(expiry.rawValue) }
+            offset = UInt32(truncatingIfNeeded: records.count) | (expiry == .never ? 0 : Entry.hasExpiry)
             termByteCount = UInt16(truncatingIfNeeded: term.count)
             restByteCount = UInt16(clamping: rest.count)
             if restByteCount == Entry.longRest { records.write(UInt32(truncatingIfNeeded: rest.count)) }
@@ -42,7 +45,7 @@ final class IndexRun: @unchecked Sendable {
         let entry: Entry
         let records: UnsafeRawPointer
 
-        private var record: UnsafeRawPointer { unsafe records + Int(entry.offset) }
+        private var record: UnsafeRawPointer { unsafe records + Int(entry.offset & ~Entry.hasExpiry) }
         private var hasLongTerm: Bool { entry.termByteCount > 8 }
         private var termStart: UnsafeRawPointer { unsafe record + (entry.restByteCount == Entry.longRest ? 4 : 0) }
 
@@ -55,6 +58,12 @@ final class IndexRun: @unchecked Sendable {
             }
             let count = UInt32(bigEndian: unsafe record.loadUnaligned(as: UInt32.self))
             return UnsafeRawBufferPointer(start: start, count: Int(count))
+        }
+
+        var expiry: IndexExpiry {
+            guard entry.offset & Entry.hasExpiry != 0 else { return .never }
+            let stored: UInt32 = unsafe (record - IndexExpiry.byteCount).loadUnaligned(as: UInt32.self)
+            return IndexExpiry(rawValue: UInt32(bigEndian: stored))
         }
 
         var rowKey: [UInt8] {
@@ -185,7 +194,7 @@ struct IndexEntryBatch: ~Copyable {
     private var entries: [IndexRun.Entry] = []
     private var records = ByteWriter(capacity: 16)
 
-    /// Record offsets are 32 bits wide.
+    /// Record offsets are 31 bits wide.
     static let recordsByteLimit = 1 << 30
 
     var count: Int { entries.count }
@@ -196,13 +205,13 @@ struct IndexEntryBatch: ~Copyable {
     /// Hot: once per index for each row written.
     ///
     /// - Parameter rowKey: an encoded `IndexedRowKey`.
-    mutating func add(_ term: UnsafeRawBufferPointer, _ rowKey: UnsafeRawBufferPointer) {
+    mutating func add(_ term: UnsafeRawBufferPointer, _ rowKey: UnsafeRawBufferPointer, expiry: IndexExpiry) {
         require(rowKey.count >= 9, "a place has a token")
         entries.append(
             IndexRun.Entry(
                 prefix: TreeKey.prefix(term),
                 ordinal: UInt64(bigEndian: rowKey.loadUnaligned(fromByteOffset: 1, as: UInt64.self)), term,
-                UnsafeRawBufferPointer(rebasing: rowKey[9...]), to: &records))
+                UnsafeRawBufferPointer(rebasing: rowKey[9...]), expiry: expiry, to: &records))
     }
 
     consuming func sorted() -> IndexRun {
@@ -227,7 +236,8 @@ extension IndexRun {
         while let item = merge.next() {
             item.withTerm { term in
                 let entry = Entry(
-                    prefix: item.entry.prefix, ordinal: item.entry.ordinal, term, item.rest, to: &records)
+                    prefix: item.entry.prefix, ordinal: item.entry.ordinal, term, item.rest, expiry: item.expiry,
+                    to: &records)
                 unsafe entries.initializeElement(at: count, to: entry)
             }
             count += 1

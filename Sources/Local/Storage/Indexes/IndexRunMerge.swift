@@ -1,7 +1,7 @@
 import DataModel
 import Primitives
 
-/// Merges sorted runs and removes duplicates.
+/// Merges sorted runs and keeps, of duplicates, the one that expires last.
 struct IndexRunMerge {
     private struct Head {
         var item: IndexRun.Item
@@ -26,8 +26,12 @@ struct IndexRunMerge {
 
     /// Hot: once per flushed entry. The result is valid for the lifetime of the runs.
     mutating func next() -> IndexRun.Item? {
-        guard let item = first else { return nil }
-        repeat { advance() } while first.map { $0.compare(item) == 0 } ?? false
+        guard var item = first else { return nil }
+        advance()
+        while let duplicate = first, duplicate.compare(item) == 0 {
+            if duplicate.expiry > item.expiry { item = duplicate }
+            advance()
+        }
         return item
     }
 
@@ -65,13 +69,17 @@ final class IndexRunCursor: SourceCursor {
     private var term: IndexRun.Item?
     private var keyBytes = ByteWriter(capacity: 64)
     private var rowKeyBytes = ByteWriter(capacity: 64)
+    /// Empty unless the current entry expires.
+    private var expiringRow = ByteWriter(capacity: 32)
+    private let keepsExpiry: Bool
 
     private(set) var token: Token = .minimum
     let partitionDeletion: Deletion = .none
     let staticRow = UnsafeRawBufferPointer(start: nil, count: 0)
     let rangeDeletions: [RangeDeletion] = []
 
-    init(_ runs: [IndexRun]) {
+    init(_ runs: [IndexRun], keepsExpiry: Bool = true) {
+        self.keepsExpiry = keepsExpiry
         self.merge = IndexRunMerge(runs)
     }
 
@@ -96,12 +104,14 @@ final class IndexRunCursor: SourceCursor {
         guard hasRow, let item = merge.next() else { return .end }
         rowKeyBytes.removeAll()
         item.writeRowKey(to: &rowKeyBytes)
+        expiringRow.removeAll()
+        if keepsExpiry, item.expiry != .never { item.expiry.writeEntry(to: &expiringRow) }
         return .ready
     }
 
     var key: UnsafeRawBufferPointer { keyBytes.withUnsafeBytes { $0 } }
     var clustering: UnsafeRawBufferPointer { rowKeyBytes.withUnsafeBytes { $0 } }
-    var row: UnsafeRawBufferPointer { IndexRunCursor.markerOnlyRow }
+    var row: UnsafeRawBufferPointer { expiringRow.count == 0 ? IndexRunCursor.markerOnlyRow : expiringRow.unsafeBytes }
 
     /// The body of a row that has only a row marker. It is never deallocated.
     nonisolated(unsafe) static let markerOnlyRow: UnsafeRawBufferPointer = {

@@ -19,13 +19,13 @@ struct IndexRunSet: ~Copyable {
 
     /// Hot: once per index for each row written.
     @inline(__always)
-    mutating func add(_ term: UnsafeRawBufferPointer, _ rowKey: UnsafeRawBufferPointer) {
-        batch.add(term, rowKey)
+    mutating func add(_ term: UnsafeRawBufferPointer, _ rowKey: UnsafeRawBufferPointer, expiry: IndexExpiry) {
+        batch.add(term, rowKey, expiry: expiry)
         if batch.count >= IndexRunSet.batchEntryLimit || batch.isLong { sort() }
     }
 
-    mutating func add(_ term: [UInt8], _ rowKey: [UInt8]) {
-        term.withUnsafeBytes { term in rowKey.withUnsafeBytes { add(term, $0) } }
+    mutating func add(_ term: [UInt8], _ rowKey: [UInt8], expiry: IndexExpiry = .never) {
+        term.withUnsafeBytes { term in rowKey.withUnsafeBytes { add(term, $0, expiry: expiry) } }
     }
 
     /// Returns a snapshot of all entries added so far.

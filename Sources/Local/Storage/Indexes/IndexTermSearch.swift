@@ -62,8 +62,9 @@ struct IndexTermSearch {
                 comparisonCount > TermWorkBudget.unitsPerYield
                     || term.withUnsafeBytes { bytes in command.terms.contains { $0.matches(bytes) } }
             }
+            let expiry: IndexExpiry = match == nil ? .never : try target.expiry(of: cursor)
             let next: EntryStep? = match?.withUnsafeBytes { term in
-                target.rowKey(of: cursor).withUnsafeBytes { scan.visit(term, $0) }
+                target.rowKey(of: cursor).withUnsafeBytes { scan.visit(term, $0, expiry: expiry) }
             }
             // The rows are scanned in order.
             if next == .nextTerm { return true }

@@ -55,14 +55,16 @@ final class MemtableIndex: @unchecked Sendable {
             let none: [UInt8] = []
             MemtableIndex.write(token, key, none.span.bytes, to: &rowKey)
             if !target.hasTermEntries { return try addValue(of: reader.staticRow, rowKey) }
-            return add(try target.partitionTerms(key: key, staticRow: reader.staticRow), at: rowKey)
+            let expiry: IndexExpiry = try target.expiry(of: reader.staticRow)
+            return add(try target.partitionTerms(key: key, staticRow: reader.staticRow), at: rowKey, expiry: expiry)
         }
         while let row = try reader.nextRow() {
             MemtableIndex.write(token, key, row.clustering, to: &rowKey)
             if !target.hasTermEntries {
                 try addValue(of: row.body, rowKey)
             } else {
-                add(try target.rowTerms(clustering: row.clustering, row: row.body), at: rowKey)
+                let expiry: IndexExpiry = try target.expiry(of: row.body)
+                add(try target.rowTerms(clustering: row.clustering, row: row.body), at: rowKey, expiry: expiry)
             }
         }
     }
@@ -78,18 +80,20 @@ final class MemtableIndex: @unchecked Sendable {
     ///
     /// Hot: once per row written.
     @inline(__always)
-    func add(_ value: RawSpan, at rowKey: borrowing ByteWriter) {
+    func add(_ value: RawSpan, at rowKey: borrowing ByteWriter, expiry: IndexExpiry) {
         term.removeAll()
         guard target.writeTerm(of: value, to: &term) else { return }
         let count: Int = min(term.count, IndexTerm.byteLimit + 1)
         rowKey.withUnsafeBytes { rowKey in
-            term.withUnsafeBytes { termRuns.add(UnsafeRawBufferPointer(rebasing: $0[1..<count]), rowKey) }
+            term.withUnsafeBytes {
+                termRuns.add(UnsafeRawBufferPointer(rebasing: $0[1..<count]), rowKey, expiry: expiry)
+            }
         }
     }
 
-    private func add(_ terms: [[UInt8]], at rowKey: borrowing ByteWriter) {
+    private func add(_ terms: [[UInt8]], at rowKey: borrowing ByteWriter, expiry: IndexExpiry) {
         for term in terms {
-            rowKey.withUnsafeBytes { rowKey in term.withUnsafeBytes { termRuns.add($0, rowKey) } }
+            rowKey.withUnsafeBytes { rowKey in term.withUnsafeBytes { termRuns.add($0, rowKey, expiry: expiry) } }
         }
     }
 
@@ -99,11 +103,12 @@ final class MemtableIndex: @unchecked Sendable {
 
     private func addValue(of row: RawSpan, _ rowKey: borrowing ByteWriter) throws(DecodingError) {
         guard let range = try target.value(in: row) else { return }
+        let expiry: IndexExpiry = try target.expiry(of: row)
         row.extracting(range).withUnsafeBytes { (value: UnsafeRawBufferPointer) in
             guard let texts else {
-                return vectors.add(value, isNormal: target.similarity == .cosine, at: rowKey.array())
+                return vectors.add(value, isNormal: target.similarity == .cosine, at: rowKey.array(), expiry: expiry)
             }
-            rowKey.withUnsafeBytes { texts.add(value, at: $0) }
+            rowKey.withUnsafeBytes { texts.add(value, at: $0, expiry: expiry) }
         }
     }
 }
@@ -164,7 +169,8 @@ struct MemtableIndexes {
             while next < plain.count, plain[next].column <= cell.column {
                 if plain[next].column == cell.column, !cell.isTombstone {
                     let end: Int = cell.valueOffset + cell.valueByteCount
-                    plain[next].index.add(body.extracting(cell.valueOffset..<end), at: rowKey)
+                    plain[next].index.add(
+                        body.extracting(cell.valueOffset..<end), at: rowKey, expiry: IndexExpiry(seconds: cell.seconds))
                 }
                 next += 1
             }

@@ -45,6 +45,7 @@ struct NearestSearch {
     private var neighbors: NearestNeighbors
     private let resultLimit: Int
     private let entryLimit: Int
+    private let nowSeconds: Int64
     private var seenCount = 0
     private var admittedCount: Int = 0
     /// The smallest distance among the rejected quantized vectors of the current list.
@@ -78,6 +79,7 @@ struct NearestSearch {
         self.neighbors.stripe = view.stripe
         self.neighbors.filter = command.combination.completeRows
         self.entryLimit = command.entryLimit
+        self.nowSeconds = command.nowSeconds
     }
 
     /// Runs the search, and retries with more candidates while too many of the nearest are obsolete.
@@ -190,7 +192,8 @@ struct NearestSearch {
     private func distance(
         of cursor: ReadCursor, at step: ReadCursor.Step, _ numbers: inout [Float]
     ) throws(StorageError) -> Float? {
-        guard let value = try index.target.value(of: cursor, at: step), value.count == queryVector.numbers.count * 4
+        guard let value = try index.target.value(of: cursor, at: step), value.count == queryVector.numbers.count * 4,
+            try !index.target.expiry(of: cursor).hasPassed(at: nowSeconds)
         else { return nil }
         numbers.removeAll(keepingCapacity: true)
         VectorMath.append(value, isNormal: queryVector.similarity == .cosine, to: &numbers)
@@ -213,7 +216,9 @@ struct NearestSearch {
             }
             let distances: [Float] = query.distances(to: chunk.numbers, where: admitted)
             for (index, distance) in distances.enumerated()
-            where admitted?[index] != false && neighbors.accepts(distance) {
+            where admitted?[index] != false && !chunk.expiries[index].hasPassed(at: nowSeconds)
+                && neighbors.accepts(distance)
+            {
                 _ = chunk.rowKeys[index].withUnsafeBytes { neighbors.add(distance, $0) }
             }
             await count(chunk.rowKeys.count)
@@ -353,6 +358,7 @@ struct NearestSearch {
             }
         }
         if nearer.count < count { neighbors.isTruncated = true }
+        nearer.removeAll { group.expiry($0.index).hasPassed(at: nowSeconds) }
         if nearer.isEmpty { return false }
         if group.form == .quantized { largestStep = nearer.reduce(largestStep) { max($0, group.scale($1.index).step) } }
         var isNearer = false

@@ -8,6 +8,7 @@ struct VectorBatch {
     struct Chunk {
         fileprivate(set) var numbers: [Float] = []
         fileprivate(set) var rowKeys: [[UInt8]] = []
+        fileprivate(set) var expiries: [IndexExpiry] = []
     }
 
     private static var chunkNumberCount: Int { internalLimit(64 << 10, small: 8) }
@@ -45,7 +46,7 @@ struct VectorBatch {
     }
 
     /// - Parameter isNormal: whether to normalize the vector.
-    mutating func add(_ value: UnsafeRawBufferPointer, isNormal: Bool, at rowKey: [UInt8]) {
+    mutating func add(_ value: UnsafeRawBufferPointer, isNormal: Bool, at rowKey: [UInt8], expiry: IndexExpiry) {
         if dimension == 0 { dimension = value.count / 4 }
         guard value.count == dimension * 4, dimension > 0 else { return }
         if chunks.last.map({ $0.numbers.count + dimension > VectorBatch.chunkNumberCount }) ?? true {
@@ -54,6 +55,7 @@ struct VectorBatch {
         let last: Int = chunks.count - 1
         VectorMath.append(value, isNormal: isNormal, to: &chunks[last].numbers)
         chunks[last].rowKeys.append(rowKey)
+        chunks[last].expiries.append(expiry)
         // The value counts twice to allow for spare capacity and a cluster.
         byteCount += 2 * value.count + rowKey.count + 64
     }

@@ -16,14 +16,14 @@ struct VectorCluster: Sendable {
         let count: Int = chunks.reduce(0) { $0 + $1.rowKeys.count }
         var sample: [Float] = []
         await VectorCluster.visit(chunks, dimension, similarity, every: 1 + count / VectorCluster.sampleCount) {
-            vector, _ in
+            vector, _, _ in
             sample += vector
         }
         if sample.isEmpty { sample = [Float](repeating: 0, count: dimension) }
         let lists: VectorLists = await VectorLists(
             of: sample, dimension: dimension, count: VectorLists.count(of: count), seed: seed)
         var sorter: VectorSorter = VectorSorter(lists, await VectorGroup.Form.chosen(for: sample, in: lists))
-        await VectorCluster.visit(chunks, dimension, similarity, every: 1) { sorter.add($0, at: $1) }
+        await VectorCluster.visit(chunks, dimension, similarity, every: 1) { sorter.add($0, at: $1, expiry: $2) }
         (self.chunkCount, self.lists, self.groups) = (
             chunks.count, lists, sorter.removeGroups().map { $0.map(\.value) }
         )
@@ -32,7 +32,7 @@ struct VectorCluster: Sendable {
     /// Skips invalid vectors, which no search returns.
     private static func visit(
         _ chunks: ArraySlice<VectorBatch.Chunk>, _ dimension: Int, _ similarity: VectorSimilarity, every stride: Int,
-        _ consumer: ([Float], [UInt8]) -> Void
+        _ consumer: ([Float], [UInt8], IndexExpiry) -> Void
     ) async {
         var number: Int = 0
         for chunk in chunks {
@@ -42,7 +42,9 @@ struct VectorCluster: Sendable {
                 guard number % stride == 0 else { continue }
                 let vector: [Float] = Array(chunk.numbers[(index * dimension)..<((index + 1) * dimension)])
                 let squaredLength: Float = unsafe VectorMath.dotProduct(vector, vector, dimension)
-                if squaredLength.isFinite, similarity != .cosine || squaredLength > 0 { consumer(vector, rowKey) }
+                if squaredLength.isFinite, similarity != .cosine || squaredLength > 0 {
+                    consumer(vector, rowKey, chunk.expiries[index])
+                }
             }
         }
     }

@@ -4,7 +4,7 @@ import Primitives
 /// A group of vectors from one list, stored contiguously so that a search can scan them in a tight loop
 /// (docs/formats/sstable.md, Indexes).
 ///
-///     group   := form u8 · dimension u16 · count u16 · numbers · (size u32 · row key) × count
+///     group   := form u8 · dimension u16 · count u16 · numbers · (size u32 · row key) × count · [expiry u32 × count]
 ///     numbers := f32 × dimension × count                                            form 1: exact
 ///              | (step f32 · squared length f32) × count · i8 × dimension × count   form 2: quantized residuals
 ///                                                                                   from the list's centroid
@@ -54,6 +54,8 @@ struct VectorGroup {
     }
 
     static let headByteCount = 5
+    /// Set in the byte of the form if the group ends with expiries.
+    fileprivate static let expiryFlag: UInt8 = 0x80
     static let largestStepCount: Float = 127
 
     let form: Form
@@ -63,12 +65,23 @@ struct VectorGroup {
 
     /// Returns nil if the group is malformed.
     init?(_ bytes: UnsafeRawBufferPointer) {
-        guard bytes.count >= VectorGroup.headByteCount, let form = Form(rawValue: bytes[0]) else { return nil }
+        guard bytes.count >= VectorGroup.headByteCount, let form = Form(rawValue: bytes[0] & ~VectorGroup.expiryFlag)
+        else { return nil }
         self.form = form
         self.dimension = Int(UInt16(bigEndian: bytes.loadUnaligned(fromByteOffset: 1, as: UInt16.self)))
         self.count = Int(UInt16(bigEndian: bytes.loadUnaligned(fromByteOffset: 3, as: UInt16.self)))
         self.bytes = bytes
-        guard rowKeysOffset <= bytes.count else { return nil }
+        guard rowKeysOffset <= expiriesOffset else { return nil }
+    }
+
+    private var expiriesOffset: Int {
+        bytes.count - (bytes[0] & VectorGroup.expiryFlag == 0 ? 0 : count * IndexExpiry.byteCount)
+    }
+
+    func expiry(_ index: Int) -> IndexExpiry {
+        let offset: Int = expiriesOffset + index * IndexExpiry.byteCount
+        guard offset < bytes.count else { return .never }
+        return IndexExpiry(rawValue: UInt32(bigEndian: bytes.loadUnaligned(fromByteOffset: offset, as: UInt32.self)))
     }
 
     private var rowKeysOffset: Int {
@@ -139,6 +152,7 @@ struct VectorGroupWriter {
     private var scales: [UInt8] = []
     private var numbers: [UInt8] = []
     private var rowKeys: [UInt8] = []
+    private var expiries: [IndexExpiry] = []
     private(set) var count: Int = 0
 
     init(_ form: VectorGroup.Form) {
@@ -150,8 +164,9 @@ struct VectorGroupWriter {
     var isFull: Bool { numbers.count >= VectorGroupWriter.byteLimit || count == Int(UInt16.max) }
 
     /// Adds a vector. `centroid` is the centroid of its list.
-    mutating func add(_ vector: [Float], at rowKey: [UInt8], from centroid: [Float]) {
+    mutating func add(_ vector: [Float], at rowKey: [UInt8], from centroid: [Float], expiry: IndexExpiry = .never) {
         count += 1
+        expiries.append(expiry)
         let size = UInt32(truncatingIfNeeded: rowKey.count)
         withUnsafeBytes(of: size.bigEndian) { rowKeys.append(contentsOf: $0) }
         rowKeys += rowKey
@@ -184,12 +199,14 @@ struct VectorGroupWriter {
     /// Returns the encoded group and resets the writer.
     mutating func finish(dimension: Int) -> [UInt8] {
         var writer = ByteWriter(capacity: byteCount + VectorGroup.headByteCount)
-        writer.write(form.rawValue)
+        let hasExpiries: Bool = expiries.contains { $0 != .never }
+        writer.write(form.rawValue | (hasExpiries ? VectorGroup.expiryFlag : 0))
         writer.write(UInt16(truncatingIfNeeded: dimension))
         writer.write(UInt16(truncatingIfNeeded: count))
         writer.write(scales)
         writer.write(numbers)
         writer.write(rowKeys)
+        for expiry in expiries where hasExpiries { writer.write(expiry.rawValue) }
         self = VectorGroupWriter(form)
         return writer.array()
     }

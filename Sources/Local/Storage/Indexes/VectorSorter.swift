@@ -21,7 +21,7 @@ struct VectorSorter {
         self.full = Array(repeating: [], count: lists.count)
     }
 
-    mutating func add(_ vector: [Float], at rowKey: [UInt8]) {
+    mutating func add(_ vector: [Float], at rowKey: [UInt8], expiry: IndexExpiry) {
         let list: Int = vector.withUnsafeBufferPointer { numbers in
             numbers.baseAddress.map { unsafe lists.list(of: $0) } ?? 0
         }
@@ -29,7 +29,7 @@ struct VectorSorter {
         let position: UInt64 = VectorEntries.position(list: list, group: openNumbers[list], index: open[list].count)
         positions.append((rowKey.withUnsafeBytes { RowNumber.of($0) }, position))
         let before: Int = open[list].byteCount
-        open[list].add(vector, at: rowKey, from: lists.centroid(list))
+        open[list].add(vector, at: rowKey, from: lists.centroid(list), expiry: expiry)
         byteCount += open[list].byteCount - before + 48
         if open[list].isFull { close(list) }
     }

@@ -147,15 +147,17 @@ extension ShardManifest {
         case records
         /// Format 15.
         case rangeStates
+        /// Format 16. The manifest is unchanged, but the index files beside it record when their entries expire.
+        case indexExpiry
     }
 
     package func encoded(_ format: Format = .first) -> [UInt8] {
-        (format == .rangeStates ? self : withPlaceholders).encodedFields(format)
+        (format >= .rangeStates ? self : withPlaceholders).encodedFields(format)
     }
 
     private func encodedFields(_ format: Format) -> [UInt8] {
         let hasDiscards: Bool =
-            format == .rangeStates || tables.contains { $0.files.contains { !$0.discarded.isEmpty } }
+            format >= .rangeStates || tables.contains { $0.files.contains { !$0.discarded.isEmpty } }
         let withRecords: Bool = format >= .records || hasDiscards || tables.contains { $0.incarnation != 0 }
         var writer = ByteWriter(capacity: 1024)
         writer.write(UInt32(truncatingIfNeeded: shard))
@@ -185,7 +187,7 @@ extension ShardManifest {
         }
         if withRecords { writeRecords(to: &writer) }
         if hasDiscards { writeDiscards(to: &writer) }
-        if format == .rangeStates { writeStates(to: &writer) }
+        if format >= .rangeStates { writeStates(to: &writer) }
         return writer.array()
     }
 

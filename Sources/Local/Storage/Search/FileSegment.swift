@@ -14,6 +14,7 @@ final class FileSegment: TextSegment {
     private let visible: ClosedRange<Token>
     private let cache: BlockCache
     private var chunkTable: RetainedBytes?
+    private var expiries: RetainedBytes?
     private var lastChunk: (number: Int, chunk: RetainedBytes)?
 
     init(
@@ -161,6 +162,15 @@ final class FileSegment: TextSegment {
             documents.allSatisfy({ $0 < summary.documentCount })
         else { throw corruption }
         return documents
+    }
+
+    func loadExpiries() async throws(StorageError) {
+        expiries = try await FileSegment.value(TextEntries.key(segmentNumber), TextEntries.expiriesRow, of: file, cache)
+    }
+
+    func expiry(of document: Int) -> IndexExpiry {
+        guard let bytes = expiries?.bytes, document < bytes.count / IndexExpiry.byteCount else { return .never }
+        return IndexExpiry(rawValue: bytes.littleEndian32(at: document * IndexExpiry.byteCount))
     }
 
     func loadRowKeys(from document: Int) async throws(StorageError) -> Int {

@@ -20,7 +20,8 @@ extension IndexFileWriter {
                 if step == .end { break }
                 if step == .blocked { try await cursor.load() }
                 if let text = try index.target.value(of: cursor, at: step) {
-                    index.target.rowKey(of: cursor).withUnsafeBytes { segment.add(text, at: $0) }
+                    let expiry: IndexExpiry = try expiry(of: cursor)
+                    index.target.rowKey(of: cursor).withUnsafeBytes { segment.add(text, at: $0, expiry: expiry) }
                 }
                 if work.shouldYield(cursor, at: step) { await Task.yield() }
                 if pacer.shouldYield() { try await pacer.throttleAndYield() }
@@ -52,6 +53,10 @@ extension IndexFileWriter {
         }
         try RowLocator.write(
             (0..<documents.count).map { (documents.withRowKey(of: $0) { RowNumber.of($0) }, UInt64($0)) }, to: writer)
+        if !segment.expiries.isEmpty {
+            let expiries: [UInt8] = segment.expiries.map(\.rawValue.littleEndian).withUnsafeBytes { Array($0) }
+            try writer.addValue(expiries, at: TextEntries.expiriesRow)
+        }
         writer.endPartition()
         for (count, term) in await segment.sortedTerms().enumerated() {
             #if PLANTS

@@ -22,6 +22,8 @@ final class MemorySegment: TextSegment {
     /// Documents whose row was written again. They stay searchable, since a later write can have an older timestamp, but
     /// they do not count in the statistics.
     private var overwritten: Set<Int> = []
+    /// By document, up to the last one that expires.
+    private(set) var expiries: [IndexExpiry] = []
 
     init(_ analyzer: Analyzer, hasOverwrites: Bool) {
         self.analyzer = analyzer
@@ -35,11 +37,17 @@ final class MemorySegment: TextSegment {
     var byteCount: Int {
         content.documents.byteCount + content.terms.byteCount + content.listsByteCount
             + content.lists.count * MemorySegment.termByteCount + 32 * (newest?.count ?? 0) + 16 * overwritten.count
+            + IndexExpiry.byteCount * expiries.capacity
     }
 
     /// Hot: once per text that is written, flushed or compacted.
-    func add(_ text: UnsafeRawBufferPointer, at rowKey: UnsafeRawBufferPointer) {
-        guard MemorySegment.add(text, at: rowKey, analyzer, to: &content), newest != nil else { return }
+    func add(_ text: UnsafeRawBufferPointer, at rowKey: UnsafeRawBufferPointer, expiry: IndexExpiry = .never) {
+        guard MemorySegment.add(text, at: rowKey, analyzer, to: &content) else { return }
+        if expiry != .never {
+            expiries += repeatElement(.never, count: documentCount - 1 - expiries.count)
+            expiries.append(expiry)
+        }
+        guard newest != nil else { return }
         let hash: UInt64 = Murmur3.hash(unsafe RawSpan(_unsafeBytes: rowKey)).low
         if let earlier = newest?.updateValue(documentCount - 1, forKey: hash) { overwritten.insert(earlier) }
     }
@@ -91,6 +99,10 @@ final class MemorySegment: TextSegment {
     func isRow(of document: Int, in rows: RowSet) -> Bool {
         content.documents.withRowKey(of: document) { rows.admits($0) }
     }
+
+    func loadExpiries() {}
+
+    func expiry(of document: Int) -> IndexExpiry { document < expiries.count ? expiries[document] : .never }
 
     func loadRowKeys(from document: Int) -> Int { document + 1_024 }
 

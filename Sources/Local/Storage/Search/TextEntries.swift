@@ -4,12 +4,14 @@ import Environment
 /// The layout of the segments in a full-text index file (docs/formats/sstable.md, Full-text indexes).
 ///
 ///     key segment u16          row 01: the chunk table; rows 02 · number u32: chunks of documents; rows 03, 04: a `RowLocator`
+///                              row 05: the expiries of the documents, if any
 ///     key segment u16 · term   row 01: the posting list
 ///     key FFFF                 row 01: a summary of each segment
 enum TextEntries {
     static let summariesKey: [UInt8] = [0xFF, 0xFF]
     static let maximumSegmentCount: Int = 0xFFFF
     static let onlyRow: [UInt8] = [0x01]
+    static let expiriesRow: [UInt8] = [0x05]
     static var documentsPerChunk: Int { internalLimit(64, small: 2) }
     /// A chunk table entry holds the ring token of the chunk's first document and the count of text tokens before the
     /// chunk.

@@ -89,7 +89,9 @@ struct TextIndexSearch {
             let step: ReadCursor.Step = try cursor.step()
             if step == .end { return (texts, true) }
             if step == .blocked { try await cursor.load() }
-            if let text = try index.target.value(of: cursor, at: step) {
+            if let text = try index.target.value(of: cursor, at: step),
+                try !index.target.expiry(of: cursor).hasPassed(at: command.nowSeconds)
+            {
                 let rowKey: [UInt8] = index.target.rowKey(of: cursor)
                 texts.append(([UInt8](text), rowKey))
                 byteCount += text.count
@@ -135,12 +137,15 @@ struct TextIndexSearch {
             let matcher = try await SegmentMatcher.make(
                 search.clauses, command.combination.rows, segment, documents, &budget)
         else { return true }
+        try await segment.loadExpiries()
         var (document, needsMore): (Int, Bool) = (matcher.firstMatch(from: documents.lowerBound), true)
         while document < documents.upperBound, needsMore, !budget.isAborted {
             let end: Int = min(documents.upperBound, try await segment.loadRowKeys(from: document))
             var stepCount: Int = 32
             while document < end, needsMore {
-                needsMore = try segment.add(document, in: slice, to: &found)
+                if !segment.expiry(of: document).hasPassed(at: command.nowSeconds) {
+                    needsMore = try segment.add(document, in: slice, to: &found)
+                }
                 (document, stepCount) = (matcher.firstMatch(from: document + 1), stepCount + 8)
             }
             await budget.count(stepCount)
@@ -167,7 +172,7 @@ struct TextIndexSearch {
                 if let memory = segment as? MemorySegment {
                     await rank(memory, &ranker, &best)
                 } else {
-                    await rank(segment: number, &ranker, &documents)
+                    await rank(segment, number: number, &ranker, &documents)
                 }
                 if ranker.isCorrupt { throw segment.corruption }
             }
@@ -203,14 +208,18 @@ struct TextIndexSearch {
             await budget.count(PostingListBuilder.blockCount)
         }
         guard !lists.isEmpty else { return nil }
+        try await segment.loadExpiries()
         return SegmentRanker(lists, averageLength: scoring.averageLength, matcher, documents, threshold: threshold)
     }
 
     /// Ranks a segment of a file. Its number becomes the upper half of each document's.
-    private mutating func rank(segment: Int, _ ranker: inout SegmentRanker, _ documents: inout BestDocuments) async {
+    private mutating func rank(
+        _ segment: any TextSegment, number: Int, _ ranker: inout SegmentRanker, _ documents: inout BestDocuments
+    ) async {
         while !ranker.isAtEnd, !budget.isAborted {
             let stepCount: Int = ranker.run { (document: Int, score: Float) -> Float in
-                documents.add(segment << 32 | document, score)
+                if segment.expiry(of: document).hasPassed(at: command.nowSeconds) { return documents.threshold }
+                documents.add(number << 32 | document, score)
                 return documents.threshold
             }
             await budget.count(stepCount)
@@ -221,6 +230,7 @@ struct TextIndexSearch {
         let (slice, rows): (ClusteringSlice, RowSet?) = (self.slice, command.combination.completeRows)
         while !ranker.isAtEnd, !budget.isAborted {
             let stepCount: Int = ranker.run { (document: Int, score: Float) -> Float in
+                if segment.expiry(of: document).hasPassed(at: command.nowSeconds) { return best.threshold }
                 if let rows, !segment.isRow(of: document, in: rows) { return best.threshold }
                 if let rowKey = segment.rowKey(of: document, in: slice) { best.add(score, rowKey) }
                 return best.threshold

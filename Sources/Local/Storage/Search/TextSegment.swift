@@ -15,6 +15,11 @@ protocol TextSegment: AnyObject {
     /// Returns the documents of a set's rows, or nil if the caller must test the row key of each document.
     func documents(of rows: RowSet) async throws(StorageError) -> [UInt64]?
 
+    /// Prepares the segment for `expiry`.
+    func loadExpiries() async throws(StorageError)
+
+    func expiry(of document: Int) -> IndexExpiry
+
     /// Prepares some documents for `add`, and returns the one after the last.
     func loadRowKeys(from document: Int) async throws(StorageError) -> Int
 

@@ -211,6 +211,11 @@ extension SSTableFormat {
 
 extension ShardManifest.Format {
     init(_ formats: FormatVersion) {
-        self = formats >= .rangeStates ? .rangeStates : formats >= .storageRecords ? .records : .first
+        switch formats {
+        case FormatVersion.newest...: self = .indexExpiry
+        case FormatVersion.rangeStates...: self = .rangeStates
+        case FormatVersion.storageRecords...: self = .records
+        default: self = .first
+        }
     }
 }

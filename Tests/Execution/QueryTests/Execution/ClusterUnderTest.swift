@@ -191,6 +191,7 @@ final class ClusterNode: @unchecked Sendable {
         try await host.disk.createDirectory("data/metadata")
         var options = StorageOptions(dataDirectory: "data", commitLogDirectory: "data/commitlog")
         options.segmentByteCount = 4 << 20
+        if formats == .newest { options.manifestFormat = .indexExpiry }
         let engine = try await StorageEngine.open(options, host: host, tables: stored(schema))
         let liveness = Liveness(local: member.id)
         let clock = HybridClock(time: host.time)

@@ -95,4 +95,19 @@ import Testing
         #expect(rowKeys.count == 20_000)
         #expect(zip(rowKeys, rowKeys.dropFirst()).allSatisfy { ByteOrder.precedes($0, $1) })
     }
+
+    @Test(arguments: [[5, 9, 7], [9, 5, 7], [5, 7, .max]] as [[Int64]])
+    func aMergeOfFilesKeepsTheLatestExpiry(seconds: [Int64]) throws {
+        var merge = IndexMerge(
+            seconds.map {
+                var runs = IndexRunSet()
+                runs.add(
+                    [1], IndexedRowKey(token: Token(5), key: [9], clustering: []).bytes, expiry: .init(seconds: $0))
+                return IndexRunCursor(runs.all())
+            })
+        #expect(try merge.nextTerm() == .ready)
+        #expect(try merge.nextRow() == .ready)
+        #expect(IndexExpiry(entry: merge.row) == seconds.max().map { IndexExpiry(seconds: $0) })
+        #expect(try merge.nextRow() == .end)
+    }
 }
