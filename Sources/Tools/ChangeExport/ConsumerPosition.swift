@@ -11,8 +11,6 @@ struct ConsumerPosition {
     private let consumer: String
     private var local: ExportSession?
 
-    private static let suffix: String = "_export_positions"
-
     init(of consumer: String, _ source: FeedSource, warn: (String) -> Void) async throws {
         (self.consumer, self.source) = (consumer, source)
         var copy: FeedSource.StoredPosition?
@@ -35,7 +33,7 @@ struct ConsumerPosition {
         }
         guard let local else { return }
         try await local.send(
-            "UPDATE \(local.name(ConsumerPosition.suffix)) SET position = ? WHERE consumer = ?",
+            "UPDATE \(local.name(.positions)) SET position = ? WHERE consumer = ?",
             [position.rawValue, consumer]
         ) { [stored] in
             $0.timestamp = stored?.timestamp
@@ -57,8 +55,8 @@ struct ConsumerPosition {
         var probe: FeedCursor = FeedCursor(source, from: .now)
         guard datacenters.count > 1, (try? await probe.next()) != nil else { return nil }
         try await ExportSession(session: source.session, source: source.withoutRetries, options: options)
-            .requireTable(ConsumerPosition.suffix, "(consumer text PRIMARY KEY, position text)")
-        let name: String = session.name(ConsumerPosition.suffix)
+            .requireTable(.positions)
+        let name: String = session.name(.positions)
         // This deletes nothing, but fails without the permission to write.
         try await session.send("DELETE FROM \(name) USING TIMESTAMP 0 WHERE consumer = ?", [consumer])
         let result: QueryResult = try await session.send(

@@ -40,6 +40,10 @@ package struct BackupAuthorizer: Sendable {
         // Other grants apply under the new name, so this discloses the rows just as copying them would.
         try require(.select, on: source)
         try require(.unmask, on: source)
+        guard case .table(let table) = source, let state = ExportState(tableName: table.name) else { return }
+        let exported = QualifiedName(keyspace: table.keyspace, name: state.exportedName(of: table.name))
+        try require(.select, on: .table(exported))
+        try require(.unmask, on: .table(exported))
     }
 
     private static func resource(_ scope: BackupStatement.Scope?) -> AccessResource {

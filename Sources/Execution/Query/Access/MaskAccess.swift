@@ -1,28 +1,46 @@
 import CQL
 import DataModel
 
-/// How much a client may see of masked columns.
-package enum MaskAccess: Sendable {
+/// How much a client may see of masked columns, from the most to the least.
+package enum MaskAccess: Comparable, Sendable {
     /// Unmasked values. The role has UNMASK, or authentication is disabled.
     case clear
     /// Masked values, but conditions may use the unmasked ones. The role has SELECT_MASKED.
     case filtering
     /// Masked values only.
     case masked
+
+    init(_ permissions: PermissionSet) {
+        self = permissions.contains(.unmask) ? .clear : permissions.contains(.selectMasked) ? .filtering : .masked
+    }
 }
 
 extension RequestContext {
+    /// The access to the masks that the table declares.
     func maskAccess(on table: CompiledTable) -> MaskAccess {
-        guard table.hasMasks, let principal = login?.principal else { return .clear }
-        let permissions: PermissionSet = principal.permissions(on: table.accessResource)
-        return permissions.contains(.unmask) ? .clear : permissions.contains(.selectMasked) ? .filtering : .masked
+        guard table.declaresMasks, let principal = login?.principal else { return .clear }
+        return MaskAccess(principal.permissions(on: table.accessResource))
+    }
+
+    /// The access to the masks that the table declares, and to the keys of other tables in it.
+    ///
+    /// - Parameter partitions: returns the partition keys that are read, or nil for a scan.
+    func maskAccess(
+        on table: CompiledTable, in catalog: Catalog, partitions: () throws(CQLError) -> [[UInt8]]?
+    ) throws(CQLError) -> MaskAccess {
+        guard let keys = table.copiedKeys, let principal = login?.principal else { return maskAccess(on: table) }
+        return max(
+            maskAccess(on: table),
+            try keys.access(of: principal, keyspace: table.keyspace, partitions: partitions(), in: catalog.schema))
     }
 
     /// Returns the variant of a SELECT that masks what the client may not see.
     ///
     /// - Throws: `unauthorized` if its restrictions would reveal masked values.
-    func visible(_ plan: SelectPlan) throws(CQLError) -> SelectPlan {
-        let access: MaskAccess = maskAccess(on: plan.table)
+    func visible(_ plan: SelectPlan, _ bindings: Bindings, in catalog: Catalog) throws(CQLError) -> SelectPlan {
+        let access: MaskAccess = try maskAccess(on: plan.table, in: catalog) { () throws(CQLError) in
+            plan.restrictions.namesPartitions ? try plan.restrictions.partitionKeys(plan.table, bindings) : nil
+        }
         if access == .clear { return plan }
         try check(plan.restrictedMasks, of: plan.table, access)
         return plan.masked ?? plan
@@ -31,8 +49,8 @@ extension RequestContext {
     /// Returns conditional writes whose result masks what the client may not see.
     ///
     /// - Throws: `unauthorized` if the outcome of a condition would reveal a masked value.
-    func visible(_ work: PartitionWork) throws(CQLError) -> PartitionWork {
-        let access: MaskAccess = maskAccess(on: work.table)
+    func visible(_ work: PartitionWork, in catalog: Catalog) throws(CQLError) -> PartitionWork {
+        let access: MaskAccess = try maskAccess(on: work.table, in: catalog) { [work.key] }
         if access == .clear { return work }
         let compared: [CompiledColumn] = work.steps.flatMap { step -> [CompiledColumn] in
             // A constraint on the result of arithmetic reveals as much as a condition.

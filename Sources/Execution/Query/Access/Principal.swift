@@ -46,6 +46,11 @@ package struct Principal: Sendable {
         let base: TableDefinition? = schema.table(keyspace, name)?.view.flatMap { view in
             schema.keyspace(keyspace)?.tables.values.first { $0.id == view.baseID }
         }
+        if let table = base ?? schema.table(keyspace, name), let keys = CopiedKeys(in: table),
+            (try? keys.access(of: self, keyspace: keyspace, partitions: [], in: schema)) == nil
+        {
+            return false
+        }
         return permissions(on: .table(keyspace: keyspace, name: base?.name ?? name)).contains(.select)
     }
 
@@ -106,6 +111,8 @@ package final class Login: @unchecked Sendable {
     @inline(never)
     private func checkAndCache(at statement: PreparedStatement, _ slot: Int) -> Bool {
         if let table = statement.table, !permits(statement.fastPermissions, on: table) { return false }
+        // The permission to read copied keys changes with the schema of another table, so it cannot be cached.
+        if !isUnrestricted, case .select(let plan) = statement.plan, plan.table.copiedKeys != nil { return false }
         permitted[slot] = ObjectIdentifier(statement)
         retainedStatements[slot] = statement
         return true

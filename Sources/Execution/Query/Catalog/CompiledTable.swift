@@ -32,7 +32,7 @@ public final class CompiledColumn: Sendable {
 
     init(
         _ definition: ColumnDefinition, slot: Int, droppedAt: Int64 = .min, maskFunction: UserFunction? = nil,
-        rejectsEmptyKey: Bool = false
+        implicitMask: ScalarFunction? = nil, rejectsEmptyKey: Bool = false
     ) {
         self.rejectsEmptyKey = rejectsEmptyKey
         self.droppedAt = droppedAt
@@ -40,7 +40,8 @@ public final class CompiledColumn: Sendable {
             definition.type.kind == .vector
             ? definition.indexes.first { $0.family == .attached }.map { VectorSimilarity($0) } : nil
         (self.textByteLimit, self.textIndexFailure) = TextIndexCheck.state(of: definition)
-        self.mask = definition.mask.map { MaskingFunctions.storedMask($0, for: definition.type, maskFunction) }
+        self.mask =
+            definition.mask.map { MaskingFunctions.storedMask($0, for: definition.type, maskFunction) } ?? implicitMask
         var patterns: [[UInt8]: CheckPattern] = [:]
         for check in definition.checks where check.subject == .regexp {
             patterns[check.value] = CheckPattern(String(decoding: check.value, as: UTF8.self))
@@ -83,7 +84,10 @@ public final class CompiledTable: Sendable {
     package let isCounter: Bool
     let isCompact: Bool
     let transactionalMode: TransactionalMode
+    /// Whether a column has a mask, which is either declared or that of `copiedKeys`.
     let hasMasks: Bool
+    let declaresMasks: Bool
+    let copiedKeys: CopiedKeys?
     /// Whether any column has a CHECK constraint.
     let hasChecks: Bool
     /// Whether rows also store keys as they were written, because the key encoding loses the scale of decimals.
@@ -111,12 +115,14 @@ public final class CompiledTable: Sendable {
         _ definition: TableDefinition, replicas: ReplicaCounts, replication: [String: String], isComputed: Bool = false,
         functions: FunctionCatalog = FunctionCatalog(), views: TableViews = TableViews(), hasChangeImages: Bool = false
     ) {
+        let copiedKeys: CopiedKeys? = views.copiedKeys ?? CopiedKeys(in: definition)
         func compiled(_ columns: [ColumnDefinition]) -> [CompiledColumn] {
             columns.enumerated().map { offset, column in
                 let dropped = definition.droppedColumns.first { $0.keepsLaterCells && $0.id == column.id }
                 return CompiledColumn(
                     column, slot: offset, droppedAt: dropped?.droppedAt ?? .min,
                     maskFunction: functions.maskFunction(of: column, in: definition.keyspace),
+                    implicitMask: copiedKeys?.mask(of: column),
                     rejectsEmptyKey: column.kind == .clustering && columns.count == 1 && definition.isDense)
             }
         }
@@ -129,7 +135,9 @@ public final class CompiledTable: Sendable {
         self.isCounter = definition.isCounter
         self.isCompact = definition.isCompact
         self.transactionalMode = definition.options.transactionalMode
-        self.hasMasks = definition.columns.contains { $0.mask != nil }
+        self.copiedKeys = copiedKeys
+        self.hasMasks = columns.contains { $0.mask != nil }
+        self.declaresMasks = definition.columns.contains { $0.mask != nil }
         self.hasChecks = definition.columns.contains { !$0.checks.isEmpty }
         let hasDecimalKeys: Bool = clustering.contains { $0.form.hasDecimals }
         let hasDecimalPaths: Bool = (statics + regulars).contains(where: \.hasDecimalPaths)

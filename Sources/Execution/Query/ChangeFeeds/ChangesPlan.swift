@@ -96,6 +96,10 @@ package final class ChangesPlan: Sendable {
         case "now": return .now
         case "snapshot": return .snapshot(hasTombstones: false)
         case "snapshot_with_tombstones": return .snapshot(hasTombstones: true)
+        case CopiedKeys.maskedPosition:
+            throw .unauthorized(
+                message: "The stored position is masked, because it is within a snapshot. Read it by its primary key, "
+                    + "with the permissions SELECT and UNMASK on the table of the feed")
         default: break
         }
         if let bytes = Hexadecimal.bytes(of: text.utf8), let position = try? FeedPosition(bytes) {

@@ -39,7 +39,7 @@ struct ChangesRun {
         guard let table = executor.catalog.table(plan.table.keyspace, plan.table.name),
             table.definition.id == plan.table.definition.id
         else { throw clientError(.otherFeed) }
-        let access: MaskAccess = try renewedContext().maskAccess(on: table)
+        let access: MaskAccess = try renewedContext().maskAccess(on: table, in: executor.catalog) { nil }
         try checkMaskedKeys(of: table, access, request, page.position)
         // Values may have expired during the wait. A wrong clock would omit live values from a snapshot forever.
         var currentBindings: Bindings = bindings

@@ -18,7 +18,7 @@ final class ShardReader: @unchecked Sendable {
     let coordination: ShardCoordination
     let proxy: ReadProxy
     private let node: NodeContext
-    private let configuration: ShardConfiguration
+    let configuration: ShardConfiguration
     private let identifiers: TimeUUIDSource
 
     /// The number of partitions read concurrently, across all shards.
@@ -64,8 +64,8 @@ final class ShardReader: @unchecked Sendable {
         _ requestedPlan: SelectPlan, _ values: [TermValue], _ context: RequestContext, text: String,
         mayScanLocally: Bool = true
     ) async throws -> QueryResult {
-        let plan: SelectPlan = try context.visible(requestedPlan)
         let bindings = self.bindings(values, context)
+        let plan: SelectPlan = try context.visible(requestedPlan, bindings, in: configuration.catalog)
         guard let read = try makeRead(plan, bindings, context).keptIfMemoryAllows() else {
             let deadline: Deadline = Deadline(context.timeout ?? configuration.timeouts.read, host.time)
             guard await context.permit?.waitForMemory(until: deadline.nanoseconds) == true else {

@@ -41,7 +41,8 @@ extension ShardWriter {
             options.guardrails = RetriedGuardrails(configuration.guardrails)
         }
         defer { for violation in options.guardrails?.lastCheck.violations ?? [] { group.guardrails.record(violation) } }
-        let rows: QueryRows = try await decide(try context.visible(first), isBatch: isBatch, options, context.trace)
+        let rows: QueryRows = try await decide(
+            try context.visible(first, in: configuration.catalog), isBatch: isBatch, options, context.trace)
         return QueryResult(.rows(rows), warnings: options.guardrails?.lastCheck.warnings ?? [])
     }
 

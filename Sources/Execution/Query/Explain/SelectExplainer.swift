@@ -17,8 +17,9 @@ struct SelectExplainer {
     func explain(
         _ explained: ExplainedSelect, _ values: [TermValue], _ context: RequestContext
     ) async throws -> QueryResult {
-        let plan: SelectPlan = try context.visible(explained.plan)
-        let read: SelectRead = try reader.makeRead(plan, reader.bindings(values, context), context)
+        let bindings: Bindings = reader.bindings(values, context)
+        let plan: SelectPlan = try context.visible(explained.plan, bindings, in: reader.configuration.catalog)
+        let read: SelectRead = try reader.makeRead(plan, bindings, context)
         var explanation = Explanation()
         explanation.add(.init(depth: 0, name: "Select", detail: explained.text))
         var depth = 1

@@ -19,7 +19,9 @@ struct TransactionSelect: Sendable {
         _ executor: ShardExecutor
     ) throws {
         self.budget = budget
-        (self.plan, self.bindings, self.context) = (try context.visible(plan), bindings, context.forTransactionReads)
+        self.plan = try context.visible(plan, bindings, in: executor.catalog)
+        self.bindings = bindings
+        self.context = context.forTransactionReads
         (tombstones, host) = (TombstoneLimit(plan.table, context, executor.node), executor.host)
     }
 

@@ -5,6 +5,8 @@ package import DataModel
 package struct TableViews: Equatable, Sendable {
     /// For a view, the name of its base table.
     private(set) var baseName: String?
+    /// For a view, those of its base table.
+    private(set) var copiedKeys: CopiedKeys?
     /// For a view, which of its stored rows clients see.
     private(set) var visibility: ViewVisibility?
     /// For a view, the positions of the partition key columns whose values `ViewKeyPadding` applies to.
@@ -25,6 +27,7 @@ package struct TableViews: Equatable, Sendable {
         for view in keyspace.tables.values.filter(\.isView).sorted(by: { $0.name < $1.name }) {
             guard let base = keyspace.base(of: view) else { continue }
             all[view.name, default: TableViews()].baseName = base.name
+            all[view.name]?.copiedKeys = CopiedKeys(in: base)
             all[view.name]?.visibility = view.view?.keyColumnID == nil ? .anyCell : .keyCell
             all[view.name]?.paddedPositions = ViewKeyPadding.positions(in: view, of: base)
             all[base.name, default: TableViews()].dependents.append(view)

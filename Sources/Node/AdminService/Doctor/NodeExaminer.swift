@@ -166,7 +166,7 @@ struct NodeExaminer: Sendable {
     ) -> Measurement {
         Measurement(
             kind: kind, subject: table.dottedName, value: value, reference: reference,
-            key: label.map { PartitionKeyText.logText(of: $0, table.partitionKey) },
+            key: label.map { PartitionKeyText.logText(of: $0, table) },
             token: label.map { Int($0.token.value) })
     }
 

@@ -193,7 +193,7 @@ final class TableRoutes: Sendable {
         return metadata.schema.userTables.reduce(into: [:]) { result, table in
             result[table.id] = largest[table.id]?.map {
                 (
-                    PartitionKeyText.logText(of: $0.label, table.partitionKey, showsKey: visibility.includes(table)),
+                    PartitionKeyText.logText(of: $0.label, table, showsKey: visibility.includes(table)),
                     $0.byteCount
                 )
             }

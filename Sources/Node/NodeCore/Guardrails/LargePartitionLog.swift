@@ -23,7 +23,7 @@ struct LargePartitionLog {
                     "A partition is large",
                     metadata: [
                         "table.name": "\(table.keyspace).\(table.name)", "bytes": "\(partition.byteCount)",
-                        "partition.key": "\(PartitionKeyText.logText(of: partition.label, table.partitionKey))",
+                        "partition.key": "\(PartitionKeyText.logText(of: partition.label, table))",
                     ])
             }
         }

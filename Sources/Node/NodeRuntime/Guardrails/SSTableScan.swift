@@ -92,7 +92,7 @@ package struct SSTableScan {
         if let violation = settings.violation(guardrail, value, of: subject()) { guardrails.record(violation) }
     }
 
-    private var keyText: String { PartitionKeyText.logText(of: key, table.partitionKey) }
+    private var keyText: String { PartitionKeyText.logText(of: key, table) }
     private var partitionName: String { "\(table.keyspace).\(table.name):\(keyText) on sstable \(sstable.path)" }
 
     private func collectionName(_ column: UInt16) -> String {

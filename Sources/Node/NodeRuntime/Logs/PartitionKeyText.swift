@@ -67,15 +67,16 @@ package enum PartitionKeyText {
     }
 
     /// Like the text of a key, but shows the token if the key was too long to record, or `showsKey` is false.
-    package static func logText(of label: PartitionLabel, _ columns: [ColumnDefinition], showsKey: Bool = true)
+    package static func logText(of label: PartitionLabel, _ table: TableDefinition, showsKey: Bool = true)
         -> String
     {
-        label.key.isEmpty || !showsKey ? "token \(label.token.value)" : logText(of: label.key, columns)
+        label.key.isEmpty || !showsKey ? "token \(label.token.value)" : logText(of: label.key, table)
     }
 
-    /// Returns the text for a log, which roles without access to the table can read. A masked key is shown as its token.
-    package static func logText(of key: [UInt8], _ columns: [ColumnDefinition]) -> String {
-        columns.contains { $0.mask != nil }
-            ? "token \(Token(ofKey: key.span.bytes).value)" : String(text(of: key, columns).prefix(256))
+    /// Returns the text for a log, which roles without access to the table can read. A masked key is shown as its token,
+    /// and so is an exported key, which may be masked in its own table.
+    package static func logText(of key: [UInt8], _ table: TableDefinition) -> String {
+        table.partitionKey.contains { $0.mask != nil } || ExportState(table) == .keys
+            ? "token \(Token(ofKey: key.span.bytes).value)" : String(text(of: key, table.partitionKey).prefix(256))
     }
 }

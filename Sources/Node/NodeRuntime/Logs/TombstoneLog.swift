@@ -31,7 +31,7 @@ package final class TombstoneLog: Sendable {
             "tombstones": "\(report.tombstoneCount)", "suppressed": "\(suppressed)",
         ]
         if !report.partitionKey.isEmpty {
-            let key: String = PartitionKeyText.logText(of: report.partitionKey, report.table.partitionKey)
+            let key: String = PartitionKeyText.logText(of: report.partitionKey, report.table)
             metadata["partition.key"] = "\(key)"
         }
         if let client = report.client { metadata["client.address"] = "\(client)" }

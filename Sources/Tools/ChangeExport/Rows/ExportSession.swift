@@ -16,8 +16,8 @@ struct ExportSession: Sendable {
     var serialLevel: Consistency { options.feed.consistency == .localQuorum ? .localSerial : .serial }
 
     /// The exported table, or one of its state tables.
-    func name(_ suffix: String = "") -> String {
-        Identifier.quoted(source.keyspace) + "." + Identifier.quoted(source.table + suffix)
+    func name(_ state: ExportState? = nil) -> String {
+        Identifier.quoted(source.keyspace) + "." + Identifier.quoted(source.table + (state?.rawValue ?? ""))
     }
 
     @discardableResult
@@ -55,13 +55,13 @@ struct ExportSession: Sendable {
     }
 
     /// Needs the permission CREATE only if the table is missing.
-    func requireTable(_ suffix: String, _ definition: String) async throws {
+    func requireTable(_ state: ExportState) async throws {
         let found: QueryResult = try await send(
             "SELECT id FROM system_schema.tables WHERE keyspace_name = ? AND table_name = ?",
-            [source.keyspace, source.table + suffix]
+            [source.keyspace, source.table + state.rawValue]
         ) { $0.consistency = .one }
         guard Array(found.rows).isEmpty else { return }
-        let text: String = "CREATE TABLE IF NOT EXISTS \(name(suffix)) \(definition)"
+        let text: String = "CREATE TABLE IF NOT EXISTS \(name(state)) \(state.definitionText)"
         do { _ = try await source.retrying { try await session.query(text) } } catch let error as CQLError {
             throw ExportFailure("\(error.message). The export keeps its state in this table: \(text)")
         }

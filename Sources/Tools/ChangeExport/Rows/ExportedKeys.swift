@@ -15,17 +15,9 @@ struct ExportedKeys: Sendable {
     let session: ExportSession
 
     static let pageSize: Int = 256
-    private static let suffix: String = "_export_keys"
     private static let row: String = "WHERE partition = ? AND consumer = ? AND clustering = ?"
 
-    private var name: String { session.name(ExportedKeys.suffix) }
-
-    func create() async throws {
-        try await session.requireTable(
-            ExportedKeys.suffix,
-            "(partition blob, consumer text, clustering blob, key text, PRIMARY KEY (partition, consumer, clustering)) "
-                + "WITH gc_grace_seconds = 10800")
-    }
+    private var name: String { session.name(.keys) }
 
     func contains(_ key: ExportKey) async throws -> Bool {
         !Array(try await session.send("SELECT consumer FROM \(name) \(ExportedKeys.row)", values(key)).rows).isEmpty

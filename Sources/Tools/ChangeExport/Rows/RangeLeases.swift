@@ -18,20 +18,15 @@ struct RangeLeases: Sendable {
     /// Unique for each run of an exporter.
     let identity: String
 
-    private static let suffix: String = "_export_ranges"
     private static let defaultRangeCount: Int = 4
     /// The row that has the consumer's settings.
     private static let settingsNumber: Int = -1
 
-    private var name: String { session.name(RangeLeases.suffix) }
+    private var name: String { session.name(.ranges) }
 
     /// Stores the settings that determine ranges and message keys, or checks them against those of an earlier run.
     func register(_ table: ExportedTable) async throws -> (rangeCount: Int, keyNames: [String]) {
-        try await session.requireTable(
-            RangeLeases.suffix,
-            "(consumer text, number int, owner text, heartbeat bigint, successor text, position text, range_count int, "
-                + "key_names frozen<list<text>>, key_format text, column_names frozen<list<text>>, "
-                + "PRIMARY KEY ((consumer, number)))")
+        try await session.requireTable(.ranges)
         let options: RowExportOptions = session.options
         let format: String =
             "(\(table.key.map(\.type.cqlName).joined(separator: ", "))) \(options.hasSchemas ? "with" : "without") --schemas"

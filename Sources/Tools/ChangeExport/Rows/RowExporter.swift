@@ -67,7 +67,7 @@ package final class RowExporter: @unchecked Sendable {
         // A table without a feed gets no state tables.
         try await session.requireSnapshotAccess()
         let table: ExportedTable = try await ExportedTable(session)
-        try await ExportedKeys(session: session).create()
+        try await session.requireTable(.keys)
         let (count, names): (Int, [String]) = try await leases.register(table)
         return (
             count,

@@ -1,0 +1,106 @@
+"""The state of exports and consumers has the permissions and masks of the table whose keys it holds."""
+
+import os
+import subprocess
+
+import pytest
+from cassandra import Unauthorized
+
+from martlet_node import binary
+from test_change_operations import CONSUMERS, guarded, read, roles  # noqa: F401
+
+MASK = "ALTER TABLE t ALTER k MASKED WITH DEFAULT"
+
+
+def export(node, keyspace, user):
+    arguments = ["--mode", "rows", "--consumer", "c", "--no-follow", "--host", f"127.0.0.1:{node.port}"]
+    login = {**os.environ, "MARTLET_USERNAME": user, "MARTLET_PASSWORD": "first"}
+    done = subprocess.run(
+        [binary(), "changes", f"{keyspace}.t", *arguments], env=login, capture_output=True, text=True, timeout=120
+    )
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def test_exported_keys_follow_later_masks_and_grants(guarded, roles):
+    admin, reader, name = roles
+    export(guarded, name, "cassandra")
+    admin.execute(f"GRANT ALL ON t_export_keys TO {name}")
+    reader.execute("ALTER TABLE t_export_keys WITH cdc = true")
+    reader.execute(
+        "CREATE MATERIALIZED VIEW v AS SELECT * FROM t_export_keys "
+        "WHERE consumer IS NOT NULL AND clustering IS NOT NULL PRIMARY KEY (consumer, partition, clustering)"
+    )
+    row = "WHERE partition = 0x00000001 AND consumer = 'c' AND clustering = 0x"
+    point = f"SELECT key FROM t_export_keys {row}"
+    reads = [
+        point,
+        reader.prepare(point),
+        "SELECT * FROM t_export_keys",
+        "SELECT * FROM v",
+        "SELECT * FROM changes(t_export_keys)",
+        f"DELETE FROM t_export_keys {row} IF key = ''",
+        f"BEGIN TRANSACTION {point}; COMMIT TRANSACTION",
+    ]
+    assert reader.execute(point).one().key == "[1]"
+    for change, missing in [
+        (f"GRANT SELECT_MASKED ON t TO {name}", None),
+        (MASK, "UNMASK"),
+        (f"GRANT UNMASK ON t TO {name}", None),
+        (f"REVOKE SELECT ON t FROM {name}", "SELECT"),
+        ("DROP TABLE t", None),
+        (f"REVOKE UNMASK ON t_export_keys FROM {name}", "UNMASK"),
+    ]:
+        admin.execute(change)
+        for statement in reads * 2:
+            if missing:
+                with pytest.raises(Unauthorized, match=f"no {missing} permission"):
+                    reader.execute(statement)
+            else:
+                reader.execute(statement)
+
+
+def test_an_exporter_needs_only_the_documented_grants(guarded, roles):
+    admin, _, name = roles
+    admin.execute(MASK)
+    export(guarded, name, "cassandra")
+    for grant in "UNMASK ON t", "SELECT, MODIFY ON t_export_keys", "SELECT, MODIFY ON t_export_ranges":
+        admin.execute(f"GRANT {grant} TO {name}")
+    admin.execute("DELETE FROM t WHERE k = 1")
+    assert '"op":"d"' in export(guarded, name, name).replace(" ", "")
+
+
+@pytest.mark.parametrize(
+    "table, key",
+    [
+        ("t_export_ranges", " AND number = 0"),
+        ("t_export_positions", ""),
+        (CONSUMERS, " AND keyspace_name = '{}' AND table_name = 't'"),
+    ],
+)
+def test_only_a_position_within_a_snapshot_is_masked(guarded, roles, table, key):
+    admin, reader, name = roles
+    export(guarded, name, "cassandra")
+    admin.execute("CREATE TABLE t_export_positions (consumer text PRIMARY KEY, position text)")
+    admin.execute(f"GRANT ALL ON {table} TO {name}")
+    row = "WHERE consumer = 'c'" + key.format(name)
+    select = f"SELECT position FROM {table} {row}"
+    within, after = read(admin, "snapshot")[0][0].position, read(admin)[1]
+
+    def shown(position):
+        reader.execute(f"UPDATE {table} SET position = '{position}' {row}")
+        reads = [select, reader.prepare(select)]
+        if table != CONSUMERS:  # which has no serial quorum on one node
+            reads += [f"BEGIN TRANSACTION {select}; COMMIT TRANSACTION", f"DELETE FROM {table} {row} IF position = ''"]
+        return {reader.execute(statement).one().position for statement in reads}
+
+    assert shown(within) == {within}
+    admin.execute(MASK)
+    admin.execute(f"GRANT SELECT_MASKED ON t TO {name}")
+    assert shown(after) == {after}
+    assert shown(within) == {"masked"}
+    assert within not in str(list(reader.execute(f"SELECT JSON * FROM {table}")))
+    with pytest.raises(Unauthorized, match="UNMASK"):
+        read(reader, "masked")
+    admin.execute(f"GRANT UNMASK ON t TO {name}")
+    assert shown(within) == {within}
