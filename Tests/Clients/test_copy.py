@@ -70,3 +70,19 @@ def test_a_dry_run_writes_nothing_and_its_statement_imports_a_spreadsheet(node, 
     assert (imported.returncode, imported.stderr) == (0, "")
     stored = session.execute(f"SELECT k, path, total, CAST(day AS text) FROM {name}").one()
     assert tuple(stored) == (1, "C:\\Müller", 1234.5, "2024-03-24")
+
+
+@pytest.mark.parametrize("cqlshrc, kind, field, stored, warning", [
+    ("[copy]\nescape = \\", "text", "a\\;b", "a;b", ""),
+    ("[copy]\ndateformat = %F %R", "date", "2026-03-04 10:30", "2026-03-04", "the time of day was dropped"),
+    ("[ui]\ntime_format = %Y-%d-%m", "timestamp", "2026-03-04", "2026-04-03 00:00:00", "cqlshrc's time_format"),
+])
+def test_cqlshrc_selects_a_reading(node, session, new_table, tmp_path, cqlshrc, kind, field, stored, warning):
+    name = "tests." + new_table(f"k int PRIMARY KEY, v {kind}")
+    (tmp_path / "cqlshrc").write_text(cqlshrc)
+    done = subprocess.run(
+        [binary(), "cql", f"127.0.0.1:{node.port}", "--cqlshrc", "cqlshrc", "-e", f"COPY {name} FROM STDIN"],
+        input=f"1,{field}\n", cwd=tmp_path, capture_output=True, text=True, timeout=30,
+    )
+    assert done.returncode == 0 and warning in done.stderr
+    assert str(session.execute(f"SELECT v FROM {name}").one()[0]) == stored

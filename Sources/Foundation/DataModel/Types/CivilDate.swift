@@ -71,6 +71,8 @@ package struct CivilDate: Hashable, Sendable {
 struct DateScanner {
     private let text: [UInt8]
     private(set) var offset = 0
+    /// Whether `fraction` has ignored a digit other than zero.
+    private(set) var hasDroppedDigits: Bool = false
 
     init(_ text: some StringProtocol) {
         self.text = Array(text.utf8)
@@ -103,7 +105,11 @@ struct DateScanner {
         var number = 0
         while let character = next, character >= UInt8(ascii: "0"), character <= UInt8(ascii: "9") {
             guard offset - start < limit else { return nil }
-            if offset - start < places { number = number * 10 + Int(character - UInt8(ascii: "0")) }
+            if offset - start < places {
+                number = number * 10 + Int(character - UInt8(ascii: "0"))
+            } else if character != UInt8(ascii: "0") {
+                hasDroppedDigits = true
+            }
             offset += 1
         }
         guard offset > start else { return nil }

@@ -84,21 +84,24 @@ package enum TimestampText {
     ///
     /// A zone is `Z`, `±HH`, `±HHMM`, `±HH:MM`, or one of the abbreviations in `zoneMinutes`. `24:00:00` is the start
     /// of the next day.
-    package static func milliseconds(_ text: String) throws(InvalidValue) -> Int64 {
+    package static func milliseconds(_ text: String) throws(InvalidValue) -> Int64 { try reading(text).milliseconds }
+
+    /// Like `milliseconds`, but also returns whether a fraction of a millisecond was dropped.
+    package static func reading(_ text: String) throws(InvalidValue) -> (milliseconds: Int64, isTruncated: Bool) {
         if DateScanner.isInteger(text) {
             guard let number = Int64(text) else {
                 throw InvalidValue("Unable to make long (for date) from: '\(text)'")
             }
-            return number
+            return (number, false)
         }
-        guard let number = parse(text) else {
+        var scanner = DateScanner(text)
+        guard let number = parse(&scanner) else {
             throw InvalidValue("Unable to parse a date/time from '\(text)'")
         }
-        return number
+        return (number, scanner.hasDroppedDigits)
     }
 
-    private static func parse(_ text: String) -> Int64? {
-        var scanner = DateScanner(text)
+    private static func parse(_ scanner: inout DateScanner) -> Int64? {
         guard let date = scanner.date() else { return nil }
         var millisecondOfDay = 0
         var isBeforeZone = scanner.next == UInt8(ascii: " ")

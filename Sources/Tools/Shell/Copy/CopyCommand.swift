@@ -133,6 +133,7 @@ private struct CopyParser {
                 try options.set(name, value, direction)
             } catch { throw CopyCommand.Fault(message: "In cqlshrc: \(error.message)") }
         }
+        if let format = defaults.timeFormat { options.inherit(displayFormat: format) }
         guard options.dialect.delimiter != options.dialect.quote, options.dialect.delimiter != options.dialect.escape
         else { throw CopyCommand.Fault(message: "DELIMITER must differ from QUOTE and ESCAPE") }
         // The minimum token also denotes the end of the ring.

@@ -32,7 +32,7 @@ struct CopyExport: Sendable {
         guard let format = options.timeFormat, !format.isWritable, types.contains(where: hasTimestamp) else { return }
         throw CopyCommand.Fault(
             message: "DATETIMEFORMAT '\(format.pattern)' is not supported; "
-                + "use %Y %y %m %d %H %I %p %M %S %f %z %Z %F %T or %s")
+                + "use directives such as %Y %m %b %d %a %H %I %p %M %S %f %z or %s")
     }
 
     private func readPage(_ pageOptions: QueryOptions, _ backoff: RateLimitBackoff) async throws -> QueryResult {

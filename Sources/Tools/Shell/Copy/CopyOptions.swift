@@ -15,6 +15,10 @@ package struct CopyOptions: Equatable, Sendable {
     package var falseText = "False"
     /// The `strftime` format of timestamps; nil for ISO 8601 with milliseconds and time zone.
     package var timeFormat: TimeFormat?
+    /// The `time_format` of cqlshrc, which COPY FROM tries first if there is no `timeFormat`.
+    private(set) var displayFormat: TimeFormat?
+    /// Whether the statement or cqlshrc sets ESCAPE.
+    private(set) var isEscapeChosen: Bool = false
     /// The interval between progress reports.
     package var reportSeconds = 0.25
     package var attemptLimit = 5
@@ -79,6 +83,22 @@ package struct CopyOptions: Equatable, Sendable {
         }
     }
 
+    /// Applies the `time_format` of cqlshrc, unless it has `%s`: cqlsh then reads numbers as milliseconds.
+    mutating func inherit(displayFormat format: TimeFormat) {
+        if !format.parts.contains(.epochSeconds) { displayFormat = format }
+    }
+
+    /// The format in which COPY TO writes timestamps. A display format may omit fields, so it is used only if COPY FROM
+    /// would mistake the standard format for it.
+    var exportFormat: TimeFormat {
+        if let timeFormat { return timeFormat }
+        guard let displayFormat,
+            let reading = TimeParser.reading(of: "2001-02-03 04:05:06.007+0000", in: displayFormat),
+            reading.flaw == nil, reading.milliseconds != 981_173_106_007
+        else { return .standard }
+        return displayFormat
+    }
+
     /// Whether an option exists for a direction and has an effect.
     static func hasEffect(_ name: String, _ direction: CopyCommand.Direction) -> Bool {
         var options = CopyOptions()
@@ -94,7 +114,9 @@ package struct CopyOptions: Equatable, Sendable {
         switch name {
         case "delimiter": dialect.delimiter = try byte(name, value)
         case "quote": dialect.quote = try byte(name, value)
-        case "escape": dialect.escape = try byte(name, value)
+        case "escape":
+            dialect.escape = try byte(name, value)
+            isEscapeChosen = true
         case "header": hasHeader = try boolean(name, value)
         case "escapeformulas": escapesFormulas = try boolean(name, value)
         case "null": null = value

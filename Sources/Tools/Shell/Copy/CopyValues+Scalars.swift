@@ -1,10 +1,8 @@
 import DataModel
 import Primitives
 
-/// The ways in which DSBulk and pandas write integers, blobs and timestamps.
+/// The ways in which DSBulk and pandas write numbers and blobs.
 extension CopyValues {
-    /// From 1973 to 2286. As milliseconds, these are the first four months of 1970.
-    private static let epochSeconds: Range<Int> = 100_000_000..<10_000_000_000
     private static let certainHexByteCount: Int = 16
 
     /// Reads `3.0` as 3. In `3.000`, the point may separate thousands.
@@ -17,6 +15,19 @@ extension CopyValues {
             throw Fault(text, "a floating-point number of this size may be rounded; export it as an integer")
         }
         return try type.valueBytes(ofText: String(number))
+    }
+
+    func floatingPoint(_ text: String, _ type: CQLType, _ clues: inout ValueClues) throws -> [UInt8] {
+        let bytes: [UInt8] = try type.valueBytes(ofText: text)
+        let bits: UInt64 = bytes.reduce(0) { $0 << 8 | UInt64($1) }
+        let number: Double = type == .float ? Double(Float(bitPattern: UInt32(bits))) : Double(bitPattern: bits)
+        if number.isInfinite, text.contains(where: \.isNumber) {
+            throw Fault(text, "it is out of range for \(type.cqlName)")
+        }
+        if number == 0, text.prefix(while: { !$0.isLetter }).contains(where: { $0.isNumber && $0 != "0" }) {
+            clues.remarks.insert(.underflow)
+        }
+        return bytes
     }
 
     static func isPythonBytes(_ text: String) -> Bool { text.hasPrefix("b'") || text.hasPrefix("b\"") }
@@ -58,41 +69,5 @@ extension CopyValues {
 
     private static func base64(_ text: String) -> [UInt8]? {
         Base64.decode(text[...]).flatMap { Base64.encode($0) == text ? $0 : nil }
-    }
-
-    func timestamp(_ number: Int64, unitsPerSecond: Int) throws(Fault) -> [UInt8] {
-        let (scaled, divisor): (Int128, Int128) = (Int128(number) * 1_000, Int128(unitsPerSecond))
-        let remainder: Int128 = (scaled % divisor + divisor) % divisor
-        if remainder != 0 { try checkTruncation(of: String(number)) }
-        guard let milliseconds = Int64(exactly: (scaled - remainder) / divisor) else {
-            throw Fault(String(number), "it is out of range for timestamp")
-        }
-        return withUnsafeBytes(of: milliseconds.bigEndian) { [UInt8]($0) }
-    }
-
-    /// Rejects a fraction of a second that milliseconds cannot hold.
-    func checkFraction(of text: String) throws(Fault) {
-        let isDigit: (UInt8) -> Bool = { (0x30...0x39).contains($0) }
-        let tail: Substring.UTF8View = text[...].utf8.drop { $0 != UInt8(ascii: ":") }
-            .drop { isDigit($0) || $0 == UInt8(ascii: ":") }
-        guard tail.first == UInt8(ascii: ".") else { return }
-        if tail.dropFirst().prefix(while: isDigit).dropFirst(3).contains(where: { $0 != UInt8(ascii: "0") }) {
-            try checkTruncation(of: text)
-        }
-    }
-
-    /// The DATETIMEFORMAT of a number that is unlikely to count milliseconds.
-    static func likelyFormat(of number: Int) -> String? {
-        if epochSeconds.contains(Int(clamping: number.magnitude)) { return "%s" }
-        if (19_000_000..<22_000_000).contains(number / 1_000_000), likelyFormat(of: number / 1_000_000) != nil {
-            return "%Y%m%d%H%M%S"
-        }
-        let date: CivilDate = CivilDate(year: number / 10_000, month: number / 100 % 100, day: number % 100)
-        return (1_900...2_199).contains(date.year) && date.isValid ? "%Y%m%d" : nil
-    }
-
-    private func checkTruncation(of text: String) throws(Fault) {
-        if options.truncatesTimestamps { return }
-        throw Fault(text, "a timestamp holds only milliseconds; to drop the rest, use TRUNCATETIMESTAMPS = true")
     }
 }

@@ -14,7 +14,7 @@ package struct CopyValues: Sendable {
         formatter.roundsDoubles = options.doublePrecision != nil
         formatter.trueText = options.trueText
         formatter.falseText = options.falseText
-        formatter.timeFormat = options.timeFormat ?? TimeFormat("%Y-%m-%d %H:%M:%S.%f%z")
+        formatter.timeFormat = options.exportFormat
         self.options = options
         self.formatter = formatter
     }
@@ -147,6 +147,7 @@ package struct CopyValues: Sendable {
         if found.hasNullWord, !found.hasUnquotedText, text.unicodeScalars.contains("'") {
             throw Fault(text, CopyValues.missingValueReason)
         }
+        found.hasLiteralBackslash = text.utf8.contains(UInt8(ascii: "\\"))
         clues = found
         return bytes
     }
@@ -159,7 +160,16 @@ package struct CopyValues: Sendable {
             !["true", "false"].contains(text.lowercased()), bare.contains("x") || Double(text)?.isFinite != true
         {
             if isRewritten || ForeignLiteral.isLiteral(text) { throw Fault(text, "a string in quotes is expected") }
+            if case let prefix = bare.prefix(while: { $0 != "'" }), bare.last == "'",
+                CopyValues.stringPrefixes.contains(String(prefix).lowercased()), bare.count > prefix.count + 1
+            {
+                throw Fault(text, "the prefix \(String(prefix)) is not supported; remove it")
+            }
             clues.hasUnquotedText = true
+        }
+        // In `ObjectId('a')` or `'a';'b'`, the quotes belong to a notation that is not understood.
+        if bare.count(where: { $0 == "'" }) > (bare.first == "'" ? 3 : 1), !CopyValues.isOneString(bare) {
+            clues.remarks.insert(.innerQuotes)
         }
     }
 
@@ -190,9 +200,11 @@ package struct CopyValues: Sendable {
             let entries: [(key: [UInt8], value: [UInt8])] = try CopyValues.entries(text).map { entry in
                 (key: try part(entry.key, key), value: try part(entry.value, element))
             }
+            try CopyValues.checkKeys(of: entries, in: text)
             return CollectionValue.map(entries, keyType: key)
         case .tuple(let types):
-            let texts: [Scalars] = try CopyValues.parts(text)
+            var texts: [Scalars] = try CopyValues.parts(text)
+            if texts.count > types.count, texts.last?.isEmpty == true { texts.removeLast() }
             guard texts.count <= types.count else { throw Fault(text, "too many fields") }
             return CollectionValue.tuple(try zip(texts, types).map { try partOrNull($0, $1) })
         case .userDefined(let definition, _):
@@ -202,11 +214,13 @@ package struct CopyValues: Sendable {
                 guard let index = definition.fieldNames.firstIndex(where: { $0.utf8.elementsEqual(name.utf8) }) else {
                     throw Fault(text, "there is no field \(name)")
                 }
-                fields[index] = try partOrNull(entry.value, definition.fieldTypes[index])
+                let field: [UInt8]? = try partOrNull(entry.value, definition.fieldTypes[index])
+                if let first = fields[index], first != field { throw Fault(text, "\(name) has two values; remove one") }
+                fields[index] = field
             }
             return CollectionValue.tuple(fields)
         case .vector(let element, let dimension):
-            let elements: [[UInt8]] = try CopyValues.parts(text).map { try part($0, element) }
+            let elements: [[UInt8]] = try CopyValues.elements(text).map { try part($0, element) }
             guard elements.count == dimension else {
                 throw Fault(
                     message: "The length of given vector value '\(elements.count)' is not equal to the vector size "
@@ -214,6 +228,15 @@ package struct CopyValues: Sendable {
             }
             return try CollectionValue.vector(elements, of: element)
         default: return try scalar(text, type, &clues)
+        }
+    }
+
+    private static func checkKeys(of entries: [(key: [UInt8], value: [UInt8])], in text: String) throws(Fault) {
+        var values: [[UInt8]: [UInt8]] = [:]
+        for entry in entries {
+            if let first = values.updateValue(entry.value, forKey: entry.key), first != entry.value {
+                throw Fault(text, "a key has two values; remove one")
+            }
         }
     }
 
@@ -234,12 +257,16 @@ package struct CopyValues: Sendable {
         if text.isEmpty, ![.text, .ascii, .blob, .custom].contains(type.kind) {
             throw Fault(message: "An element of type \(type.cqlName) is empty")
         }
-        if type == .date, let milliseconds = try milliseconds(text, in: options.dateFormat, isDate: true) {
-            guard let date = TimeFormat("%F").text(milliseconds: milliseconds) else {
-                throw Fault(text, "its year does not have four digits")
-            }
-            return try type.valueBytes(ofText: date)
+        do {
+            return try literal(text, type, &clues)
+        } catch let error as InvalidValue {
+            let normalized: String = PythonSpelling.normalized(text, type: type)
+            if normalized == text { throw error }
+            return try literal(normalized, type, &clues)
         }
+    }
+
+    private func literal(_ text: String, _ type: CQLType, _ clues: inout ValueClues) throws -> [UInt8] {
         switch type {
         case .boolean:
             // The two words may differ only in case.
@@ -251,58 +278,18 @@ package struct CopyValues: Sendable {
                 text,
                 "it is neither \(options.trueText) nor \(options.falseText); set "
                     + "BOOLSTYLE to match the file")
-        case .date where CopyValues.isWholeNumber(text), .time where CopyValues.isWholeNumber(text):
-            // The server would interpret it as days since the year -5877641, or as nanoseconds.
-            throw Fault(
-                text,
-                "a number is not a valid \(type.cqlName); export it from the spreadsheet as "
-                    + (type == .date ? "yyyy-mm-dd" : "hh:mm:ss"))
+        case .time where CopyValues.isWholeNumber(text):
+            // The server would interpret it as nanoseconds.
+            throw Fault(text, "a number is not a valid time; export it from the spreadsheet as hh:mm:ss")
         case .timestamp: return try timestamp(text, &clues)
-        case .date where text.dropFirst(10) == " 00:00:00": return try scalar(String(text.prefix(10)), type, &clues)
+        case .date: return try date(text, &clues)
         case .tinyint, .smallint, .int, .bigint, .varint, .counter: return try integer(text, type)
         case .blob: return try blob(text, &clues)
-        case .float, .double:
-            let bytes: [UInt8] = try type.valueBytes(ofText: CopyValues.pythonFloats[text] ?? text)
-            let bits: UInt64 = bytes.reduce(0) { $0 << 8 | UInt64($1) }
-            let number: Double = type == .float ? Double(Float(bitPattern: UInt32(bits))) : Double(bitPattern: bits)
-            if number.isInfinite, text.contains(where: \.isNumber) {
-                throw Fault(text, "it is out of range for \(type.cqlName)")
-            }
-            return bytes
+        case .float, .double: return try floatingPoint(text, type, &clues)
         case .custom where text.hasPrefix("0x") && !text.contains(":"):
             return try CQLType.blob.valueBytes(ofText: text)
         default: return try type.valueBytes(ofText: text)
         }
-    }
-
-    /// The time that a text denotes; nil if it does not have the format.
-    private func milliseconds(_ text: String, in format: TimeFormat?, isDate: Bool = false) throws(Fault) -> Int64? {
-        guard let reading = format?.reading(text) else { return nil }
-        if reading.hasShortYear { throw Fault(text, "its year does not have four digits; use %y for two") }
-        // A date is the day as written, in any time zone.
-        return reading.milliseconds &+ (isDate ? reading.zoneMinutes * 60_000 : 0)
-    }
-
-    private func timestamp(_ text: String, _ clues: inout ValueClues) throws -> [UInt8] {
-        if let units = options.timestampUnitsPerSecond, let number = Int64(text) {
-            return try timestamp(number, unitsPerSecond: units)
-        }
-        try checkFraction(of: text)
-        if let milliseconds = try milliseconds(text, in: options.timeFormat) {
-            return withUnsafeBytes(of: milliseconds.bigEndian) { [UInt8]($0) }
-        }
-        if let number = Int(text), CopyValues.spreadsheetDays.contains(number) {
-            throw Fault(
-                text,
-                "it is probably a spreadsheet serial date; export it as yyyy-mm-dd "
-                    + "hh:mm:ss")
-        }
-        // Where the format itself is a number, another number is a mistake and not a count of milliseconds.
-        if Int64(text) != nil, let format = options.timeFormat, format.isNumeric {
-            throw Fault(text, "it does not match DATETIMEFORMAT '\(format.pattern)'")
-        }
-        if let number = Int(text), CopyValues.likelyFormat(of: number) != nil { clues.doubtfulTimestamp = number }
-        return try CQLType.timestamp.valueBytes(ofText: text)
     }
 
     private func number(_ text: String, _ type: CQLType, _ clues: inout ValueClues) throws -> [UInt8] {
@@ -335,12 +322,11 @@ package struct CopyValues: Sendable {
             && !groups.dropLast().contains { $0.contains(options.decimalSeparator) }
     }
 
+    /// What Python and SQL put before a string.
+    private static let stringPrefixes: Set<String> = ["b", "br", "e", "f", "n", "r", "rb", "u", "ur"]
     private static let nullWords: Set<String> = ["nan", "<NA>", "NaT", "None", "null"]
     private static let missingValueReason: String =
         "an element is a missing value; remove it, or quote it if it is text"
-    private static let pythonFloats: [String: String] = ["nan": "NaN", "inf": "Infinity", "-inf": "-Infinity"]
-    /// Spreadsheet serial dates from 1927 to 9999. As milliseconds, they would be the first minutes of 1970.
-    private static let spreadsheetDays: ClosedRange<Int> = 10_000...2_958_465
 
     static func isWholeNumber(_ text: String) -> Bool {
         !text.isEmpty && text.allSatisfy { $0.isASCII && $0.isNumber }
@@ -371,6 +357,12 @@ package struct CopyValues: Sendable {
         return !words.isEmpty && words.allSatisfy { nullWords.contains(String($0)) }
     }
 
+    /// Whether an element has nothing outside its quotes.
+    private static func isOneString(_ element: Scalars) -> Bool {
+        let pieces: [Scalars] = element.split(separator: "'", omittingEmptySubsequences: false)
+        return stride(from: 0, to: pieces.count, by: 2).allSatisfy { pieces[$0].isEmpty }
+    }
+
     /// Returns the text without surrounding whitespace and single quotes.
     private static func unquoted(_ text: Scalars) -> String {
         let bare: Scalars = trimmed(text)
@@ -392,13 +384,15 @@ package struct CopyValues: Sendable {
     }
 
     private static func elements(_ text: String) throws -> [Scalars] {
-        let elements: [Scalars] = try parts(text)
+        var elements: [Scalars] = try parts(text)
+        // cqlsh ignores a comma directly before the bracket, but reads a space there as an element.
+        if elements.last?.isEmpty == true { elements.removeLast() }
         if let last = elements.last, trimmed(last).isEmpty { throw Fault(text, "no element follows the last comma") }
         return elements
     }
 
     private static func entries(_ text: String) throws -> [(key: Scalars, value: Scalars)] {
-        try parts(text).map { entry in
+        try elements(text).map { entry in
             let sides: [Scalars] = try split(entry, at: ":")
             guard sides.count > 1, let first = sides.first else {
                 throw Fault(text, "'\(String(entry))' is not a map entry")
@@ -447,16 +441,5 @@ extension CopyValues.Fault {
     /// - Parameter reason: may repeat the field, so it is shortened too.
     init(_ field: String, _ reason: String) {
         self.init(message: "Failed to parse \(FieldExcerpt.of(field)) : \(FieldExcerpt.of(reason, limit: 160))")
-    }
-}
-
-extension TimeFormat {
-    /// Whether the format writes digits only.
-    var isNumeric: Bool { CopyValues.isWholeNumber(text(milliseconds: 0) ?? "") }
-
-    /// Whether the format has a directive, and only supported ones. Others would be written in place of the value.
-    var isWritable: Bool {
-        let directives: String = pattern.replacing("%%", with: "")
-        return directives.contains("%") && TimeFormat(directives).text(milliseconds: 0)?.contains("%") == false
     }
 }

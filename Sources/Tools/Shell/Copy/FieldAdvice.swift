@@ -13,8 +13,8 @@ enum FieldAdvice {
         }
         if type == .duration, text.contains(" days") { return "write it like 1d2h30m" }
         guard text.contains(where: \.isNumber) else { return nil }
-        if type == .date { return "DATEFORMAT reads other numeric formats" }
-        if type == .timestamp { return "DATETIMEFORMAT reads other numeric formats" }
+        if type == .date { return "DATEFORMAT reads other formats" }
+        if type == .timestamp { return "DATETIMEFORMAT reads other formats" }
         guard CopyValues.isNumber(type) else { return nil }
         if text.contains(","), !text.contains(where: \.isLetter) { return "check DECIMALSEP and THOUSANDSSEP" }
         return text.unicodeScalars.first { !$0.isASCII }.map {

@@ -30,7 +30,9 @@ struct ForeignLiteral {
     static func isForeign(_ text: String, null: String) -> Bool {
         var reader: ForeignLiteral = ForeignLiteral(rest: Array(text.utf8)[...])
         while let byte = reader.rest.first {
-            if byte == quote || reader.isAtBytes || reader.rest.starts(with: ",)".utf8) { return true }
+            if byte == quote || reader.isAtBytes || reader.isAtUnicode || reader.rest.starts(with: ",)".utf8) {
+                return true
+            }
             if byte == apostrophe {
                 let content: Bytes = reader.rest.dropFirst().prefix { $0 != apostrophe }
                 reader.rest = reader.rest.dropFirst(content.count + 2)
@@ -54,7 +56,9 @@ struct ForeignLiteral {
         var reader: ForeignLiteral = ForeignLiteral(rest: Array(element.utf8)[...])
         let isString: Bool = reader.rest.first == quote
         // An unclosed string may have been split at a comma inside it.
-        guard let first = try? reader.next() else { return isString || element.hasPrefix("b\"") }
+        guard let first = try? reader.next() else {
+            return isString || element.hasPrefix("b\"") || element.hasPrefix("u\"")
+        }
         if reader.rest.isEmpty { return first != element }
         let tail: String = String(decoding: reader.rest, as: UTF8.self)
         // NumPy puts no commas between elements.
@@ -73,7 +77,9 @@ struct ForeignLiteral {
     }
 
     private var isAtBytes: Bool { rest.starts(with: "b'".utf8) || rest.starts(with: "b\"".utf8) }
-    private var isAtString: Bool { rest.first == Self.quote || rest.first == Self.apostrophe }
+    /// Python 2 marks text with this prefix.
+    private var isAtUnicode: Bool { rest.starts(with: "u'".utf8) || rest.starts(with: "u\"".utf8) }
+    private var isAtString: Bool { rest.first == Self.quote || rest.first == Self.apostrophe || isAtUnicode }
 
     private func isAtArguments(of name: String) -> Bool {
         rest.first == UInt8(ascii: "(") && Self.constructors.contains(name)
@@ -143,6 +149,7 @@ struct ForeignLiteral {
     }
 
     private mutating func string(isBinary: Bool) throws(CopyValues.Fault) -> [UInt8] {
+        if isAtUnicode { rest = rest.dropFirst() }
         let opening: UInt8? = rest.popFirst()
         var bytes: [UInt8] = []
         while let byte = rest.popFirst() {

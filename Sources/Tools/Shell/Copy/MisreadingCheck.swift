@@ -20,6 +20,7 @@ struct MisreadingCheck {
     private var escapeLocation: String?
     private var hexLocation: String?
     private var nullWordLocation: String?
+    private var remarkLocations: [ValueClues.Remark: String] = [:]
     /// The first timestamp that looks like seconds or a date, with its location.
     private var doubtfulTimestamp: String?
     private var base64Location: String?
@@ -55,7 +56,6 @@ struct MisreadingCheck {
     {
         rowCount += 1
         if fields.count == source.fieldCount {
-            for marker in source.markers { note(fields[marker.index], marker.type) }
             noteSpaces(fields, source)
             for marker in source.markers {
                 try check(fields[marker.index], marker.type, isAlone: fields.count == 1, location)
@@ -104,6 +104,7 @@ struct MisreadingCheck {
             doubtfulTimestamp.map { "the timestamp \($0) was read as milliseconds. If that is wrong, \(timeAdvice)" },
         ]
         var texts: [String] = doubts.compactMap { $0 }
+        texts += ValueClues.Remark.allCases.compactMap { remarkLocations[$0].map($0.warning) }
         if hasSpacedValues || spacedRowCount * 2 > rowCount {
             texts.append("text values begin with a space. To remove it, use SKIPINITIALSPACE = true")
         }
@@ -123,7 +124,7 @@ struct MisreadingCheck {
         return CopySetting("datetimeformat", format)
     }
 
-    private var hasDefaultEscape: Bool { options.dialect.escapesWithBackslash && !options.specifies("escape") }
+    private var hasDefaultEscape: Bool { options.dialect.escapesWithBackslash && !options.isEscapeChosen }
 
     private mutating func note(_ clues: ValueClues, _ location: () -> String) {
         if clues.hasBase64, base64Location == nil { base64Location = location() }
@@ -131,21 +132,17 @@ struct MisreadingCheck {
         if clues.hasNullWord, nullWordLocation == nil, options.hasPythonCollections == nil {
             nullWordLocation = location()
         }
-        if let number = clues.doubtfulTimestamp, doubtfulTimestamp == nil {
-            doubtfulTimestamp = "\(number) in \(location())"
-        }
-    }
-
-    private mutating func note(_ field: CSVField, _ type: CQLType) {
-        if type == .timestamp, options.timestampUnitsPerSecond == nil,
-            let number = Int(field.text.drop { $0 == " " }), number != 0, options.timeFormat?.isNumeric != true
-        {
-            timestampFormats.insert(CopyValues.likelyFormat(of: number))
+        for remark in clues.remarks where remarkLocations[remark] == nil { remarkLocations[remark] = location() }
+        for number in clues.numericTimestamps {
+            let format: String? = CopyValues.likelyFormat(of: number)
+            timestampFormats.insert(format)
+            if format != nil, doubtfulTimestamp == nil { doubtfulTimestamp = "\(number) in \(location())" }
             if lateTimestamp == nil, Self.lateMilliseconds.contains(number) { lateTimestamp = number }
-        } else if !hasPythonEscapes, options.dialect.escape == options.dialect.quote, !type.parts.isEmpty,
-            options.hasPythonCollections == nil, field.text.utf8.contains(UInt8(ascii: "\\"))
+        }
+        if clues.hasLiteralBackslash, options.dialect.escape == options.dialect.quote,
+            options.hasPythonCollections == nil
         {
-            hasPythonEscapes = !ForeignLiteral.isForeign(field.text, null: options.null)
+            hasPythonEscapes = true
         }
     }
 

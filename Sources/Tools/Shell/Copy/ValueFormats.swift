@@ -6,7 +6,9 @@ enum ValueFormats {
 
     static let rowLimit: Int = 1_000
 
-    private static let dates: [String] = ["%d/%m/%Y", "%m/%d/%Y", "%d.%m.%Y", "%d-%m-%Y", "%m-%d-%Y", "%Y/%m/%d"]
+    private static let dates: [String] = [
+        "%d/%m/%Y", "%m/%d/%Y", "%d.%m.%Y", "%d-%m-%Y", "%m-%d-%Y", "%Y/%m/%d", "%d-%b-%Y", "%d %b %Y", "%b %d, %Y",
+    ]
     private static let times: [String] = ["", " %H:%M", " %H:%M:%S", " %I:%M %p", " %I:%M:%S %p"]
     private static let booleans: [String] = ["yes,no", "y,n", "t,f", "on,off"]
     private static let numbers: [[CopySetting]] = {

@@ -29,6 +29,7 @@ extension CopyStatementTests {
 
     @Test(arguments: [
         (CQLType.double, "1.234,5", "1234.5"), (.boolean, "no", "false"), (.date, "03/24/2024", "2024-03-24"),
+        (.date, "4 Mar 2024", "2024-03-04"),
         (.timestamp, "24.03.2024 10:30", "2024-03-24"), (.timestamp, "20240324", "2024-03-24"),
         (.timestamp, "1711276200", "2024-03-24"), (.timestamp, "1711276200000", "2024-03-24"),
     ])
@@ -148,6 +149,7 @@ extension CopyStatementTests {
 
     @Test(arguments: [
         (CQLType.int, "1, a", "use SKIPINITIALSPACE = true."), (.timestamp, "1711276200000000,a", "set TIMESTAMPUNIT."),
+        (.float, "1e-50,a", "use a decimal column."), (.list(.text, isMultiCell: false), "['a';'b'],a", "['a', 'b']."),
         (.text, "k,v", "use HEADER = true."), (.text, "a,b\nk,v", "Remove that line."),
         (.timestamp, "20240304,a", "use DATETIMEFORMAT = '%Y%m%d'."), (.blob, "DEAD,a", "use BLOBFORMAT = 'base64'."),
         (.timestamp, "1711276200,a\n1711276200000,b", "set TIMESTAMPUNIT."),

@@ -58,7 +58,7 @@ extension CopyStatementTests {
     @Test(arguments: [
         (CQLType.int, "[1,,2]", "is empty"), (.float, "[1e39]", "out of range"), (.text, "[a :), b]", "not matched"),
         (.text, "['a' 'b']", "comma is missing"), (.text, "[it's, Bob's]", "not closed"),
-        (.text, "['a',]", "last comma"), (.text, "[:), :(]", "not matched"),
+        (.text, "['a', ]", "last comma"), (.text, "[:), :(]", "not matched"),
     ])
     func aMalformedCollectionIsRefused(element: CQLType, field: String, cause: String) throws {
         let run = try run(
@@ -74,7 +74,7 @@ extension CopyStatementTests {
         ("FROM ''", "name is empty"), ("TO STDOUT WITH DECIMALSEP = ''", "DECIMALSEP"),
         ("TO STDOUT WITH DELIMITER = '\"'", "must differ"),
         ("TO STDOUT WITH BEGINTOKEN = 5 AND ENDTOKEN = -5", "two parts"),
-        ("TO STDOUT WITH DATETIMEFORMAT = '%d %b'", "not supported"),
+        ("TO STDOUT WITH DATETIMEFORMAT = '%d %Q'", "not supported"),
         ("TO STDOUT WITH DATETIMEFORMAT = 'yyyy'", "not supported"),
     ])
     func aStatementThatWouldLoseValuesIsRefused(rest: String, cause: String) throws {

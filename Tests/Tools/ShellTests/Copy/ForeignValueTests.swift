@@ -30,6 +30,8 @@ import Testing
             (.tuple([.text, .int]), "(None,1)", "('None', 1)"), (.tuple([.int, .int]), "(None, 1)", "(null, 1)"),
             (.tuple([.text, .text]), "(None, 'a')", "(null, 'a')"), (.tuple([.text, .int]), "(a,)", "('a', null)"),
             (.map(.text, .blob, isMultiCell: false), #"{'a\nb': b'\x00'}"#, "{'a\nb': 0x00}"),
+            (texts, #"[u'oak', u"it's, b", u'caf\xe9']"#, "['oak', 'it''s, b', 'café']"), (texts, "['a',]", "['a']"),
+            (record, "{u'a': [u''], u'b': 1}", "{a: [''], b: 1}"), (texts, "[x, u're]", "['x', 'u''re']"),
             (.timestamp, "172800000", "1970-01-03 00:00:00.000+0000"),
             (.timestamp, "2024-03-01 10:00:00.123000+0000", "2024-03-01 10:00:00.123+0000"),
         ] as [(CQLType, String, String)])
@@ -44,6 +46,8 @@ import Testing
             (.int, "3.000"), (.blob, "NULL"),
             (texts, "['a', nan]"), (texts, "['a' nan 'b']"), (texts, "[None 'a']"),
             (texts, "[<NA>, 'a']"), (texts, #"['a' "it's" 'b']"#),
+            (texts, "[r'a']"), (record, "{b: 1, b: 2}"), (.map(.int, .int, isMultiCell: false), "{1: 2, 1: 3}"),
+            (.int, "1__0"), (.uuid, "0123456789ab4def8123456789abcde"), (.blob, "0x0 0ff"), (.date, "24-3-4"),
             (.bigint, "9007199254740992.0"), (.timestamp, "2024-03-01 10:00:00.123456"),
         ] as [(CQLType, String)])
     func aValueThatWouldChangeIsRefused(type: CQLType, field: String) {

@@ -130,7 +130,7 @@ import Testing
 
     @Test func aTimeFormatWithAnUnsupportedDirectiveIsNotUsed() throws {
         var options = ShellOptions()
-        try options.apply(ShellConfiguration("[ui]\ntime_format = %d %b %Y"))
+        try options.apply(ShellConfiguration("[ui]\ntime_format = %d %Q %Y"))
         #expect(options.timeFormat == nil && options.warnings.first?.contains("[ui] time_format") == true)
     }
 }
