@@ -180,3 +180,12 @@ def test_a_successor_with_a_new_key_does_not_need_the_former_one_after_a_backup(
     keys.write_text(NEW)
     cluster.run("start", 1)
     assert "intact" in cluster.cql(1, f"VERIFY BACKUP '{first}' IN '{url}'")
+
+
+def test_a_failed_key_command_stops_a_node_that_ignores_sigchld(tmp_path):
+    """The container image starts the node in this way."""
+    command = [binary(), "node", "--data-dir", tmp_path, "--set", "encryption_key_command=echo part; exit 2"]
+    done = subprocess.run(
+        ["bash", "-c", "trap '' CHLD; exec \"$@\"", "-", *command], capture_output=True, text=True, timeout=60
+    )
+    assert done.returncode == 1 and "ended with status 2" in done.stdout + done.stderr

@@ -108,7 +108,9 @@ import Testing
         #expect(await refusal { try configuration.credentialSource(region: "r") }.contains("must use HTTPS"))
     }
 
-    @Test(arguments: [("exit 3", "status 3"), ("head -c 2000000 /dev/zero", "printed more")])
+    @Test(arguments: [
+        ("exit 3", "status 3"), ("echo a; kill -9 $$", "status 137"), ("head -c 2000000 /dev/zero", "printed more"),
+    ])
     func aCommandThatFailsSaysHow(command: String, reason: String) {
         let failure = #expect(throws: SecretCommand.Failure.self) { try SecretCommand.output(of: command) }
         #expect(failure?.description.contains(reason) == true)

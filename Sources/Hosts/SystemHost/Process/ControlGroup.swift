@@ -22,6 +22,8 @@ package struct ControlGroup: Sendable {
                     let fields: [Substring] = (read(directory + "/cpu.max") ?? "").split { $0.isWhitespace }
                     if fields.count == 2 { cpuLimits += ControlGroup.count(fields[0], fields[1]) }
                     memoryLimits += ControlGroup.limit(read(directory + "/memory.max"))
+                    // Above this limit the kernel throttles the process instead of killing it.
+                    memoryLimits += ControlGroup.limit(read(directory + "/memory.high"))
                 }
                 if controllers.contains("cpu") {
                     let directory: String = "/sys/fs/cgroup/cpu" + path

@@ -23,6 +23,9 @@ extension Terminal {
         sigaddset(&signals, SIGPIPE)
         posix_spawnattr_setsigdefault(&attributes, &signals)
         posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF))
+        // While SIGCHLD is ignored, which a process can inherit, the kernel discards the exit status.
+        let handler: sig_t? = signal(SIGCHLD, SIG_DFL)
+        defer { signal(SIGCHLD, handler) }
         var process: pid_t = 0
         let failure: Int32 = posix_spawn(&process, shell, nil, &attributes, arguments, environ)
         if failure != 0 { throw .system(failure, shell) }

@@ -106,7 +106,7 @@ extension Settings {
         UnsupportedKeys(names: ["enable_materialized_views"], advice: "use materialized_views_enabled."),
         UnsupportedKeys(
             names: ["transparent_data_encryption_options"],
-            advice: "encryption at rest is not supported; use an encrypted file system."),
+            advice: "for encryption at rest, set encryption_key_file or encryption_key_command."),
         UnsupportedKeys(names: ["enable_user_defined_functions"], advice: "use user_defined_functions_enabled."),
         UnsupportedKeys(
             names: [

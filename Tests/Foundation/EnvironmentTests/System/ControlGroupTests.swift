@@ -18,6 +18,15 @@ import Testing
         #expect(group.cpuCount == 2 && group.memoryByteCount == 1 << 30)
     }
 
+    @Test(arguments: [("1024", "max"), ("1024", "2048"), ("2048", "1024")])
+    func theSmallerMemoryLimitCounts(high: String, maximum: String) {
+        let group: ControlGroup = limits([
+            "/proc/self/cgroup": "0::/a\n", "/sys/fs/cgroup/a/memory.high": high,
+            "/sys/fs/cgroup/a/memory.max": maximum,
+        ])
+        #expect(group.memoryByteCount == 1_024)
+    }
+
     @Test func theFirstVersionHasAFolderForEachController() {
         let group: ControlGroup = limits([
             "/proc/self/cgroup": "4:memory:/docker/1\n3:cpu,cpuacct:/docker/1\n",

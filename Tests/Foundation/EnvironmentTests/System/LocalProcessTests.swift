@@ -6,7 +6,7 @@ import Testing
 @Suite struct LocalProcessTests {
     /// Waits until a child of this process has ended and is forgotten.
     private func reap(_ process: Int32) -> Int32 {
-        var status: Int32 = 0
+        var status: Int32 = -1
         while waitpid(process, &status, 0) < 0, errno == EINTR {}
         return status
     }
