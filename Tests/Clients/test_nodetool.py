@@ -1,6 +1,8 @@
 """`martlet cluster` and `martlet nodetool` as an operator types them."""
 
 import json
+import pathlib
+import re
 import subprocess
 import time
 import urllib.error
@@ -227,6 +229,22 @@ def test_timeouts_are_set_and_shown(cluster, kind):
     nodetool(cluster, "settimeout", kind, "4321")
     assert nodetool(cluster, "gettimeout", kind) == f"Current timeout for type {kind}: 4321 ms\n"
     nodetool(cluster, "settimeout", kind, before.split()[-2])
+
+
+def test_every_component_that_logs_has_a_level(cluster):
+    sources = (pathlib.Path(__file__).parents[2] / "Sources").rglob("*.swift")
+    components = {name for path in sources for name in re.findall(r'\.logger\("(\w+)"\)', path.read_text())}
+    assert "storage" in components and components <= set(nodetool(cluster, "getlogginglevels").split())
+
+
+def test_tablestats_sorts_by_table_name_and_a_background_snapshot_has_a_name(cluster):
+    replication = "{'class': 'SimpleStrategy', 'replication_factor': 1}"
+    for keyspace, table in (("early", "z"), ("late", "a")):
+        statements = f"CREATE KEYSPACE {keyspace} WITH replication = {replication};"
+        cluster.cql(1, f"{statements} CREATE TABLE {keyspace}.{table} (k int PRIMARY KEY)")
+    text = nodetool(cluster, "tablestats", "-s", "table_name", "early", "late")
+    assert text.index("late.a") < text.index("early.z")
+    assert re.search(r"snapshot name \[\d+\]", nodetool(cluster, "snapshot", "--background", "early"))
 
 
 def test_settings_logging_and_tracing(cluster):

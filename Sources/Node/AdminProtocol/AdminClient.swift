@@ -39,7 +39,7 @@ extension AdminClientError: CustomStringConvertible {
 
 /// A client for a node's admin port. It uses one connection per request.
 package struct AdminClient: Sendable {
-    private let host: Host
+    package let host: Host
     private let name: String
     private let port: UInt16
     private let timeout: Duration

@@ -14,6 +14,8 @@ package final class Backpressure: @unchecked Sendable {
     private var isPollScheduled = false
     private var rateTimer: (any LoopTimer)?
     private var lastMutationByteCount = 0
+    /// How often a write has been queued since startup.
+    private(set) var allTimeWaitingCount: Int = 0
 
     init(_ shard: ShardStore) {
         self.shard = shard
@@ -32,6 +34,7 @@ package final class Backpressure: @unchecked Sendable {
     /// - Parameter call: called later with true when the write is admitted, or false if the deadline passes first.
     package func waitForAdmission(byteCount: Int, until deadlineNanoseconds: UInt64, _ call: @escaping (Bool) -> Void) {
         shard.mustBeOnLoop()
+        allTimeWaitingCount += 1
         queue.add(call, byteCount: byteCount, deadlineNanoseconds: deadlineNanoseconds)
         scheduleQueuePoll()
     }

@@ -327,6 +327,7 @@ extension StorageEngine {
                 compactionQueueCount: shard.maintenance.scheduler.compactionQueue.count,
                 compactionBacklog: shard.maintenance.scheduler.backlog,
                 waitingWrites: shard.backpressure.waitingCount,
+                allTimeWaitingWrites: shard.backpressure.allTimeWaitingCount,
                 areWritesThrottled: shard.budget.compactionBackpressure.bytesPerSecond != nil,
                 activeByteCount: shard.budget.activeByteCount,
                 frozenByteCount: shard.budget.frozenByteCount, cacheByteLimit: shard.cache.byteLimit,
@@ -373,8 +374,9 @@ package struct ShardWork: Sendable {
     package let compactionQueueCount: Int
     /// The pending compactions of the queued tables.
     package let compactionBacklog: CompactionBacklog
-    /// The number of writes in the backpressure queue.
+    /// The number of writes in the backpressure queue: currently, and since startup.
     package let waitingWrites: Int
+    package let allTimeWaitingWrites: Int
     /// Whether writes are throttled because compaction is behind.
     package let areWritesThrottled: Bool
     /// The memory of active memtables, and of memtables that are being flushed.

@@ -110,11 +110,12 @@ struct NodeStatistics: Sendable {
         return [
             Stage(
                 name: "Native-Transport-Requests", active: clients.inFlightCount,
-                completed: Int(clamping: clients.requestCount) - clients.inFlightCount, blocked: clients.pausedCount),
+                completed: Int(clamping: clients.requestCount) - clients.inFlightCount, blocked: clients.pausedCount,
+                allTimeBlocked: clients.allTimePausedCount),
             Stage(name: "ReadStage", completed: sum { $0.readCount + $0.rangeCount }, limit: shardCount),
             Stage(
                 name: "MutationStage", completed: sum(\.writeCount), blocked: work.reduce(0) { $0 + $1.waitingWrites },
-                limit: shardCount),
+                allTimeBlocked: work.reduce(0) { $0 + $1.allTimeWaitingWrites }, limit: shardCount),
             Stage(
                 name: "MemtableFlushWriter", active: work.count(where: \.isFlushing),
                 pending: work.reduce(0) { $0 + max(0, $1.flushQueueCount - ($1.isFlushing ? 1 : 0)) },

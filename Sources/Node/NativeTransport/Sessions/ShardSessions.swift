@@ -27,6 +27,7 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
     private var nextIdentifier: UInt64 = 1
     /// The number of requests of closed sessions.
     private var closedSessionRequestCount: Int64 = 0
+    private var closedSessionPauseCount: Int = 0
     /// When each protocol version was last seen from each address, in milliseconds since the Unix epoch.
     private var history: [ClientHistory.Origin: Int64] = [:]
     private static let historyLimit = 1_000
@@ -85,7 +86,10 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
 
     func remove(_ session: Session) {
         clientDescriptions.withLock { $0[session.identifier] = nil }
-        if sessions[session.identifier] != nil { closedSessionRequestCount += session.requestCount }
+        if sessions[session.identifier] != nil {
+            closedSessionRequestCount += session.requestCount
+            closedSessionPauseCount += session.flow.pauseCount
+        }
         guard sessions.removeValue(forKey: session.identifier) != nil,
             let address = addresses.removeValue(forKey: session.identifier)
         else { return }
@@ -141,11 +145,13 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
     package var counts: ClientHistory {
         var counts = ClientHistory()
         counts.requestCount = closedSessionRequestCount
+        counts.allTimePausedCount = closedSessionPauseCount
         counts.lastSeen = history
         for session in sessions.values {
             counts.requestCount += session.requestCount
             counts.inFlightCount += session.inFlight.count
             if session.flow.isPaused { counts.pausedCount += 1 }
+            counts.allTimePausedCount += session.flow.pauseCount
         }
         return counts
     }

@@ -101,7 +101,8 @@ package struct LogLevels: Sendable, Equatable {
 
     /// The names of the components that log.
     package static let components: [String] = [
-        "admin", "audit", "backup", "cluster", "hints", "internode", "node", "schema", "sessions", "storage",
+        "access", "admin", "audit", "backup", "changes", "cluster", "hints", "internode", "node", "schema", "sessions",
+        "storage", "views",
     ]
 
     /// Parses a level name, including those of Java loggers. Returns nil for an unknown name.

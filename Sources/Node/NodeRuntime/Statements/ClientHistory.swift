@@ -14,6 +14,8 @@ package struct ClientHistory: Sendable {
     package var inFlightCount = 0
     /// Connections whose reads are paused because they have too much in flight.
     package var pausedCount = 0
+    /// How often connections have been paused since startup.
+    package var allTimePausedCount: Int = 0
     package var lastSeen: [Origin: Int64] = [:]
 
     package init() {}
@@ -22,6 +24,7 @@ package struct ClientHistory: Sendable {
         requestCount += other.requestCount
         inFlightCount += other.inFlightCount
         pausedCount += other.pausedCount
+        allTimePausedCount += other.allTimePausedCount
         lastSeen.merge(other.lastSeen) { max($0, $1) }
     }
 }

@@ -103,7 +103,7 @@ enum AbsentCommands {
         ("profile", "There is no JVM to profile; use a native profiler such as perf."),
         ("sjk", "There is no JVM to inspect."),
         ("history", "Use your shell's command history."),
-        ("compressiondictionary", "Blocks are compressed without dictionaries."),
+        ("compressiondictionary", "With ZstdCompressor, each large SSTable trains its own dictionary."),
         ("sstablerepairedset", "SSTables are not marked as repaired or unrepaired."),
     ]
 }

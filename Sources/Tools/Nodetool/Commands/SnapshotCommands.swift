@@ -1,5 +1,6 @@
 import AdminProtocol
 import DataModel
+import Environment
 
 /// Commands that take, list and clear snapshots.
 enum SnapshotCommands {
@@ -50,8 +51,10 @@ enum SnapshotCommands {
     ]
 
     private static func takeSnapshot(_ call: NodetoolCall) async throws(AdminClientError) -> NodetoolOutput {
+        // Named here, as by Cassandra's nodetool, because a background operation has no result yet.
+        let name: String = call.value("-t") ?? String(call.client.host.time.wallMicroseconds / 1_000)
         var query: [HTTPRequest.Parameter] = .given([
-            "tag": call.value("-t"), "ttl": call.value("--ttl"), "skip_flush": call.has("-sf") ? "true" : nil,
+            "tag": name, "ttl": call.value("--ttl"), "skip_flush": call.has("-sf") ? "true" : nil,
         ])
         let tables: [String] = call.values("-cf")
         let lists: [String] = call.values("-kt").flatMap { $0.split(separator: ",").map { String($0) } }
@@ -75,7 +78,6 @@ enum SnapshotCommands {
             query += .many("keyspaces", call.operands)
         }
         let json: JSONValue = try await call.operate("/snapshot", query)
-        let name: String = json["result"]["name"].plainText
         let text: String =
             "Requested creating snapshot(s) for [\(subject)] with snapshot name [\(name)] and options "
             + "{skipFlush=\(call.has("-sf"))}\nSnapshot directory: \(name)\n"

@@ -22,20 +22,21 @@ struct TableSelection {
     /// Returns the response with `tables_sorted` if a sort key is set.
     func applied(to json: JSONValue) throws(AdminClientError) -> JSONValue {
         guard let key else { return json }
-        var tables: [(name: String, metrics: JSONValue)] = []
+        var tables: [(name: String, tableName: String, metrics: JSONValue)] = []
         for keyspace in json.members {
             for table in keyspace.value["tables"].members {
-                tables.append(("\(keyspace.name).\(table.name)", table.value))
+                tables.append(("\(keyspace.name).\(table.name)", table.name, table.value))
             }
         }
         if let first = tables.first, key != "full_table_name", key != "table_name" {
             guard first.metrics.members.contains(where: { $0.name == key }) else {
                 throw .invalid(
-                    "argument for sort must be one of: full_table_name, "
+                    "argument for sort must be one of: full_table_name, table_name, "
                         + first.metrics.members.map(\.name).joined(separator: ", "))
             }
         }
         tables.sort { left, right in
+            if key == "table_name", left.tableName != right.tableName { return left.tableName < right.tableName }
             if key == "full_table_name" || key == "table_name" { return left.name < right.name }
             let a: Double = left.metrics[key].decimalValue
             let b: Double = right.metrics[key].decimalValue

@@ -65,6 +65,8 @@ import Testing
                 }
                 longest = max(longest, host.time.monotonicNanoseconds - start)
             }
+            let work: ShardWork = try await test.engine.work()[0]
+            #expect(work.waitingWrites == 0 && work.allTimeWaitingWrites > 0)
             #expect(longest > 0 && longest < 100_000_000)
             #expect((28 << 20...32 << 20).contains(shard.budget.usedByteCount))
             shard.maintenance.flusher.flushGate.leave()

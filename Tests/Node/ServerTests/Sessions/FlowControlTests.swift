@@ -10,6 +10,18 @@ import Testing
         #expect(flow.isPaused && flow.mayResume)
     }
 
+    @Test func onlyPausesForLackOfCapacityAreCounted() {
+        var flow = FlowControl()
+        flow.beginYield()
+        flow.endYield()
+        flow.resume()
+        flow.pause()
+        flow.resume()
+        flow.stopReading()
+        flow.pause()
+        #expect(flow.pauseCount == 2)
+    }
+
     @Test func aDrainingSessionNeverResumesAndClosesAfterItsLastResponse() {
         var flow = FlowControl()
         flow.beginDraining()

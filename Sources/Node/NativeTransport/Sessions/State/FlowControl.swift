@@ -33,6 +33,9 @@ package struct FlowControl {
     /// Whether reading paused with unconsumed bytes, which the connection will deliver again.
     package private(set) var hasUnconsumedBytes = false
 
+    /// How often reading has paused for lack of capacity.
+    package private(set) var pauseCount: Int = 0
+
     package init() {}
 
     package var isPaused: Bool { input != .reading }
@@ -54,11 +57,17 @@ package struct FlowControl {
         if byteCount != 0 { hasUnconsumedBytes = isPaused && usedCount < byteCount }
     }
 
-    package mutating func pause() { input = .paused }
+    package mutating func pause() {
+        if shutdown == .notStarted { pauseCount += 1 }
+        input = .paused
+    }
 
     package mutating func resume() { input = .reading }
 
-    package mutating func beginYield() { input = .yielding }
+    package mutating func beginYield() {
+        pauseCount += 1
+        input = .yielding
+    }
 
     package mutating func endYield() { input = .paused }
 
