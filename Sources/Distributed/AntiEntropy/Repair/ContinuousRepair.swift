@@ -56,6 +56,8 @@ package final class ContinuousRepair: Sendable {
     package struct Counters: Sendable, Hashable {
         package var rangesVerified = 0
         package var rangesFailed = 0
+        /// How many ranges were looked at to choose those to verify.
+        package var rangesExamined: Int = 0
         package var counts = RepairCounts()
         package var lastFailure: String?
 
@@ -141,18 +143,29 @@ package final class ContinuousRepair: Sendable {
         var wait: Duration = tick * (0.5 + jitter)
         var round = Round()
         var plans = Plans()
+        var missed = MissedQueue()
+        var nextSave = Deadline(.zero, services.host.time)
         var wasMissed: Bool = false
         while true {
             do throws(CancellationError) {
                 try await services.host.time.sleep(for: wait)
             } catch { return }
             wait = tick
-            for table in services.tables() {
-                services.watermarks.forgetFuture(of: table.id, nowSeconds: services.host.time.wallSeconds)
+            if nextSave.hasPassed(services.host.time) {
+                nextSave = Deadline(tick, services.host.time)
+                for table in services.tables() {
+                    services.watermarks.forgetFuture(of: table.id, nowSeconds: services.host.time.wallSeconds)
+                }
+                await save()
+                // Ranges that were marked since the last tick get their turn.
+                missed.candidates = []
             }
-            await save()
             // The topology is read even when disabled: that keeps the watermarks in step with the ring.
             guard let topology = services.topology(), isEnabled else { continue }
+            if plans.topology !== topology {
+                plans = Plans(topology: topology)
+                missed.candidates = []
+            }
             let now: UInt64 = services.host.time.monotonicNanoseconds
             let seconds: Int64 = services.host.time.wallSeconds
             let schedule = RepairSchedule(windowSeconds: windowSeconds)
@@ -160,16 +173,16 @@ package final class ContinuousRepair: Sendable {
                 // Missed ranges may never run out, so a scheduled range that is due goes between two of them.
                 wasMissed = false
                 wait = .milliseconds(50)
-            } else {
-                let missed: [RepairSchedule.Candidate] = missedCandidates(topology, &plans)
-                if let index = schedule.next(missed, nowSeconds: seconds, isPaced: false) {
-                    await verify(missed[index].target, cuts)
-                    wasMissed = true
-                    wait = .milliseconds(50)
-                    continue
-                }
+            } else if let target = nextMissed(&missed, &plans, schedule) {
+                await verify(target, cuts)
+                wasMissed = true
+                wait = .milliseconds(50)
+                continue
             }
-            if !round.isFresh(topology, now) { round = makeRound(topology, schedule, seconds, now) }
+            if !round.isFresh(topology, now) {
+                do { round = try await makeRound(&plans, schedule) } catch { return }
+                guard isEnabled, services.topology() === topology else { continue }
+            }
             let gap = UInt64(schedule.gapSeconds(candidateCount: round.candidateCount) * 1e9)
             guard lastEndNanoseconds.map({ now &- $0 >= gap }) ?? true else { continue }
             round.refresh { isPossible($0) }
@@ -209,6 +222,22 @@ package final class ContinuousRepair: Sendable {
                 && !(oldest.isEmpty && isTruncated)
         }
 
+        /// Whether no further range could displace one of `oldest`.
+        func isSettled(_ schedule: RepairSchedule) -> Bool {
+            isTruncated && oldest.last.map { $0.isPossible && schedule.rank(of: $0) == TokenTimeMap.never } == true
+        }
+
+        mutating func keepOldest(_ schedule: RepairSchedule) {
+            // Ranges that wait for a node become the oldest, and must not fill the round.
+            oldest.sort { left, right in
+                left.isPossible != right.isPossible
+                    ? left.isPossible : schedule.rank(of: left) < schedule.rank(of: right)
+            }
+            guard oldest.count > Round.limit else { return }
+            isTruncated = true
+            oldest.removeLast(oldest.count - Round.limit)
+        }
+
         mutating func refresh(_ isPossible: (RepairTarget) -> Bool) {
             for index in oldest.indices { oldest[index].isPossible = isPossible(oldest[index].target) }
         }
@@ -218,7 +247,8 @@ package final class ContinuousRepair: Sendable {
         target.replicas.allSatisfy { services.liveness.isAlive($0) }
     }
 
-    private func makeRound(_ topology: Topology, _ schedule: RepairSchedule, _ seconds: Int64, _ now: UInt64) -> Round {
+    private func makeRound(_ plans: inout Plans, _ schedule: RepairSchedule) async throws(CancellationError) -> Round {
+        let seconds: Int64 = services.host.time.wallSeconds
         let tables: [RepairTable] = services.tables()
         let ids: Set<UUID> = Set(tables.map(\.id))
         services.watermarks.keep(only: ids)
@@ -226,55 +256,105 @@ package final class ContinuousRepair: Sendable {
         let window: ClosedRange<Int64> = (seconds - schedule.windowSeconds)...seconds
         shared.withLock { shared in shared.failedAtSeconds = shared.failedAtSeconds.filter { window.contains($0.value) }
         }
-        var round: Round = Round(topology: topology, createdAtNanoseconds: now)
+        var round = Round(topology: plans.topology, createdAtNanoseconds: services.host.time.monotonicNanoseconds)
+        var ownRanges: [[String: String]: [RepairTarget]] = [:]
+        var examinedCount: Int = 0
+        var isSettled: Bool = false
         for table in tables {
-            for target in ContinuousRepair.ranges(of: table, topology)
-            where target.replicas.first(where: { services.liveness.isAlive($0) }) == services.local {
-                round.candidateCount += 1
-                let found: RepairSchedule.Candidate = candidate(target, isMissed: false)
+            let own: [RepairTarget] =
+                ownRanges[table.replication]
+                ?? plans.ranges(like: table).filter {
+                    $0.replicas.first(where: services.liveness.isAlive) == services.local
+                }
+            ownRanges[table.replication] = own
+            round.candidateCount += own.count
+            if isSettled { continue }
+            for target in own {
+                let found: RepairSchedule.Candidate = candidate(target.part(target.range, of: table), isMissed: false)
                 if schedule.isDue(found.verifiedAtSeconds, seconds) { round.oldest.append(found) }
             }
+            examinedCount += own.count
+            guard examinedCount > Round.limit else { continue }
+            examinedCount = 0
+            round.keepOldest(schedule)
+            isSettled = round.isSettled(schedule)
+            // This loop also serves clients.
+            try await services.host.time.sleep(for: .milliseconds(1))
         }
-        // Ranges that wait for a node become the oldest, and must not fill the round.
-        round.oldest.sort { left, right in
-            left.isPossible != right.isPossible ? left.isPossible : schedule.rank(of: left) < schedule.rank(of: right)
-        }
-        if round.oldest.count > Round.limit {
-            round.isTruncated = true
-            round.oldest.removeLast(round.oldest.count - Round.limit)
-        }
+        round.keepOldest(schedule)
         return round
     }
 
-    /// Caches the ranges of tables with missed writes, which are scanned ten times a second while they are repaired.
+    /// Caches the ranges of a topology. Planning visits the whole ring, and depends only on a table's replication.
     private struct Plans {
-        static let tableLimit = 64
-
         var topology: Topology?
-        var targets: [RepairTable: [RepairTarget]] = [:]
+        var targets: [[String: String]: [RepairTarget]] = [:]
+
+        /// Returns the ranges, in token order, of some table with the same replication.
+        mutating func ranges(like table: RepairTable) -> [RepairTarget] {
+            if let known = targets[table.replication] { return known }
+            let planned: [RepairTarget] = topology.map { ContinuousRepair.ranges(of: table, $0) } ?? []
+            targets[table.replication] = planned
+            return planned
+        }
     }
 
-    /// Returns the subranges in which this node knows that writes were missed.
-    private func missedCandidates(_ topology: Topology, _ plans: inout Plans) -> [RepairSchedule.Candidate] {
-        let known: [RepairTable: [RepairTarget]] = plans.topology === topology ? plans.targets : [:]
-        plans = Plans(topology: topology)
-        if services.missed.isEmpty { return [] }
-        let tables: [RepairTable] = services.tables()
-        services.missed.spread(over: tables.map(\.id))
-        var found: [RepairSchedule.Candidate] = []
-        for table in tables {
-            let missed: [ClosedRange<Token>] = services.missed.tokens(of: table.id)
-            if missed.isEmpty { continue }
-            let targets: [RepairTarget] = known[table] ?? ContinuousRepair.ranges(of: table, topology)
-            if plans.targets.count < Plans.tableLimit { plans.targets[table] = targets }
-            for target in targets {
-                guard let tokens = target.range.tokens else { continue }
-                for run in missed where run.overlaps(tokens) {
-                    found.append(candidate(target.part(RingRange(run.clamped(to: tokens))), isMissed: true))
-                }
+    /// The next ranges with missed writes. A crash marks every range of every table, so the tables take turns to fill it.
+    private struct MissedQueue {
+        /// No further table is examined once this many ranges are ready.
+        static let limit: Int = 256
+
+        var candidates: [RepairSchedule.Candidate] = []
+        var nextTableIndex: Int = 0
+    }
+
+    /// Returns the next subrange in which this node knows that writes were missed.
+    private func nextMissed(_ queue: inout MissedQueue, _ plans: inout Plans, _ schedule: RepairSchedule)
+        -> RepairTarget?
+    {
+        for mustRefill in [false, true] {
+            if mustRefill { refill(&queue, &plans, schedule) }
+            while let index = schedule.next(
+                queue.candidates, nowSeconds: services.host.time.wallSeconds, isPaced: false)
+            {
+                let target: RepairTarget = queue.candidates.remove(at: index).target
+                if isPossible(target), isMissed(target) { return target }
             }
         }
-        return found
+        return nil
+    }
+
+    private func isMissed(_ target: RepairTarget) -> Bool {
+        target.range.tokens.map { services.missed.contains(target.table.id, $0) } ?? false
+    }
+
+    private func refill(_ queue: inout MissedQueue, _ plans: inout Plans, _ schedule: RepairSchedule) {
+        queue.candidates = []
+        if services.missed.isEmpty { return }
+        let tables: [RepairTable] = services.tables()
+        services.missed.spread(over: tables.map(\.id))
+        let seconds: Int64 = services.host.time.wallSeconds
+        let firstIndex: Int = queue.nextTableIndex
+        var possibleRanges: [[String: String]: [RepairTarget]] = [:]
+        var deferred: [RepairSchedule.Candidate] = []
+        for offset in tables.indices where queue.candidates.count < MissedQueue.limit {
+            let index: Int = (firstIndex + offset) % tables.count
+            let table: RepairTable = tables[index]
+            queue.nextTableIndex = index + 1
+            let runs: [ClosedRange<Token>] = services.missed.tokens(of: table.id)
+            if runs.isEmpty { continue }
+            let possible: [RepairTarget] =
+                possibleRanges[table.replication] ?? plans.ranges(like: table).filter(isPossible)
+            possibleRanges[table.replication] = possible
+            for target in runs.flatMap({ possible.parts(in: $0, of: table) }) {
+                let found: RepairSchedule.Candidate = candidate(target, isMissed: true)
+                if found.notBeforeSeconds > seconds { continue }
+                if found.isDeferred { deferred.append(found) } else { queue.candidates.append(found) }
+            }
+        }
+        if queue.candidates.isEmpty { queue.candidates = deferred }
+        queue.candidates.sort { schedule.rank(of: $0) < schedule.rank(of: $1) }
+        queue.candidates.removeLast(max(0, queue.candidates.count - MissedQueue.limit))
     }
 
     private func candidate(_ target: RepairTarget, isMissed: Bool) -> RepairSchedule.Candidate {
@@ -285,6 +365,7 @@ package final class ContinuousRepair: Sendable {
             target: target, verifiedAtSeconds: verified, isMissed: isMissed,
             isPossible: isPossible(target), notBeforeSeconds: shared.withLock { $0.notBefore[key] } ?? .min)
         candidate.failedAtSeconds = shared.withLock { $0.failedAtSeconds[key] }
+        shared.withLock { $0.counters.rangesExamined += 1 }
         return candidate
     }
 
@@ -320,7 +401,7 @@ package final class ContinuousRepair: Sendable {
         } catch { failure = error }
         let now: Int64 = services.host.time.wallSeconds
         // A write that was marked a moment ago may have been missed after the cut.
-        let isStillMissed: Bool = target.range.tokens.map { services.missed.contains(target.table.id, $0) } ?? false
+        let isStillMissed: Bool = isMissed(target)
         shared.withLock { shared in
             shared.running = nil
             shared.cancellation = nil
@@ -383,14 +464,5 @@ package final class ContinuousRepair: Sendable {
             }
         }
         return found
-    }
-}
-
-extension RepairTarget {
-    /// Returns a target with the same replicas for a subrange.
-    func part(_ range: RingRange) -> RepairTarget {
-        RepairTarget(
-            table: table, range: range, replicas: replicas, shares: shares, isComplete: isComplete,
-            datacenters: datacenters)
     }
 }

@@ -156,6 +156,20 @@ import Testing
         #expect(isEmpty)
     }
 
+    @Test func choosingARangeAfterACrashDoesNotExamineEveryTable() throws {
+        let counters: ContinuousRepair.Counters = try CoordinatedWorld(seed: 4).run { test in
+            let node = try #require(test.nodes[0])
+            let tables: [RepairTable] = (1...2_000).map { CoordinatedNode.repairTable(UUID(high: 77, low: $0)) }
+            node.missed.noteUnknownLoss()
+            let repair: ContinuousRepair = node.verifyContinuously(window: .seconds(1_000_000), after: tables)
+            await test.pause(.seconds(15))
+            await repair.stop()
+            return repair.counters
+        }
+        #expect(counters.rangesVerified + counters.rangesFailed >= 20)
+        #expect(counters.rangesExamined < 2_000)
+    }
+
     @Test func nothingDeletedReturnsWithANodeThatWasAwayForVeryLong() throws {
         let (before, values, purged) = try CoordinatedWorld(seed: 5).run { test in
             func rule() async throws {
