@@ -64,11 +64,14 @@ package struct CompactionOptions: Sendable, Equatable {
         _ files: [CompactionCandidate], among all: [CompactionCandidate], _ context: CompactionContext
     ) -> [CompactionCandidate] {
         var picks: [(ratio: Double, file: CompactionCandidate)] = []
+        let graceStart: Int64 = context.grace.start(at: context.nowSeconds)
+        let unexpired: [CompactionCandidate] = all.filter {
+            !$0.statistics.isFullyExpired(before: $0.graceStart ?? graceStart)
+        }
         for file in files where file.statistics.tombstoneCount > 0 {
             guard file.createdSeconds &+ minimumAgeSeconds <= context.nowSeconds else { continue }
-            let start: Int64 = file.graceStart ?? context.grace.start(at: context.nowSeconds)
-            let ratio: Double = file.statistics.droppableTombstoneRatio(before: start)
-            if ratio > tombstoneThreshold, shadowsNoOtherSSTable(file, among: all) { picks.append((ratio, file)) }
+            let ratio: Double = file.statistics.droppableTombstoneRatio(before: file.graceStart ?? graceStart)
+            if ratio > tombstoneThreshold, shadowsNoOtherSSTable(file, among: unexpired) { picks.append((ratio, file)) }
         }
         return picks.sorted { ($1.ratio, $0.file.generation) < ($0.ratio, $1.file.generation) }.map(\.file)
     }

@@ -98,30 +98,28 @@ extension TableStore {
             ?? definition.options.graceStart(at: now)
     }
 
-    /// Returns the fully expired SSTables, which have only purgeable data and shadow nothing in those that remain.
+    /// Returns the fully expired SSTables that shadow no unexpired data. Each can be dropped without the others.
     func expiredFiles(among files: [LiveSSTable]) -> [LiveSSTable] {
-        var expired: [LiveSSTable] = files.filter { file in
-            let statistics: SSTableStatistics = file.table.statistics
-            return file.table.toleratedCorruption == nil && statistics.isAllDeletedOrExpiring
-                && statistics.tombstoneCount > 0
-                && statistics.maxLocalDeletionSeconds < purgeStart(of: file.entry.tokens)
-        }
-        while !expired.isEmpty {
-            let dropped: Set<UInt64> = Set(expired.map(\.generation))
-            let droppable: [LiveSSTable] = expired.filter { !mayShadow($0, ignoring: dropped) }
-            if droppable.count == expired.count { break }
-            expired = droppable
-        }
-        return expired
+        let expired: Set<UInt64> = fullyExpiredGenerations
+        return files.filter { expired.contains($0.generation) && !mayShadow($0, ignoring: expired) }
     }
 
-    /// Whether an SSTable's tombstones may shadow data elsewhere in the table, ignoring the SSTables in `dropped`.
-    private func mayShadow(_ file: LiveSSTable, ignoring dropped: Set<UInt64>) -> Bool {
+    /// The SSTables that have only purgeable data.
+    private var fullyExpiredGenerations: Set<UInt64> {
+        let expired: [LiveSSTable] = sstables.filter { file in
+            file.table.toleratedCorruption == nil
+                && file.table.statistics.isFullyExpired(before: purgeStart(of: file.entry.tokens))
+        }
+        return Set(expired.map(\.generation))
+    }
+
+    /// Whether an SSTable's tombstones may shadow data elsewhere in the table, ignoring the SSTables in `expired`.
+    private func mayShadow(_ file: LiveSSTable, ignoring expired: Set<UInt64>) -> Bool {
         if !rangeState.lostFiles.isEmpty { return true }
         let timestamp: Int64 = file.table.statistics.maxTimestamp
         if memtables.contains(where: { !$0.isEmpty && $0.statistics.minimumTimestamp <= timestamp }) { return true }
         return sstables.contains { other in
-            !dropped.contains(other.generation) && other.entry.tokens.overlaps(file.entry.tokens)
+            !expired.contains(other.generation) && other.entry.tokens.overlaps(file.entry.tokens)
                 && other.table.statistics.minTimestamp <= timestamp
         }
     }
@@ -159,7 +157,7 @@ extension TableStore {
 
     // MARK: Purging
 
-    /// Returns what a compaction may purge: tombstones past their grace period that shadow nothing elsewhere in the
+    /// Returns what a compaction may purge: tombstones past their grace period that shadow no unexpired data in the
     /// table. The overlap check runs per partition, so it sees writes and flushes that occur during the compaction.
     func purge(compacting inputs: [LiveSSTable]) -> CompactionPurge {
         var purge: CompactionPurge = tombstonePurge(compacting: inputs)
@@ -171,7 +169,7 @@ extension TableStore {
         let now: Int64 = shard.maintenance.compactor.expirySeconds
         // The grace period of a table without a schema is unknown.
         if isOrphan { return .nothing(nowSeconds: now) }
-        let generations: [UInt64] = inputs.map(\.generation)
+        let ignored: [UInt64] = fullyExpiredGenerations.union(inputs.map(\.generation)).sorted()
         let graceStart: Int64 = definition.options.graceStart(at: now)
         #if PLANTS
         if InjectedBug.isEnabled(.dropTombstone) {
@@ -190,7 +188,7 @@ extension TableStore {
             }
             // The contents of an SSTable that cannot be opened are unknown.
             if rangeState.lostFiles.contains(where: { $0.entry.tokens.contains(token) }) { return .min }
-            for sstable in sstables where !generations.contains(sstable.generation) {
+            for sstable in sstables where !ignored.contains(sstable.generation) {
                 guard sstable.table.mightContain(token, shard.cache) else { continue }
                 limit = min(limit, sstable.table.statistics.minTimestamp)
             }

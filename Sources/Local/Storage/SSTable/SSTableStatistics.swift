@@ -127,3 +127,12 @@ package struct SSTableStatistics: Sendable, Equatable {
         }
     }
 }
+
+extension SSTableStatistics {
+    /// Whether everything in the SSTable was deleted or had expired before a second.
+    ///
+    /// Such an SSTable has nothing that could reappear, so it keeps no tombstone in another SSTable from being purged.
+    func isFullyExpired(before seconds: @autoclosure () -> Int64) -> Bool {
+        isAllDeletedOrExpiring && tombstoneCount > 0 && maxLocalDeletionSeconds < seconds()
+    }
+}

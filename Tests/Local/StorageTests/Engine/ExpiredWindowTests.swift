@@ -1,0 +1,69 @@
+import DataModel
+import Environment
+import Primitives
+import SimulatedHost
+import TestSupport
+import Testing
+
+@testable import Storage
+
+/// Expired SSTables whose timestamps overlap. Each window has one write that is older than the end of the previous one.
+@Suite struct ExpiredWindowTests {
+    private static let windowMicroseconds: Int64 = 86_400_000_000
+
+    private static func open(_ host: Host) async throws -> EngineUnderTest {
+        var definition: TableDefinition = EngineChange.definition
+        definition.options.gcGraceSeconds = 60
+        definition.options.compaction = ["class": "TimeWindowCompactionStrategy"]
+        var options = StorageOptions(dataDirectory: "/var/data", commitLogDirectory: "/var/log")
+        options.segmentByteCount = 64 << 10
+        return try await EngineUnderTest.open(options, host: host, tables: [definition])
+    }
+
+    /// Flushes the keys 0 to 9 as one window.
+    private static func write(window: Int64, to test: EngineUnderTest, ttl: (_ key: UInt8) -> UInt32) async throws {
+        for key: UInt8 in 0..<10 {
+            let timestamp: Int64 = window * windowMicroseconds + (key == 0 ? -2 : windowMicroseconds - 1)
+            let kind: EngineChange.Kind = .insert(row: 1, value: key, ttl: ttl(key))
+            try await test.write(
+                EngineChange(key: [key], kind: kind, timestamp: timestamp, nowSeconds: test.host.time.wallSeconds))
+        }
+        try await test.engine.flush()
+    }
+
+    /// The windows after the live one shadow its rows, and the one before it overlaps it.
+    @Test(arguments: [(live: 10, kept: 2, rows: 10), (live: 6, kept: 6, rows: 0), (live: 1, kept: 10, rows: 0)])
+    func onlyUnexpiredDataKeepsAWindow(_ example: (live: Int, kept: Int, rows: Int)) throws {
+        let world = SimulatedWorld(seed: 1)
+        let machine: SimulatedMachine = world.makeHost(name: "a")
+        try world.run(on: machine.host.loops[0]) {
+            let test: EngineUnderTest = try await Self.open(machine.host)
+            for window in 1...10 {
+                try await Self.write(window: Int64(window), to: test) { _ in window == example.live ? 0 : 30 }
+            }
+            try await machine.host.time.sleep(for: .seconds(900))
+        }
+        machine.crash()
+        let host: Host = machine.restart()
+        try world.run(on: host.loops[0]) {
+            let test: EngineUnderTest = try await Self.open(host)
+            #expect(test.engine.shards[0].table(EngineChange.table)?.sstables.count == example.kept)
+            #expect(try await test.visible(now: host.time.wallSeconds).values.joined().count == example.rows)
+        }
+    }
+
+    @Test func anExpiredSSTableDoesNotBlockATombstoneCompaction() throws {
+        let world = SimulatedWorld(seed: 2)
+        let host: Host = world.makeHost(name: "a").host
+        try world.run(on: host.loops[0]) {
+            let test: EngineUnderTest = try await Self.open(host)
+            try await Self.write(window: 1, to: test) { _ in 30 }
+            try await Self.write(window: 2, to: test) { $0 == 0 ? 0 : 30 }
+            try await host.time.sleep(for: .seconds(900))
+            let table: TableStore = try #require(test.engine.shards[0].table(EngineChange.table))
+            let live: [SSTableStatistics] = table.sstables.map(\.table.statistics).filter { !$0.isAllDeletedOrExpiring }
+            #expect(live.map(\.partitionCount) == [1])
+            #expect(try await test.visible(now: host.time.wallSeconds).values.joined().count == 1)
+        }
+    }
+}
