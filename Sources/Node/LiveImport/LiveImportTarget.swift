@@ -25,17 +25,33 @@ package final class LiveImportTarget: ImportTarget {
         let truncationCutoff: Int64
     }
 
+    /// What an import that needs no quorum has done without one.
+    private enum Shortfall: CaseIterable {
+        case wroteAtOne, skippedRows
+
+        var warning: String {
+            switch self {
+            case .wroteAtOne:
+                "Too few replicas were up for QUORUM, so some rows were written at ONE, and reads can miss them. "
+                    + "Run nodetool repair when all replicas are up."
+            case .skippedRows:
+                "Some rows outside this node's token ranges were not imported, because all their replicas are down. "
+                    + "Import again when they are up."
+            }
+        }
+    }
+
     private let activeImports: Mutex<[ActiveImport]> = Mutex([])
     private let services: any ImportServices
     private let writes: PartitionWrites
     private let needsQuorum: Bool
-    private let missedQuorum: Mutex<Bool> = Mutex(false)
+    private let shortfalls: Mutex<Set<Shortfall>> = Mutex([])
     private static let timeoutMilliseconds: UInt32 = 10_000
     /// Writes are retried with exponential backoff while replicas are overloaded or briefly down.
     private static let attemptCount = 6
     private static let initialBackoff: Duration = .milliseconds(250)
 
-    /// - Parameter needsQuorum: false if one replica is enough while no quorum is up, as for SSTables that are linked.
+    /// - Parameter needsQuorum: false if the import must work without any other node, as for SSTables that are linked.
     package init(_ services: any ImportServices, needsQuorum: Bool = true) {
         self.needsQuorum = needsQuorum
         self.services = services
@@ -43,8 +59,7 @@ package final class LiveImportTarget: ImportTarget {
             node: services.coordination.replica, writers: services.coordination.shards.map(\.writes))
     }
 
-    /// Whether any rows were written at ONE.
-    package var hasMissedQuorum: Bool { missedQuorum.withLock { $0 } }
+    package var warnings: [String] { Shortfall.allCases.filter(shortfalls.withLock { $0 }.contains).map(\.warning) }
 
     private func schema() throws -> Schema {
         guard let metadata = services.metadata.current else {
@@ -161,11 +176,16 @@ package final class LiveImportTarget: ImportTarget {
             } catch let failure as CoordinationFailure {
                 failures = [CoordinationFailure?](repeating: failure, count: waiting.count)
             }
+            for case (let index, .unavailable(.one, _, alive: 0)?) in failures.enumerated() {
+                // This node is up, so it is no replica, and linking would not have served these rows either.
+                failures[index] = nil
+                shortfalls.withLock { _ = $0.insert(.skippedRows) }
+            }
             guard let failure = failures.compactMap({ $0 }).first else { return }
             waiting = zip(waiting, failures).compactMap { $1 == nil ? nil : $0 }
             if case .unavailable = failure, !needsQuorum, level == .quorum, attempt < LiveImportTarget.attemptCount {
                 level = .one
-                missedQuorum.withLock { $0 = true }
+                shortfalls.withLock { _ = $0.insert(.wroteAtOne) }
                 continue
             }
             try requireReachableQuorum(after: failure, isLastAttempt: attempt == LiveImportTarget.attemptCount)

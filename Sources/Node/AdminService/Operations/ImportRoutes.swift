@@ -50,9 +50,8 @@ struct ImportRoutes: Sendable {
             // Linked files do not reach views, or pending replicas, which may have streamed the table already.
             let replicas: [RingRange: [NodeID]]? = targetTable.flatMap { services.settledReplicas(of: $0) }
             let isLinkable: Bool =
-                stale == nil && replicas != nil
-                ? try await ImportRoutes.canLink(folders, into: targetTable, services) : false
-            if let targetTable, isLinkable, !ImportRoutes.hasViews(targetTable, services) {
+                replicas != nil ? try await ImportRoutes.canLink(folders, into: targetTable, services) : false
+            if let targetTable, isLinkable, stale == nil, !ImportRoutes.hasViews(targetTable, services) {
                 let files: [SSTableFolder.MartletFile] = folders.flatMap(\.martlet)
                 let start: UInt64 = services.host.time.monotonicNanoseconds
                 try await ImportRoutes.link(files, into: targetTable, verifies: verifies, services)
@@ -73,7 +72,7 @@ struct ImportRoutes: Sendable {
             progress.note = { operation.note($0) }
             progress.count = { operation.note(done: $0, of: $1) }
             progress.isStopRequested = { operation.isStopRequested }
-            // Linking needs no other node, and a view alone must not make the same command fail.
+            // Linking needs no other node, and a view or stale rows must not make the same command fail.
             let target: LiveImportTarget = LiveImportTarget(services, needsQuorum: !isLinkable)
             let tableImport = TableImport(
                 to: target, from: services.host.disk,
@@ -81,8 +80,8 @@ struct ImportRoutes: Sendable {
                 into: targetTable, verifies: verifies, progress: progress
             )
             let report: JSONValue = try ImportRoutes.report(
-                try await tableImport.run(folders), searchWarnings: folders.flatMap(\.warnings), staleFolder: stale,
-                hasMissedQuorum: target.hasMissedQuorum)
+                try await tableImport.run(folders), otherWarnings: folders.flatMap(\.warnings) + target.warnings,
+                staleFolder: stale)
             try await requireOpenArchive(services)
             return report
         }
@@ -148,18 +147,13 @@ struct ImportRoutes: Sendable {
 
     /// - Throws: if any table failed, with the reasons and a list of what was imported.
     private static func report(
-        _ all: [TableImport.Outcome], searchWarnings: [String], staleFolder: String?, hasMissedQuorum: Bool
+        _ all: [TableImport.Outcome], otherWarnings: [String], staleFolder: String?
     )
         throws(AdminFailure) -> JSONValue
     {
         let outcomes: [TableImport.Outcome] = all.filter { !$0.isSkipped }
         let succeeded: [TableImport.Outcome] = outcomes.filter { $0.failure == nil }
-        var warnings: [String] = searchWarnings + all.compactMap(\.warning)
-        if hasMissedQuorum {
-            warnings.append(
-                "Too few replicas were up for QUORUM, so some rows were written at ONE, and reads can miss them. "
-                    + "Run nodetool repair when all replicas are up.")
-        }
+        var warnings: [String] = otherWarnings + all.compactMap(\.warning)
         if let staleFolder {
             warnings.append(
                 "Rows of ranges that their node had handed over were skipped, as in \(staleFolder). "

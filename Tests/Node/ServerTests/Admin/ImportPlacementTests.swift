@@ -115,6 +115,19 @@ import Testing
         }
     }
 
+    @Test func anImportIntoATableWithAViewNeedsNoOtherNode() throws {
+        try OperatedCluster.run(["a", "a"], replication: "1") { nodes in
+            try await backUpAndTruncate([0, 1], of: nodes)
+            try await nodes.query(
+                "CREATE MATERIALIZED VIEW k.w AS SELECT * FROM k.t WHERE id IS NOT NULL PRIMARY KEY (id)")
+            await nodes[1].stop()
+            try await nodes.cluster.waitUntilSeenDown([1])
+            let report = try await restore(nodes)
+            #expect(report.reason == nil)
+            #expect(report.result["warning"].plainText.contains("outside this node's token ranges were not imported"))
+        }
+    }
+
     @Test func anImportWarnsOfRowsThatMissedAQuorum() throws {
         try OperatedCluster.run(["a", "a"], replication: "2") { nodes in
             try await backUpAndTruncate([0], of: nodes)
