@@ -56,7 +56,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         self.remoteMachine = remoteMachine
     }
 
-    private var queuedByteCount: Int { unsent.count - unsentStart }
+    var queuedByteCount: Int { unsent.count - unsentStart }
 
     var unsentByteCount: Int {
         if queuedByteCount > 0 { needsDrainedCall = true }

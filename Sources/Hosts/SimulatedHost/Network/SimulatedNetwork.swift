@@ -1,4 +1,4 @@
-import Environment
+package import Environment
 import Primitives
 
 /// The behavior of the link from one machine to another.
@@ -83,6 +83,11 @@ package final class SimulatedNetwork: @unchecked Sendable {
 
     package func resetConnections(between a: SimulatedMachine, and b: SimulatedMachine) {
         for connection in connections where connection.joins(a.number, b.number) { connection.reset() }
+    }
+
+    /// Returns the bytes that each connection of a listener keeps in memory, because its peer has not accepted them.
+    package func unsentByteCounts(at address: SocketAddress) -> [Int] {
+        connections.filter { $0.localAddress == address }.map(\.queuedByteCount)
     }
 
     /// The number of open connection ends. Each connection has two.

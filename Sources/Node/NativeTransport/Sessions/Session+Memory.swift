@@ -15,6 +15,9 @@ extension Session {
 
     /// Counts the bytes that the connection has queued toward the memory for reads.
     func countUnsentBytes() {
+        #if PLANTS
+        if InjectedBug.isEnabled(.forgetUnsentResponses) { return }
+        #endif
         let queued: Int = connection?.unsentByteCount ?? 0
         let counted: Int = queued > min(memory.bufferByteCount, limits.unsentByteCount) ? queued : 0
         if counted == memory.unsentByteCount { return }
@@ -40,7 +43,7 @@ extension Session {
         }
         for lane in RequestLane.withRequests { expire(lane, at: now) }
         if queues.hasReads, !isBackedUp, !reads.coordinators.hasCapacity { reads.coordinators.noteShortage(at: now) }
-        let patience: UInt64 = loginState.isReady ? max(queueTimeoutNanoseconds, 5_000_000_000) : interval
+        let patience: UInt64 = loginState.isReady ? max(shortTimeoutNanoseconds, 5_000_000_000) : interval
         if memory.stalledNanoseconds > patience, reads.coordinators.hasShortage(at: now),
             reads.coordinators.bufferedByteCount >= reads.coordinators.limit / 2
         {

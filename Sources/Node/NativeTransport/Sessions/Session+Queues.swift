@@ -22,8 +22,14 @@ extension Session {
 
     var hasLowPriority: Bool { shares < ServiceLevel.fullShares }
 
-    /// How long a request may wait. Requests of low priority are expected to wait.
+    /// How long a request may wait. It is less if the client prefers errors, or its stalled requests keep others paused.
     var queueTimeoutNanoseconds: UInt64 {
+        inFlight.throwsOnOverload || isBackedUp && inFlight.load?.isStillFull == true
+            ? shortTimeoutNanoseconds : limits.queueTimeout.clampedNanoseconds
+    }
+
+    /// The read timeout, except for requests of low priority, which are expected to wait.
+    var shortTimeoutNanoseconds: UInt64 {
         let limit: UInt64 = limits.queueTimeout.clampedNanoseconds
         return hasLowPriority ? limit : min(limit, UInt64(max(executor.readTimeoutMilliseconds, 1_000)) * 1_000_000)
     }

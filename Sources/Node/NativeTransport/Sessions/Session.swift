@@ -205,7 +205,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     func detach() {
         connection = nil
         releaseMemory()
-        queues.lanes = InlineArray(repeating: WaitQueue())
+        queues.reset()
     }
 
     package func close() {
@@ -293,6 +293,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         let compression: Compression = try request.validated(version: header.version)
         loginState.start(request)
         inFlight.throwsOnOverload = request.throwsOnOverload
+        queues.reset(isPatient: !request.throwsOnOverload)
         let startupResponse: StartupResponse = open(request)
         switch startupResponse {
         case .ready:

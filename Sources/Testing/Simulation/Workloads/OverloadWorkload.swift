@@ -4,6 +4,7 @@ import Driver
 import Environment
 import NodeCore
 import Primitives
+import SimulatedHost
 import Storage
 
 /// Bursts of clients that request three times a node's memory for reads, and receive their responses late or never.
@@ -19,6 +20,8 @@ final class OverloadWorkload: Workload, @unchecked Sendable {
 
     private static let rowCount: Int = 32
     private static let value: [UInt8] = Array(repeating: 0xAB, count: 2_048)
+    /// The most that a connection may hold without counting it.
+    private static let bufferByteCount: Int = 256 << 10
     private static let quorum: QueryOptions = QueryOptions(consistency: .quorum)
 
     init(_ clock: HistoryClock, _ cluster: SimulatedCluster) {
@@ -75,11 +78,15 @@ final class OverloadWorkload: Workload, @unchecked Sendable {
 
     private func checkMemory(of node: Int, isIdle: Bool) async {
         // A node that is down holds nothing.
-        let samples: [MemoryChecker.Sample]? = try? await cluster.nodes[node].perform { running in
+        let samples: [MemoryChecker.Sample]? = try? await cluster.nodes[node].perform { [cluster] running in
             let reads: ReadScheduler = running.engine.shards[0].reads
-            return [reads.coordinators, reads.replicas].map {
-                MemoryChecker.Sample(byteCount: $0.byteCount, limit: $0.limit)
-            }
+            let unsent: [Int] = cluster.world.network.unsentByteCounts(at: cluster.nodes[node].address)
+            return [
+                MemoryChecker.Sample(
+                    byteCount: reads.coordinators.byteCount, limit: reads.coordinators.limit,
+                    unsentByteCount: unsent.filter { $0 > Self.bufferByteCount }.reduce(0, +)),
+                MemoryChecker.Sample(byteCount: reads.replicas.byteCount, limit: reads.replicas.limit),
+            ]
         }
         for sample in samples ?? [] {
             if let violation = MemoryChecker.violation(sample, isIdle: isIdle, of: "node\(node + 1)") {

@@ -219,6 +219,25 @@ import Testing
         }
     }
 
+    @Test(arguments: [false, true]) func onlyAClientThatAsksForItIsRefusedEarly(throwsOnOverload: Bool) throws {
+        try Self.withTable { nodes, _ in
+            let wire = try await nodes.cluster.clients.start(
+                on: nodes[0], options: throwsOnOverload ? ["THROW_ON_OVERLOAD": "1"] : [:])
+            _ = try await wire.query(Self.large)
+            let memory = try await nodes[0].perform { $0.engine.shards[0].reads.coordinators }
+            memory.addBuffered(memory.limit)
+            for stream: Int16 in 0..<2 {
+                wire.send(
+                    wire.message(.query, stream: stream) {
+                        $0.writeQuery(Self.large, options: QueryOptions(), version: wire.version)
+                    })
+                try await nodes.letTimePass(.seconds(4))
+            }
+            memory.addBuffered(-memory.limit)
+            #expect(try await wire.next(2).compactMap(\.error).count == (throwsOnOverload ? 2 : 0))
+        }
+    }
+
     @Test func aKeyspaceAppliesFromItsUseOnward() throws {
         try Self.withTable { _, wire in
             let first = ["USE k"] + Array(repeating: "SELECT k FROM b", count: 100)

@@ -4,7 +4,7 @@ import Testing
 /// A server that completes one request per millisecond, with a timeout of five seconds.
 @Suite struct WaitQueueTests {
     private struct Server {
-        var queue = WaitQueue<Int>()
+        var queue = WaitQueue<Int>(isPatient: false)
         var now = 0
         var waits: [Int] = []
         var (refused, expired) = (0, 0)
@@ -32,6 +32,18 @@ import Testing
         #expect(server.refused == 0)
         server.run(milliseconds: 7_000, arrivals: 0)
         #expect(server.waits.count == 5_000 && server.expired == 1_000)
+    }
+
+    @Test func aPatientQueueRefusesNothingUntilARequestHasTimedOut() {
+        var server = Server()
+        server.queue = WaitQueue(isPatient: true)
+        server.run(milliseconds: 1, arrivals: 4_900)
+        server.run(milliseconds: 20_000, arrivals: 1)
+        #expect(server.refused + server.expired == 0)
+        // It takes one timeout to notice the overload, and another to serve the backlog.
+        server.run(milliseconds: 11_000, arrivals: 10)
+        server.run(milliseconds: 5_000, arrivals: 10)
+        #expect(server.waits.count == 5_000 && server.waits.allSatisfy { $0 < 300 })
     }
 
     @Test func aShortStallRefusesNothing() {

@@ -120,6 +120,9 @@ extension RunTests {
             plant: .ignoreReadMemory, work: [.overload], faults: [], rules: [.memoryIsBounded],
             lengthMilliseconds: 1_000),
         Planted(
+            plant: .forgetUnsentResponses, work: [.overload], faults: [], rules: [.memoryIsBounded],
+            lengthMilliseconds: 1_000),
+        Planted(
             plant: .cancelReturnsPartialResult, work: [.cancels],
             // Reads wait for replicas much longer than a cancellation takes.
             faults: [(0, 1), (1, 2), (0, 2)].map { event(0, 2_000, .slowLink($0, $1, milliseconds: 20)) },

@@ -38,7 +38,7 @@ struct QueuedRequest {
 /// The requests of one session that wait to start, and what decides when they may.
 struct RequestQueues {
     /// Indexed by `RequestLane.withRequests`.
-    var lanes: InlineArray<4, WaitQueue<QueuedRequest>> = InlineArray(repeating: WaitQueue())
+    var lanes: InlineArray<4, WaitQueue<QueuedRequest>> = InlineArray(repeating: WaitQueue(isPatient: true))
     /// A bit for each lane in which the dispatcher lists the session.
     var listedLanes: UInt8 = 0
     /// How long the client has been slow to receive responses. That time does not count as waiting for the node.
@@ -55,6 +55,9 @@ struct RequestQueues {
     var largeReads: [ReadPermit] = []
     /// Whether a USE has not finished. It waits for the statements before it, and those after it wait for it.
     var isChangingKeyspace: Bool = false
+
+    /// Replaces the queues by empty ones.
+    mutating func reset(isPatient: Bool = true) { lanes = InlineArray(repeating: WaitQueue(isPatient: isPatient)) }
 
     var isEmpty: Bool { lanes.indices.allSatisfy { lanes[$0].isEmpty } }
 

@@ -7,8 +7,12 @@ package struct WaitQueue<Entry> {
     /// The number of entries that have started in the current window and in the one before. A timeout has 20 windows.
     private var started: (windowStart: UInt64, current: Int, previous: Int) = (0, 0, 0)
     private var overloadedUntil: UInt64 = 0
+    /// Whether overload begins only when a request has timed out, instead of when one is expected to.
+    private let isPatient: Bool
 
-    package init() {}
+    package init(isPatient: Bool) {
+        self.isPatient = isPatient
+    }
 
     package var count: Int { entries.count - head }
 
@@ -27,7 +31,7 @@ package struct WaitQueue<Entry> {
             if count < started.previous { return true }
         } else {
             let wait: UInt64 = longestWait(at: now)
-            if wait <= (wouldTimeOut ? timeout / 10 : timeout / 5 * 2) { return true }
+            if isPatient || wait <= (wouldTimeOut ? timeout / 10 : timeout / 5 * 2) { return true }
         }
         overloadedUntil = now + timeout / 5
         return false
@@ -44,7 +48,9 @@ package struct WaitQueue<Entry> {
 
     /// Removes the oldest request if it has waited too long to be worth running.
     package mutating func popExpired(at now: UInt64, timeout: UInt64) -> Entry? {
-        longestWait(at: now) > (now < overloadedUntil && wouldTimeOut ? timeout / 5 : timeout) ? popFirst() : nil
+        guard longestWait(at: now) > (now < overloadedUntil && wouldTimeOut ? timeout / 5 : timeout) else { return nil }
+        if isPatient { overloadedUntil = now + timeout / 5 }
+        return popFirst()
     }
 
     private func longestWait(at now: UInt64) -> UInt64 { isEmpty ? 0 : now - min(now, entries[head]?.arrived ?? now) }
