@@ -67,8 +67,8 @@ extension SelectRun {
             count = try projection.write(
                 UnsafeBufferPointer(rebasing: batch.prefix(max(0, rowLimit))), key: arePartitions ? nil : held.key,
                 to: &rows,
-                byteLimit: min(limits.pageByteCount, SelectRun.maximumByteCount))
-            guard rows.count <= SelectRun.maximumByteCount else { throw SelectRun.tooLarge }
+                byteLimit: min(limits.pageByteCount, byteLimit))
+            guard rows.count <= byteLimit else { throw tooLarge }
             limits.countRows(count, arePartitions: arePartitions)
         }
         guard count > 0 else { return 0 }

@@ -12,6 +12,7 @@ extension SelectRun {
     func makePart() -> SelectRun {
         var bindings: Bindings = self.bindings
         bindings.meter = WorkMeter()
+        bindings.resultMemory = bindings.resultMemory?.makePart()
         let part = SelectRun(
             plan: plan, bindings: bindings, ranking: ranking, limit: limits.remaining,
             perPartitionLimit: limits.perPartitionLimit,
@@ -25,7 +26,7 @@ extension SelectRun {
 
     /// Appends the rows of a partial run. Returns false, and appends nothing, if they do not fit.
     func append(_ part: SelectRun, isCut: Bool) throws(CQLError) -> Bool {
-        guard !isCut, limits.hasRoom(for: part.rowCount), rows.count + part.rows.count <= SelectRun.maximumByteCount
+        guard !isCut, limits.hasRoom(for: part.rowCount), rows.count + part.rows.count <= byteLimit
         else { return false }
         tombstones.add(part.tombstones)
         rejectedRowCount += part.rejectedRowCount

@@ -63,8 +63,6 @@ package final class SelectRun: @unchecked Sendable {
     private var reportedByteCount: Int = 0
 
     static var maximumInnerPageSize: Int { internalLimit(5_000, small: 5) }
-    /// The largest result of one page, in bytes.
-    static let maximumByteCount = 256 << 20
     /// The number of cursor steps between yields to the event loop: well below 0.1 ms of work for small rows.
     static var stepsPerYield: Int { internalLimit(128, small: 7) }
 
@@ -364,7 +362,7 @@ package final class SelectRun: @unchecked Sendable {
         guard plainSlots.isEmpty else { return try writeColumns(to: &writer) }
         for index in selectors.indices {
             try SelectorEvaluation.write(selectors[index], position, bindings, to: &writer)
-            if writer.count > SelectRun.maximumByteCount { throw SelectRun.tooLarge }
+            try checkResult(byteCount: writer.count)
         }
     }
 
@@ -376,7 +374,7 @@ package final class SelectRun: @unchecked Sendable {
                 try position.write(column, to: &writer)
             }
             // A statement may select a large column thousands of times.
-            if writer.count > SelectRun.maximumByteCount { throw SelectRun.tooLarge }
+            try checkResult(byteCount: writer.count)
         }
     }
 
@@ -401,10 +399,7 @@ package final class SelectRun: @unchecked Sendable {
         sortBuffer.append(order: order, bytes: bytes)
         limits.countBufferedRow()
         if sortBuffer.isWorthTrimming(to: limits.remaining) { sortAndTrim() }
-        // The margin keeps a result just below the limit from being sorted again for each row.
-        guard plan.callsUserFunctions, sortBuffer.byteCount > SelectRun.maximumByteCount / 4 * 5 else { return }
-        sortAndTrim()
-        if sortBuffer.byteCount > SelectRun.maximumByteCount { throw SelectRun.tooLarge }
+        if sortBuffer.byteCount > ResultMemory.unclaimedByteCount { try checkLargeResult(byteCount: 0) }
     }
 
     func sortAndTrim() { sortBuffer.sort(isReversed: plan.isReversed, keeping: limits.remaining) }
@@ -416,11 +411,7 @@ package final class SelectRun: @unchecked Sendable {
 
     private func countRow() throws {
         limits.countRow()
-        guard rows.count <= SelectRun.maximumByteCount else { throw SelectRun.tooLarge }
-    }
-
-    static var tooLarge: CQLError {
-        .invalid(message: "The result is larger than \(maximumByteCount) bytes; use a smaller page size")
+        try checkResult(byteCount: rows.count)
     }
 
     static func write(_ value: [UInt8]?, to writer: inout ByteWriter) {

@@ -54,7 +54,7 @@ extension ShardExecutor {
     @inline(__always)
     func mayRespond(byteCount: Int, _ request: FastRequest) -> Bool {
         if byteCount <= ReadMemory.smallByteCount { return true }
-        return byteCount * request.partCount <= 4 << 20 && !store.reads.coordinators.isExhausted
+        return byteCount * request.partCount <= ResultMemory.hotPathByteLimit && !store.reads.coordinators.isExhausted
     }
 
     @inline(__always)
@@ -189,7 +189,11 @@ extension ShardExecutor {
         }
         guard isLive else { return false }
         defer { turnStepCount &+= run.bindings.meter.reset() >> 9 }
+        let start: Int = output.count
         try run.writeOutputs(to: &output)
+        // Selectors can make the result far larger than the stored row.
+        turnStepCount &+= (output.count &- start) >> 12
+        guard mayRespond(byteCount: output.count &- start, request) else { throw run.tooLarge }
         return true
     }
 
