@@ -257,16 +257,17 @@ package final class ContinuousRepair: Sendable {
         shared.withLock { shared in shared.failedAtSeconds = shared.failedAtSeconds.filter { window.contains($0.value) }
         }
         var round = Round(topology: plans.topology, createdAtNanoseconds: services.host.time.monotonicNanoseconds)
-        var ownRanges: [[String: String]: [RepairTarget]] = [:]
+        var ownRanges: [Plans.Key: [RepairTarget]] = [:]
         var examinedCount: Int = 0
         var isSettled: Bool = false
         for table in tables {
+            let key: Plans.Key = plans.key(of: table)
             let own: [RepairTarget] =
-                ownRanges[table.replication]
+                ownRanges[key]
                 ?? plans.ranges(like: table).filter {
                     $0.replicas.first(where: services.liveness.isAlive) == services.local
                 }
-            ownRanges[table.replication] = own
+            ownRanges[key] = own
             round.candidateCount += own.count
             if isSettled { continue }
             for target in own {
@@ -285,16 +286,31 @@ package final class ContinuousRepair: Sendable {
         return round
     }
 
-    /// Caches the ranges of a topology. Planning visits the whole ring, and depends only on a table's replication.
+    /// Caches the ranges of a topology. Planning visits the whole ring, and depends only on a table's placement.
     private struct Plans {
-        var topology: Topology?
-        var targets: [[String: String]: [RepairTarget]] = [:]
+        /// Identifies a placement. The replication in the schema does not, because it takes effect after streaming.
+        struct Key: Hashable {
+            let effectiveStrategy: ReplicationStrategy?
+            let replicationChange: UUID?
+        }
 
-        /// Returns the ranges, in token order, of some table with the same replication.
+        var topology: Topology?
+        var targets: [Key: [RepairTarget]] = [:]
+
+        func key(of table: RepairTable) -> Key {
+            // A keyspace without a valid placement has no ranges.
+            let placement: Placement? = try? topology?.placement(
+                forKeyspace: table.keyspace, replication: table.replication)
+            let change: RingChange? = topology?.changes.first { $0.target?.keyspace == table.keyspace }
+            return Key(effectiveStrategy: placement?.strategy, replicationChange: change?.id)
+        }
+
+        /// Returns the ranges, in token order, of some table with the same placement.
         mutating func ranges(like table: RepairTable) -> [RepairTarget] {
-            if let known = targets[table.replication] { return known }
+            let key: Key = key(of: table)
+            if let known = targets[key] { return known }
             let planned: [RepairTarget] = topology.map { ContinuousRepair.ranges(of: table, $0) } ?? []
-            targets[table.replication] = planned
+            targets[key] = planned
             return planned
         }
     }
@@ -335,7 +351,7 @@ package final class ContinuousRepair: Sendable {
         services.missed.spread(over: tables.map(\.id))
         let seconds: Int64 = services.host.time.wallSeconds
         let firstIndex: Int = queue.nextTableIndex
-        var possibleRanges: [[String: String]: [RepairTarget]] = [:]
+        var possibleRanges: [Plans.Key: [RepairTarget]] = [:]
         var deferred: [RepairSchedule.Candidate] = []
         for offset in tables.indices where queue.candidates.count < MissedQueue.limit {
             let index: Int = (firstIndex + offset) % tables.count
@@ -343,9 +359,9 @@ package final class ContinuousRepair: Sendable {
             queue.nextTableIndex = index + 1
             let runs: [ClosedRange<Token>] = services.missed.tokens(of: table.id)
             if runs.isEmpty { continue }
-            let possible: [RepairTarget] =
-                possibleRanges[table.replication] ?? plans.ranges(like: table).filter(isPossible)
-            possibleRanges[table.replication] = possible
+            let key: Plans.Key = plans.key(of: table)
+            let possible: [RepairTarget] = possibleRanges[key] ?? plans.ranges(like: table).filter(isPossible)
+            possibleRanges[key] = possible
             for target in runs.flatMap({ possible.parts(in: $0, of: table) }) {
                 let found: RepairSchedule.Candidate = candidate(target, isMissed: true)
                 if found.notBeforeSeconds > seconds { continue }

@@ -4,7 +4,7 @@ import DataModel
 extension RepairTarget {
     /// Returns a target with the same replicas for a subrange.
     ///
-    /// - Parameter other: a table with the same replication, to use instead of this target's.
+    /// - Parameter other: a table with the same placement, to use instead of this target's.
     func part(_ range: RingRange, of other: RepairTable? = nil) -> RepairTarget {
         RepairTarget(
             table: other ?? table, range: range, replicas: replicas, shares: shares, isComplete: isComplete,

@@ -170,6 +170,36 @@ import Testing
         #expect(counters.rangesExamined < 2_000)
     }
 
+    @Test(arguments: ["1", "2"]) func aKeyspaceThatAwaitsMoreReplicasDoesNotNarrowOthers(factor: String) throws {
+        let keys: [String] = (0..<20).map { "key\($0)" }
+        let values: [String?] = try CoordinatedWorld(seed: 4).run { test in
+            let node = try #require(test.nodes[0])
+            for key in keys { try await node.put(ReplicaWorld.mutation(key, "x", at: 1)) }
+            await test.pause(.seconds(5))
+            let table: RepairTable = CoordinatedNode.repairTable(ReplicaWorld.table)
+            let altered = RepairTable(
+                id: UUID(high: 77, low: 1), keyspace: "altered", name: "t", replication: table.replication,
+                purge: table.purge)
+            let topology = Topology(
+                members: node.topology.members,
+                replications: ["altered": ["class": "SimpleStrategy", "replication_factor": factor]], local: node.id)
+            let services = ContinuousRepair.Services(
+                host: node.host, local: node.id, messenger: node.messages, liveness: node.liveness,
+                watermarks: node.watermarks, missed: node.missed, tables: { [altered, table] }, topology: { topology })
+            node.missed.noteUnknownLoss()
+            let repair = ContinuousRepair(services, ContinuousRepair.Options())
+            repair.start()
+            await test.pause(.seconds(120))
+            await repair.stop()
+            var values: [String?] = []
+            for key in keys {
+                for index in [1, 2] { values.append(try await test.nodes[index]?.own(key)) }
+            }
+            return values
+        }
+        #expect(values.allSatisfy { $0 == "x" })
+    }
+
     @Test func nothingDeletedReturnsWithANodeThatWasAwayForVeryLong() throws {
         let (before, values, purged) = try CoordinatedWorld(seed: 5).run { test in
             func rule() async throws {
