@@ -87,28 +87,20 @@ struct ConditionDecision {
     private static func holds(_ condition: ColumnCondition, _ columnValue: [UInt8]?, _ bindings: Bindings) throws
         -> Bool
     {
-        let value: [UInt8]? = try part(condition, columnValue, bindings)
-        let form = ByteComparableEncoding(condition.type)
+        let value = ConditionValue(try part(condition, columnValue, bindings), of: condition.type)
         switch condition.check {
         case .compare(let comparison, let expression):
-            let operand = try expression.evaluate(bindings)
-            if operand == .unset { throw CQLError.invalid(message: "Invalid 'unset' value in condition") }
-            return try compare(value, comparison, operand.bytes, form, condition)
+            return try compare(
+                value, comparison, try ConditionValue.bytes(of: expression, bindings), of: condition.type)
         case .isIn(let membership):
-            let operand: [[UInt8]?] = try candidates(membership, bindings, condition)
-            return try operand.contains { try compare(value, .equal, $0, form, condition) }
-        case .contains(let expression, let element, let inKeys):
-            guard let operand = try expression.evaluate(bindings).bytes else {
-                throw CQLError.invalid(
-                    message: "Invalid comparison with null for operator \"\(inKeys ? "CONTAINS KEY" : "CONTAINS")\"")
+            let operands: [[UInt8]?] = try candidates(membership, bindings, condition)
+            return try operands.contains { try compare(value, .equal, $0, of: condition.type) }
+        case .contains(let expression, let type, let inKeys):
+            let element = ConditionValue(try ConditionValue.bytes(of: expression, bindings), of: type)
+            guard let isFound = try value.contains(element, inKeys: inKeys, meter: bindings.meter) else {
+                throw nullOperandError(inKeys ? "CONTAINS KEY" : "CONTAINS")
             }
-            guard let value else { return false }
-            let parts: [[UInt8]] =
-                condition.type.kind != .map
-                ? try Membership.elements(value)
-                : try ScalarFunction.entries(value).map { inKeys ? $0.key : $0.value }
-            let elementForm = ByteComparableEncoding(element)
-            return parts.contains { elementForm.order($0.span.bytes, operand.span.bytes) == 0 }
+            return isFound
         }
     }
 
@@ -121,34 +113,28 @@ struct ConditionDecision {
             return try membership.values(bindings, named: condition.column.name)
         }
         var values: [[UInt8]?] = []
-        for expression in expressions { values.append(try expression.evaluate(bindings).bytes) }
+        for expression in expressions {
+            // As in Cassandra, an unset candidate is left out.
+            let value: TermValue = try expression.evaluate(bindings)
+            if value != .unset { values.append(value.bytes) }
+        }
         return values
     }
 
+    /// As in Cassandra, null equals only null, and is in no range.
     @inline(never)
     private static func compare(
-        _ value: [UInt8]?, _ comparison: ComparisonOperator, _ operand: [UInt8]?, _ form: ByteComparableEncoding,
-        _ condition: ColumnCondition
+        _ value: ConditionValue, _ comparison: ComparisonOperator, _ operand: [UInt8]?, of type: CQLType
     ) throws -> Bool {
-        // An empty multi-cell collection equals null. This does not apply to its elements.
-        var isEmptyNull = false
-        if case .whole = condition.subject { isEmptyNull = condition.column.isMultiCell && condition.type.isCollection }
-        let actual: [UInt8]? = isEmptyNull && value.map(isEmptyCollection) == true ? nil : value
-        let expected: [UInt8]? = isEmptyNull && operand.map(isEmptyCollection) == true ? nil : operand
-        guard let expected else {
-            switch comparison {
-            case .equal: return actual == nil
-            case .notEqual: return actual != nil
-            default:
-                throw CQLError.invalid(
-                    message: "Invalid comparison with null for operator \"\(comparison.rawValue)\"")
-            }
-        }
-        guard let actual else { return comparison == .notEqual }
-        return Filter.holds(comparison, form.order(actual.span.bytes, expected.span.bytes))
+        if operand == nil, comparison.isRange { throw nullOperandError(comparison.rawValue) }
+        let expected = ConditionValue(operand, of: type)
+        return value.satisfies(comparison, expected)
+            ?? (comparison == (value.bytes == expected.bytes ? .equal : .notEqual))
     }
 
-    private static func isEmptyCollection(_ bytes: [UInt8]) -> Bool { bytes == [0, 0, 0, 0] }
+    private static func nullOperandError(_ name: String) -> CQLError {
+        .invalid(message: "Invalid comparison with null for operator \"\(name)\"")
+    }
 
     /// Returns the element or field that a condition tests.
     private static func part(_ condition: ColumnCondition, _ columnValue: [UInt8]?, _ bindings: Bindings) throws

@@ -264,12 +264,11 @@ package struct ModificationExecution {
         case .delete:
             try ColumnChecks.checkDeletion(of: column)
             cells.append(column.isMultiCell ? columnDeletion(column, before: false) : tombstone(column))
-        case .compute(let function, let expression):
-            // As in Cassandra, a null on either side leaves the column as it is.
-            guard let operand = try expression.evaluate(bindings).bytes, let stored = try current?.liveValue(column),
-                let result = try function.call([stored, operand], bindings)
-            else { return }
-            try assign(.constant(result), column, to: &cells)
+        case .compute(let function, let operands):
+            // As in Cassandra, a null on either side leaves the column as it is. So does a single unset operand.
+            if operands.count == 1, let index = operands[0].markerIndex, try bindings.value(index) == .unset { return }
+            let sum: Expression = .call(function, [.constant(try current?.liveValue(column))] + operands)
+            if let result = try sum.evaluate(bindings).bytes { try assign(.constant(result), column, to: &cells) }
         case .count(let expression, let isNegative):
             try addCounterDelta(expression, isNegative: isNegative, column, to: &cells)
         }

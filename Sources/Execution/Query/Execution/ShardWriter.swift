@@ -190,6 +190,9 @@ final class ShardWriter: @unchecked Sendable {
         context.trace?.add(
             "Determining replicas for \(workItems.count == 1 ? "mutation" : "\(workItems.count) mutations")")
         if workItems.first?.table.isCounter == true {
+            if let warning = workItems.lazy.flatMap(\.steps).compactMap(\.plan.warning).first {
+                warnings.append(warning)
+            }
             let deadline = Deadline(configuration.timeouts.counterWrite, requested: context.timeout, host.time)
             try await writeCounters(workItems, context.consistency, deadline, context.trace)
         } else {

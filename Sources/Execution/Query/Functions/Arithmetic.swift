@@ -26,6 +26,16 @@ package enum Arithmetic {
                 + "hint to disambiguate, example '(int) ?'")
     }
 
+    /// Returns the overload whose left operand and result have `type`, and whose right operand has it too or is a
+    /// duration.
+    static func function(_ operation: ArithmeticOperator, preserving type: CQLType) -> ScalarFunction? {
+        switch type {
+        case .timestamp, .date: operation.isAdditive ? temporal(operation, type) : nil
+        case .text, .ascii: operation == .add ? concatenation(type, type) : nil
+        default: type.isNumber ? numeric(operation, type, type, returning: type) : nil
+        }
+    }
+
     package static func negation(
         _ argument: FunctionArgument, receiver: CQLType?
     ) throws(CQLError) -> ScalarFunction {
@@ -41,7 +51,7 @@ package enum Arithmetic {
         return first
     }
 
-    private static func negation(_ type: CQLType) -> ScalarFunction {
+    static func negation(_ type: CQLType) -> ScalarFunction {
         ScalarFunction("system._negate", [type], returns: type) { arguments, _ throws(CQLError) in
             guard let bytes = arguments[0] else { return nil }
             do throws(ArithmeticFailure) {
@@ -70,9 +80,11 @@ package enum Arithmetic {
     private static func candidates(_ operation: ArithmeticOperator) -> [ScalarFunction] {
         var functions: [ScalarFunction] = []
         for left in Number.types {
-            for right in Number.types { functions.append(numeric(operation, left, right)) }
+            for right in Number.types {
+                functions.append(numeric(operation, left, right, returning: resultType(left, right)))
+            }
         }
-        if operation == .add || operation == .subtract {
+        if operation.isAdditive {
             functions.append(temporal(operation, .timestamp))
             functions.append(temporal(operation, .date))
         }
@@ -87,7 +99,7 @@ package enum Arithmetic {
     /// Returns the result type: as wide as the wider operand, and fractional if either operand is.
     static func resultType(_ left: CQLType, _ right: CQLType) -> CQLType {
         let width: Int = max(self.width(left), self.width(right))
-        let isFraction: Bool = [left, right].contains { $0 == .float || $0 == .double || $0 == .decimal }
+        let isFraction: Bool = left.isFractional || right.isFractional
         switch width {
         case 1: return .tinyint
         case 2: return .smallint
@@ -107,9 +119,11 @@ package enum Arithmetic {
         }
     }
 
-    private static func numeric(_ operation: ArithmeticOperator, _ left: CQLType, _ right: CQLType) -> ScalarFunction {
-        let type: CQLType = resultType(left, right)
-        return ScalarFunction(operation.functionName, [left, right], returns: type) { arguments, _ throws(CQLError) in
+    /// - Parameter type: the type to which both operands are converted.
+    static func numeric(_ operation: ArithmeticOperator, _ left: CQLType, _ right: CQLType, returning type: CQLType)
+        -> ScalarFunction
+    {
+        ScalarFunction(operation.functionName, [left, right], returns: type) { arguments, _ throws(CQLError) in
             guard let a = arguments[0], let b = arguments[1] else { return nil }
             do throws(ArithmeticFailure) {
                 guard let first = try Number(a, left), let second = try Number(b, right) else { return nil }

@@ -42,7 +42,7 @@ final class FastWrite {
     let timeToLive: FastSource?
 
     static func supports(_ plan: ModificationPlan) -> Bool {
-        !plan.needsRead && TableFeatures(of: plan.table).isSubset(of: .hotWrites)
+        !plan.needsRead && plan.warning == nil && TableFeatures(of: plan.table).isSubset(of: .hotWrites)
     }
 
     init?(_ plan: ModificationPlan, markerCount: Int) {
@@ -146,8 +146,9 @@ extension ColumnChange.Action {
     fileprivate var expressions: [Expression] {
         switch self {
         case .assign(let value), .append(let value), .prepend(let value), .add(let value), .remove(let value),
-            .assignField(_, let value), .deleteElement(let value), .count(let value, _), .compute(_, let value):
+            .assignField(_, let value), .deleteElement(let value), .count(let value, _):
             [value]
+        case .compute(_, let operands): operands
         case .assignElement(let key, let value): [key, value]
         case .deleteField, .delete: []
         }

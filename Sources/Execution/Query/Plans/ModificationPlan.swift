@@ -24,9 +24,9 @@ package struct ColumnChange: Sendable {
         case delete
         /// `c = c + n` or `c = c - n` on a counter.
         case count(Expression, isNegative: Bool)
-        /// The same on a number or text, in a conditional update. The function gets the stored value and the operand.
+        /// The same on another type, in a conditional update: the function and operands of a `ColumnArithmetic`.
         /// It is indirect, because a larger case makes every change more expensive to copy.
-        indirect case compute(ScalarFunction, Expression)
+        indirect case compute(ScalarFunction, [Expression])
     }
 
     package let column: CompiledColumn
@@ -102,13 +102,17 @@ package final class ModificationPlan: Sendable {
     private let hasVolatileKeys: Bool
     /// The MD5 of the statement if its table has a `transactional_mode`; otherwise empty.
     let digest: [UInt8]
+    /// What the client is told about each execution of a counter update.
+    let warning: String?
     /// If clustering keys have been evaluated, the restrictions from before that. Their partition key is stable.
     let volatileRows: Restrictions?
 
     package init(
         kind: Kind, table: CompiledTable, restrictions: Restrictions, changes: [ColumnChange], timestamp: Expression?,
-        timeToLive: Expression?, condition: WriteCondition, namesRows: Bool, digest: [UInt8] = []
+        timeToLive: Expression?, condition: WriteCondition, namesRows: Bool, digest: [UInt8] = [],
+        warning: String? = nil
     ) {
+        self.warning = warning
         self.digest = digest
         self.kind = kind
         self.table = table
@@ -133,6 +137,7 @@ package final class ModificationPlan: Sendable {
         }
         let routed: Restrictions = try keys.mappingPartitionKey(stable)
         self.digest = plan.digest
+        self.warning = plan.warning
         self.kind = plan.kind
         self.table = plan.table
         self.restrictions = try routed.mappingKeys(stable)

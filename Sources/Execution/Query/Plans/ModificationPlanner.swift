@@ -7,7 +7,7 @@ package struct ModificationPlanner {
     var digest: [UInt8] = []
     package let table: CompiledTable
     package var binder: TermBinder
-    private var isConditional: Bool = false
+    private var warning: String?
 
     package init(_ table: CompiledTable, _ binder: TermBinder) throws(CQLError) {
         self.table = table
@@ -28,6 +28,7 @@ package struct ModificationPlanner {
         if table.isCounter {
             throw .invalid(message: "INSERT statements are not allowed on counter tables, use UPDATE instead")
         }
+        binder.isConditional = statement.ifNotExists
         var keys: [String: Expression] = [:]
         var changes: [ColumnChange] = []
         var seen: Set<String> = []
@@ -99,7 +100,7 @@ package struct ModificationPlanner {
 
     package mutating func plan(_ statement: UpdateStatement) throws(CQLError) -> ModificationPlan {
         var changes: [ColumnChange] = []
-        isConditional = statement.condition != .none
+        binder.isConditional = statement.condition != .none
         for assignment in statement.assignments {
             let column = try table.required(assignment.column)
             if column.isPrimaryKey {
@@ -190,6 +191,11 @@ package struct ModificationPlanner {
     private mutating func subtraction(_ value: Term, _ column: CompiledColumn) throws(CQLError) -> ColumnChange {
         switch column.type {
         case .counter:
+            if value.isSum {
+                warning =
+                    "As in Cassandra, everything after the first minus sign is computed first and then subtracted from "
+                    + "counter \(column.name): c - a - b means c - (a - b). Use parentheses to state what you mean"
+            }
             return ColumnChange(column: column, action: .count(try counterDelta(value, column), isNegative: true))
         case .list where column.isMultiCell, .set where column.isMultiCell:
             return ColumnChange(
@@ -205,17 +211,15 @@ package struct ModificationPlanner {
     private mutating func arithmetic(_ sign: ArithmeticOperator, _ value: Term, _ column: CompiledColumn)
         throws(CQLError) -> ColumnChange
     {
-        if isConditional, case let argument = FunctionArgument(text: column.name, type: column.type),
-            let function = try? Arithmetic.function(sign, argument, argument, receiver: nil),
-            ScalarFunctions.isAssignable(function.returnType, to: column.type)
-        {
-            return ColumnChange(
-                column: column, action: .compute(function, try binder.bind(value, to: column.type, named: column.name)))
-        }
-        guard let values = binder.markers.transaction, !column.type.isCollection else {
+        guard binder.typesByReceiver,
+            let arithmetic = try ColumnArithmetic(column, sign: sign, value: value, binder: &binder)
+        else {
             throw invalidOperation("\(column.name) \(sign.rawValue) \(value.cqlText)", column)
         }
-        return ColumnChange(column: column, action: .assign(try values.applying(sign, value, to: column, &binder)))
+        guard let values = binder.markers.transaction else {
+            return ColumnChange(column: column, action: .compute(arithmetic.function, arithmetic.operands))
+        }
+        return ColumnChange(column: column, action: .assign(values.applying(arithmetic, to: column)))
     }
 
     private func invalidOperation(_ operation: String, _ column: CompiledColumn) -> CQLError {
@@ -290,6 +294,7 @@ package struct ModificationPlanner {
 
     package mutating func plan(_ statement: DeleteStatement) throws(CQLError) -> ModificationPlan {
         var changes: [ColumnChange] = []
+        binder.isConditional = statement.condition != .none
         for target in statement.deletions { changes.append(try deletion(target)) }
         var analyzer = WhereAnalyzer(table, purpose: .modification("DELETE"))
         let restrictions = try analyzer.analyze(statement.whereClause, &binder)
@@ -476,6 +481,6 @@ package struct ModificationPlanner {
         }
         return ModificationPlan(
             kind: kind, table: table, restrictions: restrictions, changes: changes, timestamp: boundTimestamp,
-            timeToLive: boundTTL, condition: condition, namesRows: namesRows, digest: digest)
+            timeToLive: boundTTL, condition: condition, namesRows: namesRows, digest: digest, warning: warning)
     }
 }

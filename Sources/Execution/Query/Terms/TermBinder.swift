@@ -4,9 +4,13 @@ package import DataModel
 /// Converts a parsed term to an expression of an expected type, and records the types of its bind markers.
 package struct TermBinder {
     package var markers: MarkerSpecifications
+    /// Whether the statement has an IF clause.
+    var isConditional: Bool = false
     private let table: CompiledTable
     private let resolver: TypeResolver
     private var meter: WorkMeter { markers.meter }
+    /// Whether the literals and markers in arithmetic take the type of its receiver.
+    var typesByReceiver: Bool { isConditional || markers.transaction != nil }
 
     /// - Parameter definition: the table's keyspace, whose types the statement may name.
     package init(markers: MarkerSpecifications, table: CompiledTable, keyspace definition: KeyspaceDefinition) {
@@ -21,6 +25,7 @@ package struct TermBinder {
 
     /// Binds a term that must be a value of `type`. `name` is used in error messages and in the marker's metadata.
     package mutating func bind(_ term: Term, to type: CQLType, named name: String) throws(CQLError) -> Expression {
+        if typesByReceiver, let number = try bindNumber(term, to: type, named: name) { return number }
         let expression: Expression = try bindParts(term, to: type, named: name)
         return try TermBinder.folded(expression)
     }
@@ -221,7 +226,7 @@ package struct TermBinder {
     }
 
     /// Resolves a call. `token` refers to the partition key of the statement's table.
-    private func function(
+    func function(
         _ name: QualifiedName, _ terms: [Term], receiver: CQLType?
     ) throws(CQLError) -> ScalarFunction {
         let overloads: [UserFunction] = markers.functions.overloads(of: name, in: table.keyspace)
@@ -264,7 +269,9 @@ package struct TermBinder {
     private mutating func bindCast(
         _ inner: Term, _ target: NativeTypeName, to type: CQLType, named name: String
     ) throws(CQLError) -> Expression {
-        guard let source = try argument(inner).inferredType else {
+        var source: CQLType? = typesByReceiver ? try commonNumericType(of: [inner]) : nil
+        if source == nil { source = try argument(inner).inferredType }
+        guard let source else {
             throw .invalid(message: "Ambiguous call to function CAST: the type of its argument is not known")
         }
         let function = try Casts.function(from: source, to: CQLType(target), operandText: inner.cqlText)
@@ -275,7 +282,16 @@ package struct TermBinder {
     private mutating func bindArithmetic(
         _ operation: ArithmeticOperator, _ left: Term, _ right: Term, to type: CQLType, named name: String
     ) throws(CQLError) -> Expression {
-        let function = try Arithmetic.function(operation, try argument(left), try argument(right), receiver: type)
+        let function: ScalarFunction
+        do throws(CQLError) {
+            function = try Arithmetic.function(operation, try argument(left), try argument(right), receiver: type)
+        } catch {
+            // The receiver decides what is ambiguous otherwise, such as `x.due + ?`.
+            guard typesByReceiver, !type.isNumber, let preserving = Arithmetic.function(operation, preserving: type)
+            else { throw error }
+            try meter.add(0)  // too much work is still an error
+            function = preserving
+        }
         return try call(function, [left, right])
     }
 

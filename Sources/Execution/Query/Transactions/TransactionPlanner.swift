@@ -183,12 +183,23 @@ struct TransactionPlanner {
     {
         let type: CQLType = try type(of: [left] + operands.prefix(16), binder)
         if comparison.isRange { try ModificationPlanner.checkRange(type, comparison) }
-        let value: Expression = try binder.bind(
-            left, to: type, named: TransactionPlanner.name(ofOperandBeside: operands.first ?? left))
+        let value: BranchCondition.Operand = try operand(
+            left, of: type, named: TransactionPlanner.name(ofOperandBeside: operands.first ?? left), &binder)
         let name: String = TransactionPlanner.name(ofOperandBeside: left)
-        var bound: [Expression] = []
-        for operand in operands { bound.append(try binder.bind(operand, to: type, named: name)) }
-        return .compare(value, comparison, bound, type)
+        var bound: [BranchCondition.Operand] = []
+        for term in operands { bound.append(try operand(term, of: type, named: name, &binder)) }
+        return .compare(value, comparison, bound)
+    }
+
+    private func operand(_ term: Term, of type: CQLType, named name: String, _ binder: inout TermBinder)
+        throws(CQLError) -> BranchCondition.Operand
+    {
+        let expression: Expression = try binder.bind(term, to: type, named: name)
+        // A frozen column can be compared with a non-frozen one, and only the latter is empty when it is null.
+        guard type.isCollection, case .reference(let reference) = term.withoutParentheses else {
+            return BranchCondition.Operand(expression: expression, type: type)
+        }
+        return BranchCondition.Operand(expression: expression, type: try binder.type(of: reference))
     }
 
     /// A collection of unknown type, such as a marker, is a list.
@@ -211,9 +222,10 @@ struct TransactionPlanner {
             )
         }
         return .contains(
-            try binder.bind(collection, to: whole, named: TransactionPlanner.name(ofOperandBeside: value)), whole,
-            element: try binder.bind(value, to: element, named: TransactionPlanner.name(ofOperandBeside: collection)),
-            element, inKeys: inKeys)
+            try operand(collection, of: whole, named: TransactionPlanner.name(ofOperandBeside: value), &binder),
+            element: try operand(
+                value, of: element, named: TransactionPlanner.name(ofOperandBeside: collection), &binder),
+            inKeys: inKeys)
     }
 
     /// The name is copied for each marker in the operand, so it has to be short.
@@ -224,8 +236,18 @@ struct TransactionPlanner {
 
     /// The type in which terms are compared.
     private func type(of terms: [Term], _ binder: TermBinder) throws(CQLError) -> CQLType {
+        if let type = try binder.commonNumericType(of: terms) { return type }
         var types: [CQLType] = []
-        for term in terms { if let type = try binder.type(of: term) { types.append(type) } }
+        for term in terms {
+            // A sum with a marker can be ambiguous until it has a receiver. Binding it reports any other error.
+            if let type = term.isSum ? try? binder.type(of: term) : try binder.type(of: term) { types.append(type) }
+        }
+        if types.isEmpty {
+            // Text, a timestamp or a date keeps its type when a marker is added to it.
+            for summand in terms.flatMap({ $0.withoutParentheses.summands(after: .add) }) {
+                if let type = try binder.type(of: summand.term), type != .duration { types.append(type) }
+            }
+        }
         let common: CQLType? = types.first { (target: CQLType) in
             types.allSatisfy { ScalarFunctions.isAssignable($0, to: target) }
         }

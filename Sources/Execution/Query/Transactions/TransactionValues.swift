@@ -78,22 +78,10 @@ final class TransactionValues: @unchecked Sendable {
         if value.maskedColumn != nil { maskedUses.append(value) }
     }
 
-    /// The expression for `column + operand` or `column - operand`.
-    func applying(
-        _ sign: ArithmeticOperator, _ operand: Term, to column: CompiledColumn, _ binder: inout TermBinder
-    ) throws(CQLError) -> Expression {
-        let isTemporal: Bool = column.type == .timestamp || column.type == .date
-        let defaultType: CQLType = isTemporal ? .duration : column.type
-        let type: CQLType = try binder.type(of: operand) ?? defaultType
-        let function: ScalarFunction = try Arithmetic.function(
-            sign, FunctionArgument(text: column.name, type: column.type),
-            FunctionArgument(text: operand.cqlText, type: type), receiver: nil)
-        guard ScalarFunctions.isAssignable(function.returnType, to: column.type) else {
-            throw .invalid(
-                message: "Type error: \(column.name) \(sign.rawValue) \(operand.cqlText) has the type "
-                    + "\(function.returnType.cqlName), and the column \(column.type.cqlName); convert it with CAST")
-        }
-        let right: Expression = try binder.bind(operand, to: type, named: column.name)
+    /// Returns the expression for a column's new value, and reserves a slot for its stored value.
+    func applying(_ arithmetic: ColumnArithmetic, to column: CompiledColumn) -> Expression {
+        let function: ScalarFunction = arithmetic.function
+        let isText: Bool = column.type == .text || column.type == .ascii
         storedValues.append(StoredValue(slot: slotCount, column: column))
         slotCount += 1
         // A null operand would make the result null, which would delete the column.
@@ -101,12 +89,12 @@ final class TransactionValues: @unchecked Sendable {
             function.name, function.argumentTypes, returns: function.returnType
         ) {
             (arguments: [[UInt8]?], bindings: borrowing Bindings) throws(CQLError) -> [UInt8]? in
-            guard let amount = arguments[1], !amount.isEmpty || type == .text || type == .ascii else {
+            guard arguments.dropFirst().allSatisfy({ $0 != nil && ($0 != [] || isText) }) else {
                 throw .invalid(message: "Invalid null value to add to or subtract from column \(column.name)")
             }
             return try function.body(arguments, bindings)
         }
-        return .call(checked, [.marker(slotCount - 1, ValueValidator(column.type), column.type), right])
+        return .call(checked, [.marker(slotCount - 1, ValueValidator(column.type), column.type)] + arithmetic.operands)
     }
 
     /// The stored values of the write that was planned last.

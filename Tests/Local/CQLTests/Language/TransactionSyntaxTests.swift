@@ -9,6 +9,7 @@ import Testing
         "\(read) SELECT a.v, a.v AS b;",
         "SELECT branch(), branch.v, branch() AS b; \(write) IF NOT a.v THEN \(write) END IF \(write)",
         "IF (a.v NOT IN (1, ?)) AND (a.contains) IN ? OR (a.m CONTAINS key.v) OR a.m NOT CONTAINS KEY 1 THEN \(write) END IF",
+        "UPDATE t SET v = v - 1 + 2, w -= 1 + 2 WHERE k = 1;",
         "USING TIMEOUT ? AND ID ? SELECT * FROM t WHERE k = 1;",
         "USING ID ? AND TIMEOUT 1s \(read) \(write) DELETE FROM t WHERE k = 2;",
         "\(read) IF a IS NULL OR (a.v > 1 OR a.v IS NOT NULL) AND (a.v + 1) < (int) ? THEN \(write) END IF",
@@ -26,7 +27,6 @@ import Testing
         ("\(write) SELECT a.v;", "before its writes"),
         ("IF a.v = 1 THEN \(write) END IF IF a.v = 2", "at most one IF"),
         ("IF \(String(repeating: "NOT ", count: 5_000))a.v = 1", "nesting"),
-        ("UPDATE t SET v = v - 1 + 2 WHERE k = 1;", "in parentheses"),
         ("IF \(String(repeating: "(", count: 5_000))a.v = 1", "nesting"),
     ])
     func aMistakeIsNamed(body: String, expected: String) {

@@ -96,10 +96,10 @@ extension StatementParser {
             return try valueAssignment(of: column)
         case .plusEqual:
             advance()
-            return .add(column: column, value: try term())
+            return .add(column: column, value: try term().asSummand)
         case .minusEqual:
             advance()
-            return .subtract(column: column, value: try term())
+            return .subtract(column: column, value: try term().asSummand)
         case .leftBracket:
             advance()
             let key = try term()
@@ -138,11 +138,6 @@ extension StatementParser {
             }
             advance()
             let value = try term()
-            // `c - a + b` would be evaluated as `c - (a + b)`.
-            if isInTransaction, !isAddition, case .operation(_, let sign, _) = value, sign == .add || sign == .subtract
-            {
-                throw invalidStatement("Put what is subtracted from \(column) in parentheses")
-            }
             return isAddition ? .add(column: column, value: value) : .subtract(column: column, value: value)
         case .integer:
             // In `c = c -3` the sign is part of the number, so there is no operator lexeme.

@@ -22,6 +22,36 @@ package indirect enum Term: Hashable, Sendable {
     case reference(RowReference)
 }
 
+extension Term {
+    /// An operand of `+` or `-`, with the operator before it.
+    package struct Summand: Sendable {
+        package let sign: ArithmeticOperator
+        package let term: Term
+    }
+
+    /// Whether the term is a sum or a difference without parentheses around it.
+    package var isSum: Bool { if case .operation(_, let sign, _) = self { sign.isAdditive } else { false } }
+
+    /// The term as one operand of `+` or `-`.
+    var asSummand: Term { isSum ? .tuple([self]) : self }
+
+    /// The term inside any parentheses. Not for terms that may be tuples.
+    package var withoutParentheses: Term {
+        if case .tuple(let fields) = self, fields.count == 1 { fields[0].withoutParentheses } else { self }
+    }
+
+    /// Splits a sum that follows `sign` into its operands, from left to right.
+    package func summands(after sign: ArithmeticOperator) -> [Summand] {
+        var rest: Term = self
+        var later: [Summand] = []
+        while case .operation(let left, let operation, let right) = rest, operation.isAdditive {
+            later.append(Summand(sign: operation, term: right))
+            rest = left
+        }
+        return [Summand(sign: sign, term: rest)] + later.reversed()
+    }
+}
+
 /// One `key: value` of a map literal.
 package struct TermEntry: Hashable, Sendable {
     package let key: Term
@@ -62,4 +92,6 @@ package enum ArithmeticOperator: String, Hashable, Sendable, CaseIterable {
     case multiply = "*"
     case divide = "/"
     case remainder = "%"
+
+    package var isAdditive: Bool { self == .add || self == .subtract }
 }

@@ -13,7 +13,7 @@ package enum Assignment: Hashable, Sendable {
     case set(column: String, value: Term)
     /// `c = c + v` and `c += v`; `c = c -3` is one with a negative integer.
     case add(column: String, value: Term)
-    /// `c = c - v` and `c -= v`.
+    /// `c = c - v` and `c -= v`. The value of `c = c - a + b` is `a + b`, and that of `c -= a + b` is `(a + b)`.
     case subtract(column: String, value: Term)
     /// `c = v + c`.
     case prepend(column: String, value: Term)
