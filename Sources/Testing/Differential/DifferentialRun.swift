@@ -16,6 +16,14 @@ package struct DifferentialRun: Sendable {
         }
     }
 
+    /// A kind of history with a table of its own.
+    package enum Topic: String, Sendable, CaseIterable {
+        /// Conditions and arithmetic, in conditional writes and in transactions.
+        case conditions
+        /// Nulls and collections at the default tombstone thresholds.
+        case tombstones
+    }
+
     private static let configurationCount: Int = 3
     /// The maximum number of scripts tried while shrinking.
     private static let attemptLimit: Int = 400
@@ -30,6 +38,8 @@ package struct DifferentialRun: Sendable {
     package var hasChanges: Bool = false
     /// Whether the table has a full-text index, and most queries search it.
     package var hasSearch: Bool = false
+    /// Nil for a random table.
+    package var topic: Topic?
 
     package init(seed: UInt64, usesSwitches: Bool) {
         self.seed = seed
@@ -37,16 +47,8 @@ package struct DifferentialRun: Sendable {
     }
 
     package func report() throws -> Report {
-        var random: SeededGenerator = SeededGenerator(seed: seed)
-        var generator: HistoryGenerator = HistoryGenerator(
-            seed: random.next(), hasViews: hasViews, hasSearch: hasSearch)
-        let history: History = generator.history()
         var queryCount: Int = 0
-        for _ in 0..<DifferentialRun.configurationCount {
-            var scriptGenerator: ScriptGenerator = ScriptGenerator(
-                history, seed: random.next(), allowsSwitches: usesSwitches)
-            var script: Script = scriptGenerator.draw()
-            script.hasChanges = hasChanges
+        for script in scripts() {
             let runner: ScriptRunner = try ScriptRunner(script)
             let disagreement: Disagreement? = try runner.run()
             queryCount += runner.queryCount
@@ -57,13 +59,36 @@ package struct DifferentialRun: Sendable {
         return Report(seed: seed, queryCount: queryCount, failure: [])
     }
 
+    private func scripts() -> [Script] {
+        var random = SeededGenerator(seed: seed)
+        let history: History
+        switch topic {
+        case .tombstones:
+            var generator = TombstoneScriptGenerator(seed: random.next(), allowsSwitches: usesSwitches)
+            return [generator.draw()]
+        case .conditions:
+            var generator = ConditionHistoryGenerator(seed: random.next())
+            history = generator.history()
+        case nil:
+            var generator = HistoryGenerator(seed: random.next(), hasViews: hasViews, hasSearch: hasSearch)
+            history = generator.history()
+        }
+        return (0..<DifferentialRun.configurationCount).map { _ in
+            var generator = ScriptGenerator(history, seed: random.next(), allowsSwitches: usesSwitches)
+            var script: Script = generator.draw()
+            script.hasChanges = hasChanges
+            return script
+        }
+    }
+
     /// Removes progressively shorter runs of steps, as long as the script still fails in the same way.
     private func shrunk(_ failed: Script, _ first: Disagreement) throws -> [String] {
         var (script, disagreement): (Script, Disagreement) = (failed, first)
         script.steps = Array(script.steps[...first.stepIndex])
         var attemptCount: Int = 0
         func keepsFailing(_ steps: [Script.Step]) throws -> Bool {
-            guard shrinks, attemptCount < DifferentialRun.attemptLimit else { return false }
+            // A script that reaches a threshold needs all its rows.
+            guard shrinks, !script.checksTombstones, attemptCount < DifferentialRun.attemptLimit else { return false }
             attemptCount += 1
             var shorter: Script = script
             shorter.steps = steps

@@ -34,6 +34,8 @@ struct Script: Sendable {
     let tableOptions: [String]
     var hasViews: Bool = false
     var hasChanges: Bool = false
+    /// Whether each query must also have its `TombstoneOutcome`.
+    var checksTombstones: Bool = false
     var steps: [Step] = []
 
     var definition: String {

@@ -45,6 +45,8 @@ final class ScriptRunner: @unchecked Sendable {
     private var snapshotReplay: FeedReplay?
     /// Whether only queries have run since the feed was compared with the table.
     private var isReplayed: Bool = false
+    /// Whether a page of the last statement had a warning about tombstones.
+    private var hasTombstoneWarning: Bool = false
 
     init(_ script: Script) throws {
         self.script = script
@@ -91,6 +93,8 @@ final class ScriptRunner: @unchecked Sendable {
     /// Runs a step. Returns both results if they differ.
     private func runStep(_ step: Script.Step) async throws -> [String]? {
         switch step {
+        case .statement(.select(let query), let route) where script.checksTombstones:
+            return try await compareTombstones(of: query, route)
         case .statement(let statement, let route):
             if case .truncate = statement { try await recover() }
             if case .select = statement { try await settleViews() }
@@ -142,6 +146,9 @@ final class ScriptRunner: @unchecked Sendable {
     private func compare(_ statement: ModelStatement, _ route: Script.Route) async throws -> [String]? {
         let expected: [[ModelValue?]] = model.execute(statement)
         var selectors: [ModelSelector] = [.column(ModelColumn("[applied]", .boolean, .regular))]
+        if case .write(let write) = statement, write.isTransaction {
+            selectors = [.column(ModelColumn("branch", .int, .regular))]
+        }
         if case .select(let query) = statement { selectors = model.selectors(of: query) }
         let rows: [[[UInt8]?]]
         do {
@@ -152,6 +159,20 @@ final class ScriptRunner: @unchecked Sendable {
         }
         if case .select = statement { queryCount += 1 }
         return difference(rows, selectors, from: expected, of: "the model")
+    }
+
+    private func compareTombstones(of query: ModelQuery, _ route: Script.Route) async throws -> [String]? {
+        var outcome: TombstoneOutcome
+        do {
+            if let lines = try await compare(.select(query), route) { return lines }
+            outcome = hasTombstoneWarning ? .warning : .quiet
+        } catch let error as CQLError where error.message.contains("READ_TOO_MANY_TOMBSTONES") {
+            outcome = .failure
+        }
+        let count: Int = model.nullCellCount(of: query)
+        let expected = TombstoneOutcome(of: query, nullCellCount: count)
+        return outcome == expected
+            ? nil : ["-- the model: \(expected), for \(count) null cells", "-- the cluster: \(outcome)"]
     }
 
     /// A node that was comparing clocks during the jump rejects writes until it has compared them again. A rejected
@@ -228,12 +249,16 @@ final class ScriptRunner: @unchecked Sendable {
         var options: QueryOptions = QueryOptions(consistency: route.consistency)
         options.pageSize = route.pageSize
         var rows: [[[UInt8]?]] = []
+        hasTombstoneWarning = false
         for _ in 0..<ScriptRunner.pageLimit {
             let result: QueryResult
             if let prepared {
                 result = try await connection.execute(prepared, values: values, options: options)
             } else {
                 result = try await connection.query(text, options: options)
+            }
+            if result.warnings.contains(where: { $0.contains("tombstone_warn_threshold") }) {
+                hasTombstoneWarning = true
             }
             guard case .rows(let page) = result.outcome else { return rows }
             if let size = route.pageSize, page.count > size { throw PagingFailure.pageIsTooLarge }

@@ -43,6 +43,8 @@ struct ValuePools {
         switch type {
         case .int: return .int(choose([0, -1, .max, .min, 256], else: Int32(index)))
         case .bigint: return .bigint(choose([-1, 0, .max, .min + 1], else: Int64(index)))
+        case .tinyint, .smallint, .float, .decimal:
+            return ModelValue(units: Int64(index - 10) * ModelValue.unitsPerOne / 2, as: type)
         case .counter: return .bigint(Int64(index - 10))
         case .varint: return .varint(choose([128, -129, 0, -1, 1 << 40], else: Int64(index)))
         case .double: return .double(choose([0.0, -0.0, -.infinity, .infinity, -1.5], else: Double(index)).bitPattern)

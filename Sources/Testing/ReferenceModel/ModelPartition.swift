@@ -57,11 +57,13 @@ struct ModelRow {
         var isLive: Bool = marker?.isLive(after: deletion, in: period) ?? false
         for column in columns {
             let deletion: Int64 = max(deletion, model.dropTimes[column.name] ?? .min)
-            if let cell = cells[column.name]?[nil], cell.isLive(after: deletion, in: period) {
+            let cell: ModelCell? = cells[column.name]?[nil]
+            if let cell, cell.isLive(after: deletion, in: period) {
                 row.values[column.name] = cell.value
                 row.cells[column.name] = cell
                 isLive = true
             }
+            if let cell, cell.value == nil, cell.timestamp > deletion { row.nullCellCount += 1 }
             guard column.type.isMultiCell else { continue }
             let live: [(ModelValue, ModelValue)] = elements(of: column, after: deletion, in: period)
             if live.isEmpty { continue }
@@ -80,6 +82,8 @@ struct ModelRow {
 struct VisibleRow {
     var values: [String: ModelValue] = [:]
     var cells: [String: ModelCell] = [:]
+    /// The number of single-cell columns that were set to null.
+    var nullCellCount: Int = 0
 }
 
 /// Everything that was ever written to a partition. Nothing is purged.

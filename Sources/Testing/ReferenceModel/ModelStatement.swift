@@ -104,6 +104,8 @@ package enum ModelChange: Sendable {
     /// `c = c - value`: elements of a list or set, or keys of a map.
     case remove(ModelValue)
     case put(key: ModelValue, value: ModelValue?)
+    /// Only in a conditional write or a transaction.
+    case compute(ModelSum.Use, ModelSum)
     /// `DELETE c`.
     case delete
 }
@@ -116,6 +118,7 @@ package struct ModelWrite: Sendable {
     package enum Condition: Sendable {
         case exists, notExists
         case holds(ModelRelation)
+        case column(ModelCondition)
     }
 
     package var verb: Verb
@@ -127,6 +130,8 @@ package struct ModelWrite: Sendable {
     /// The TTL in periods of `ReferenceModel.periodSeconds`; 0 for none, and nil for the table's default.
     package var ttlPeriods: Int?
     package var condition: Condition?
+    /// Whether the write and its condition are sent as a transaction.
+    package var isTransaction: Bool = false
 
     package init(_ verb: Verb, key: [ModelRelation]) {
         self.verb = verb

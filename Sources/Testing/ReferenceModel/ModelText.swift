@@ -36,7 +36,7 @@ package struct ModelText {
 
     package mutating func text(of statement: ModelStatement) -> String {
         switch statement {
-        case .write(let write): text(of: write)
+        case .write(let write): write.isTransaction ? transaction(of: write) : text(of: write)
         case .batch(let writes, let kind): "BEGIN \(kind) \(writes.map { text(of: $0) + "; " }.joined())APPLY BATCH"
         case .select(let query): text(of: query)
         case .addColumn(let column): "ALTER TABLE t ADD \(ModelText.definition(column))"
@@ -71,6 +71,19 @@ package struct ModelText {
         return text + condition(of: write)
     }
 
+    private mutating func transaction(of write: ModelWrite) -> String {
+        var text: String = "BEGIN TRANSACTION LET x = (SELECT * FROM t\(clause(write.key))); SELECT branch(); IF "
+        switch write.condition {
+        case nil, .exists: text += "x IS NOT NULL"
+        case .notExists: text += "x IS NULL"
+        case .holds(let relation): text += "x." + self.text(of: relation)
+        case .column(let condition): text += "x." + self.text(of: condition)
+        }
+        var plain: ModelWrite = write
+        plain.condition = nil
+        return text + " THEN \(self.text(of: plain)); END IF COMMIT TRANSACTION"
+    }
+
     private mutating func using(_ write: ModelWrite) -> String {
         var parts: [String] = []
         if let timestamp = write.timestamp { parts.append("TIMESTAMP " + term(.bigint(timestamp))) }
@@ -83,6 +96,10 @@ package struct ModelText {
     private mutating func assignment(_ name: String, _ change: ModelChange) -> String {
         switch change {
         case .assign(let value): "\(name) = \(term(value))"
+        case .compute(.assigned, let sum): "\(name) = \(text(of: sum))"
+        case .compute(.added, let sum): "\(name) += \(text(of: sum))"
+        case .compute(.subtracted, let sum): "\(name) -= \(text(of: sum))"
+        case .compute(.continued, let sum): "\(name) = \(text(of: sum, after: name))"
         case .delete: "\(name) = null"
         case .add(let value): "\(name) = \(name) + \(term(value))"
         case .prepend(let value): "\(name) = \(term(value)) + \(name)"
@@ -97,7 +114,35 @@ package struct ModelText {
         case .exists: " IF EXISTS"
         case .notExists: " IF NOT EXISTS"
         case .holds(let relation): " IF " + text(of: relation)
+        case .column(let condition): " IF " + text(of: condition)
         }
+    }
+
+    private mutating func text(of condition: ModelCondition) -> String {
+        let subject: String = condition.column.name + (condition.key.map { "[\(term($0))]" } ?? "")
+        return switch condition.check {
+        case .compare(let comparison, let value): "\(subject) \(comparison.rawValue) \(term(value))"
+        case .differs(let value): "\(subject) != \(term(value))"
+        case .among(let values): "\(subject) IN (\(ModelText.commaSeparated(values.map { term($0) })))"
+        case .contains(let value): "\(subject) CONTAINS \(term(value))"
+        case .containsKey(let key): "\(subject) CONTAINS KEY \(term(key))"
+        case .sum(let comparison, let sum): "\(subject) \(comparison.rawValue) \(text(of: sum))"
+        }
+    }
+
+    private mutating func text(of sum: ModelSum, after start: String = "") -> String {
+        var text: String = start
+        for product in sum.products {
+            if product.isSubtracted || !text.isEmpty { text += product.isSubtracted ? " - " : " + " }
+            let factors: [String] = product.factors.map { factor in
+                switch factor {
+                case .column(let column): "x." + column.name
+                case .constant(let value): term(value)
+                }
+            }
+            text += factors.joined(separator: " * ")
+        }
+        return text
     }
 
     private mutating func text(of query: ModelQuery) -> String {

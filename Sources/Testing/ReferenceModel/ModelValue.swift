@@ -1,6 +1,6 @@
 /// A CQL type that the model supports.
 package indirect enum ModelType: Hashable, Sendable {
-    case int, bigint, varint, double, boolean, text, blob, counter
+    case tinyint, smallint, int, bigint, varint, float, double, decimal, boolean, text, blob, counter
     case list(ModelType)
     case set(ModelType)
     case map(ModelType, ModelType)
@@ -33,11 +33,16 @@ package indirect enum ModelType: Hashable, Sendable {
 
 /// A CQL value. Values of one type are ordered as CQL orders them.
 package enum ModelValue: Hashable, Comparable, Sendable {
+    case tinyint(Int8)
+    case smallint(Int16)
     case int(Int32)
     case bigint(Int64)
     case varint(Int64)
     /// The bit pattern, so that 0.0 and -0.0 differ.
     case double(UInt64)
+    case float(Float)
+    /// Without its scale, so that 1.0 and 1.00 are equal.
+    case decimal(units: Int64)
     case boolean(Bool)
     /// UTF-8, so that canonically equivalent texts differ.
     case text([UInt8])
@@ -50,6 +55,10 @@ package enum ModelValue: Hashable, Comparable, Sendable {
 
     package static func < (left: ModelValue, right: ModelValue) -> Bool {
         switch (left, right) {
+        case (.tinyint(let first), .tinyint(let second)): first < second
+        case (.smallint(let first), .smallint(let second)): first < second
+        case (.float(let first), .float(let second)): first < second
+        case (.decimal(let first), .decimal(let second)): first < second
         case (.int(let first), .int(let second)): first < second
         case (.bigint(let first), .bigint(let second)), (.varint(let first), .varint(let second)): first < second
         case (.double(let first), .double(let second)):
@@ -77,6 +86,12 @@ package enum ModelValue: Hashable, Comparable, Sendable {
 
     package var literal: String {
         switch self {
+        case .tinyint(let number): return "\(number)"
+        case .smallint(let number): return "\(number)"
+        case .float(let number): return "\(number)"
+        case .decimal(let units):
+            return units.isMultiple(of: ModelValue.unitsPerOne)
+                ? "\(units / ModelValue.unitsPerOne)" : "\(units)e-\(ModelValue.decimalPlaceCount)"
         case .int(let number): return "\(number)"
         case .bigint(let number), .varint(let number): return "\(number)"
         case .double(let bits):
@@ -98,6 +113,11 @@ package enum ModelValue: Hashable, Comparable, Sendable {
     /// The value in the native protocol (protocol specification, section 6).
     package var bytes: [UInt8] {
         switch self {
+        case .tinyint(let number): return ModelValue.bigEndian(number)
+        case .smallint(let number): return ModelValue.bigEndian(number)
+        case .float(let number): return ModelValue.bigEndian(number.bitPattern)
+        case .decimal(let units):
+            return ModelValue.bigEndian(Int32(ModelValue.decimalPlaceCount)) + ModelValue.varint(units).bytes
         case .int(let number): return ModelValue.bigEndian(number)
         case .bigint(let number): return ModelValue.bigEndian(number)
         case .double(let bits): return ModelValue.bigEndian(bits)
@@ -116,6 +136,12 @@ package enum ModelValue: Hashable, Comparable, Sendable {
     package init(_ bytes: [UInt8], as type: ModelType) {
         let number: Int64 = bytes.reduce(bytes.first ?? 0 < 0x80 ? 0 : -1) { $0 << 8 | Int64($1) }
         switch type {
+        case .decimal:
+            self = ModelValue(decimal: bytes) ?? .blob(bytes)
+            return
+        case .tinyint: self = .tinyint(Int8(truncatingIfNeeded: number))
+        case .smallint: self = .smallint(Int16(truncatingIfNeeded: number))
+        case .float: self = .float(Float(bitPattern: UInt32(truncatingIfNeeded: number)))
         case .int: self = .int(Int32(truncatingIfNeeded: number))
         case .bigint, .counter: self = .bigint(number)
         case .varint: self = .varint(number)

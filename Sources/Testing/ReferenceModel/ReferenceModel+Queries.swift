@@ -24,6 +24,17 @@ extension ReferenceModel {
         return groups.prefix(query.limit ?? .max).map { group in selectors.map { value(of: $0, in: group) } }
     }
 
+    /// Returns the number of null cells in the live rows that a query's key relations select.
+    package func nullCellCount(of query: ModelQuery) -> Int {
+        rows(matching: query.relations.filter { $0.columns.allSatisfy(\.isKey) }).reduce(0) { $0 + $1.nullCellCount }
+    }
+
+    func rows(matching relations: [ModelRelation]) -> [VisibleRow] {
+        var query = ModelQuery()
+        query.relations = relations
+        return source(of: query).joined().filter { row in relations.allSatisfy { $0.holds(for: row.values) } }
+    }
+
     private func inTokenOrder(_ partitions: [[VisibleRow]]) -> [VisibleRow] {
         func token(_ row: VisibleRow) -> Int64 { ModelToken.of(table.partitionKey.compactMap { row.values[$0.name] }) }
         return partitions.joined().sorted { token($0) < token($1) }

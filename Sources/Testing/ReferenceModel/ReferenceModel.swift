@@ -23,7 +23,8 @@ package struct ReferenceModel {
 
     package mutating func advancePeriod() { period += 1 }
 
-    /// Returns the rows of a query, `[applied]` alone for a conditional write, and nothing otherwise.
+    /// Returns the rows of a query, `[applied]` alone for a conditional write, `branch()` for a transaction, and
+    /// nothing otherwise.
     package mutating func execute(_ statement: ModelStatement) -> [[ModelValue?]] {
         clock += 2
         switch statement {
@@ -32,9 +33,9 @@ package struct ReferenceModel {
                 apply(write)
                 break
             }
-            let isApplied: Bool = holds(condition, at: write.key)
+            let isApplied: Bool = holds(condition, of: write)
             if isApplied { apply(write) }
-            return [[.boolean(isApplied)]]
+            return [[write.isTransaction ? .int(isApplied ? 1 : 0) : .boolean(isApplied)]]
         case .batch(let writes, _): for write in writes { apply(write) }
         case .select(let query): return answer(query)
         case .addColumn(let column): table.columns.append(column)
@@ -53,9 +54,12 @@ package struct ReferenceModel {
         partitions[key, default: ModelPartition()].replay(change, at: clustering, in: table)
     }
 
-    private func holds(_ condition: ModelWrite.Condition, at key: [ModelRelation]) -> Bool {
+    private func holds(_ condition: ModelWrite.Condition, of write: ModelWrite) -> Bool {
+        if case .column(let test) = condition {
+            return test.holds(for: rows(matching: write.key).first?.values ?? [:], inTransaction: write.isTransaction)
+        }
         var query: ModelQuery = ModelQuery()
-        query.relations = key
+        query.relations = write.key
         if case .holds(let relation) = condition { query.relations.append(relation) }
         if case .notExists = condition { return answer(query).isEmpty }
         return !answer(query).isEmpty
@@ -112,6 +116,10 @@ package struct ReferenceModel {
             if let value { apply(.add(value), column, template, to: &row, after: deletion) }
         case (.delete, let type) where type.isMultiCell: row.deleteCollection(column, upTo: template.timestamp)
         case (.assign(let value), _): row.store(cell(value), in: column)
+        case (.compute(let use, let sum), _):
+            var visible = VisibleRow()
+            _ = row.addLiveValues(table.regulars, after: deletion, in: self, to: &visible)
+            row.store(cell(sum.result(use, for: column, in: visible.values)), in: column)
         case (.delete, _): row.store(cell(nil), in: column)
         case (.add(.bigint(let delta)), .counter):
             var sum: Int64 = delta

@@ -76,6 +76,9 @@ struct SimulateCommand: ParsableCommand {
     @Flag(help: "With --differential: the table has a full-text index, and most queries search it.")
     var search: Bool = false
 
+    @Option(help: "With --differential: the kind of history, instead of one for a random table.")
+    var topic: DifferentialRun.Topic?
+
     @Flag(help: "Writes and reads change feeds, and checks them. Also works with --operator and --differential.")
     var changes: Bool = false
 
@@ -104,12 +107,15 @@ struct SimulateCommand: ParsableCommand {
         if seeds < 1 { throw ValidationError("--seeds must be at least 1.") }
         if views, !differential, !hasOperator { throw ValidationError("--views needs --differential or --operator.") }
         if search, !differential || views { throw ValidationError("--search needs --differential, without --views.") }
+        if topic != nil, !differential || views || search || changes {
+            throw ValidationError("--topic needs --differential, without --views, --search and --changes.")
+        }
         if backups, differential || hasOperator || changes || work != nil {
             throw ValidationError("--backups cannot be combined with --differential, --operator, --changes or --work.")
         }
         if differential, hasOperator || nodes != nil || spares != nil || work != nil || layout != nil || damage {
             throw ValidationError(
-                "--differential takes only --seed, --seeds, --plant, --views, --changes, --search and --no-shrink: "
+                "--differential takes only --seed, --seeds, --plant, --views, --changes, --search, --topic and --no-shrink: "
                     + "the seed chooses the rest."
             )
         }
@@ -171,6 +177,7 @@ struct SimulateCommand: ParsableCommand {
                 run.hasViews = views
                 run.hasChanges = changes
                 run.hasSearch = search
+                run.topic = topic
                 let report: DifferentialRun.Report = try run.report()
                 CurrentProcess.print(report.text)
                 if !report.hasPassed { hasFailed = true }
@@ -245,3 +252,5 @@ struct SimulateCommand: ParsableCommand {
         #endif
     }
 }
+
+extension DifferentialRun.Topic: ExpressibleByArgument {}

@@ -44,6 +44,23 @@ import Testing
         #expect(report.queryCount > 300)
     }
 
+    @Test(arguments: seeds(1, long: 3)) func conditionalWritesAndTransactionsAgreeWithTheModel(seed: UInt64) throws {
+        var run = DifferentialRun(seed: seed, usesSwitches: false)
+        run.topic = .conditions
+        let report = try run.report()
+        #expect(report.hasPassed, "\(report.text)")
+        #expect(report.queryCount > 300)
+    }
+
+    @Test(.enabled(if: runsLongTests), arguments: seeds(2)) func onlyNullCellsReachTheTombstoneThresholds(seed: UInt64)
+        throws
+    {
+        var run = DifferentialRun(seed: seed, usesSwitches: false)
+        run.topic = .tombstones
+        let report = try run.report()
+        #expect(report.hasPassed, "\(report.text)")
+    }
+
     #if PLANTS
     @Test(
         .enabled(if: isAlone && runsLongTests),
