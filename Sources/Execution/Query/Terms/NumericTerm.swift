@@ -48,15 +48,18 @@ indirect enum NumericTerm {
         }
     }
 
-    /// Whether all operands are integers.
+    /// Whether all operands are integers. A quotient of literals is not one, because its receiver decides its type.
     var isIntegral: Bool {
         switch self {
         case .typed(_, let type), .literal(_, let type): !type.isFractional
         case .untyped: false
         case .negation(let inner): inner.isIntegral
-        case .operation(let left, _, let right): left.isIntegral && right.isIntegral
+        case .operation(let left, let operation, let right):
+            right.isIntegral && left.isIntegral && (operation != .divide || declaredType != nil)
         }
     }
+
+    var hasLiteral: Bool { literalType(beyond: nil) != nil }
 
     /// Returns the type of terms that no column receives, such as the sides of a comparison, or nil if none has a type.
     static func commonType(of terms: [NumericTerm]) -> CQLType? {

@@ -29,12 +29,14 @@ extension TermBinder {
     mutating func bindNumber(_ term: Term, to type: CQLType, named name: String) throws(CQLError) -> Expression? {
         guard let number = try number(term, for: type) else { return nil }
         if case .typed(_, let own) = number, !type.holdsAllValues(of: own) { return nil }
-        return try operand(term, as: number, for: type, named: name).converted(to: type)
+        return try operand(term, as: number, for: type, named: name, isOperand: false).converted(to: type)
     }
 
     /// Binds a term that is added to or subtracted from a value of `type`.
     mutating func bindSummand(_ term: Term, to type: CQLType, named name: String) throws(CQLError) -> Operand {
-        if let number = try number(term, for: type) { return try operand(term, as: number, for: type, named: name) }
+        if let number = try number(term, for: type) {
+            return try operand(term, as: number, for: type, named: name, isOperand: true)
+        }
         return Operand(try bind(term, to: type, named: name), of: type)
     }
 
@@ -63,10 +65,10 @@ extension TermBinder {
         }
     }
 
-    private mutating func operand(_ term: Term, as number: NumericTerm, for receiver: CQLType, named name: String)
-        throws(CQLError) -> Operand
-    {
-        let result: Operand = try operand(number, for: receiver, named: name, isFactor: false)
+    private mutating func operand(
+        _ term: Term, as number: NumericTerm, for receiver: CQLType, named name: String, isOperand: Bool
+    ) throws(CQLError) -> Operand {
+        let result: Operand = try operand(number, for: receiver, named: name, isOperand: isOperand)
         guard Arithmetic.resultType(result.resultType, receiver) == receiver else {
             throw .invalid(
                 message: "Type error: cannot assign \(term.cqlText) (type \(result.resultType.cqlName)) to \(name) "
@@ -75,8 +77,8 @@ extension TermBinder {
         return result
     }
 
-    /// - Parameter isFactor: whether the term is part of an operand of `*`, `/` or `%`.
-    private mutating func operand(_ number: NumericTerm, for receiver: CQLType, named name: String, isFactor: Bool)
+    /// - Parameter isOperand: whether the term is an operand of a binary operator, `+=` or `-=`.
+    private mutating func operand(_ number: NumericTerm, for receiver: CQLType, named name: String, isOperand: Bool)
         throws(CQLError) -> Operand
     {
         switch number {
@@ -86,26 +88,28 @@ extension TermBinder {
             let type: CQLType = receiver.holds(literal) ? receiver : own
             return Operand(try bind(.literal(literal), to: type, named: name), of: type)
         case .negation(let inner):
-            let value: Operand = try operand(inner, for: receiver, named: "arg0(system._negate)", isFactor: isFactor)
+            let value: Operand = try operand(inner, for: receiver, named: "arg0(system._negate)", isOperand: isOperand)
             let type: CQLType = TermBinder.valueType(of: value.resultType, for: receiver)
             return Operand(
                 .call(Arithmetic.negation(type), [try value.converted(to: type)]), of: type,
                 resultType: value.resultType)
         case .operation(let left, let operation, let right):
-            // The quotient in `x.count / 12 * x.price` is a whole number, as in a SELECT.
-            if isFactor, operation == .divide, receiver.isFractional, number.isIntegral,
-                let declared = number.declaredType
-            {
-                let quotient: Operand = try operand(number, for: .varint, named: name, isFactor: true)
-                return Operand(quotient.expression, of: quotient.valueType, resultType: declared)
+            // As in a SELECT, the quotient in `x.total + x.count / 12` is a whole number, and `x.id % 10` does not
+            // round `x.id` to a floating-point number first.
+            let staysIntegral: Bool = operation == .divide ? isOperand : receiver != .decimal
+            if staysIntegral, receiver.isFractional, number.isIntegral, let declared = number.declaredType {
+                let integer: Operand = try operand(number, for: .varint, named: name, isOperand: true)
+                // A literal still has the receiver's type, so that `d = x.done * 100 / x.total` keeps its fraction.
+                let type: CQLType =
+                    operation != .divide && number.hasLiteral ? Arithmetic.resultType(declared, receiver) : declared
+                return Operand(integer.expression, of: integer.valueType, resultType: type)
             }
-            return try operand(
-                applying: operation, to: [left, right], for: receiver, isFactor: isFactor || !operation.isAdditive)
+            return try operand(applying: operation, to: [left, right], for: receiver)
         }
     }
 
     private mutating func operand(
-        applying operation: ArithmeticOperator, to sides: [NumericTerm], for receiver: CQLType, isFactor: Bool
+        applying operation: ArithmeticOperator, to sides: [NumericTerm], for receiver: CQLType
     ) throws(CQLError) -> Operand {
         try markers.meter.add(TermBinder.operationCost)
         var operands: [Operand] = []
@@ -114,7 +118,7 @@ extension TermBinder {
             // Beside a decimal, a literal is exact in its own type too, and the result has Cassandra's scale.
             if case .literal(_, let own) = side, sides[1 - index].declaredType == .decimal { type = own }
             operands.append(
-                try operand(side, for: type, named: "arg\(index)(\(operation.functionName))", isFactor: isFactor))
+                try operand(side, for: type, named: "arg\(index)(\(operation.functionName))", isOperand: true))
         }
         let resultType: CQLType = Arithmetic.resultType(operands[0].resultType, operands[1].resultType)
         let function: ScalarFunction = Arithmetic.numeric(
