@@ -75,6 +75,7 @@ def test_a_dry_run_writes_nothing_and_its_statement_imports_a_spreadsheet(node, 
 @pytest.mark.parametrize("cqlshrc, kind, field, stored, warning", [
     ("[copy]\nescape = \\", "text", "a\\;b", "a;b", ""),
     ("[copy]\ndateformat = %F %R", "date", "2026-03-04 10:30", "2026-03-04", "the time of day was dropped"),
+    ("[copy]\ndateformat = %m%d%y", "date", "10524", "2024-10-05", "lack digits"),
     ("[ui]\ntime_format = %Y-%d-%m", "timestamp", "2026-03-04", "2026-04-03 00:00:00", "cqlshrc's time_format"),
 ])
 def test_cqlshrc_selects_a_reading(node, session, new_table, tmp_path, cqlshrc, kind, field, stored, warning):

@@ -31,7 +31,7 @@ extension CopyValues {
 
     func timestamp(_ text: String, _ clues: inout ValueClues) throws -> [UInt8] {
         let reading: TimeReading = try reading(of: text, &clues)
-        if let flaw = reading.flaw { throw Fault(text, flaw) }
+        try check(reading, text: text, &clues)
         if reading.isTruncated, !options.truncatesTimestamps {
             throw Fault(text, "a timestamp holds only milliseconds; to drop the rest, use TRUNCATETIMESTAMPS = true")
         }
@@ -48,9 +48,14 @@ extension CopyValues {
         return (1_900...2_199).contains(date.year) && date.isValid ? "%Y%m%d" : nil
     }
 
+    private func check(_ reading: TimeReading, text: String, _ clues: inout ValueClues) throws(Fault) {
+        if let flaw = reading.flaw { throw Fault(text, flaw) }
+        if reading.hasGuessedBorder { clues.remarks.insert(.guessedBorder) }
+    }
+
     /// A date is the day as written, in any time zone.
     private func day(of reading: TimeReading, text: String, _ clues: inout ValueClues) throws -> [UInt8] {
-        if let flaw = reading.flaw { throw Fault(text, flaw) }
+        try check(reading, text: text, &clues)
         let local: Int64 = reading.milliseconds &+ Int64(reading.zoneSeconds) * 1_000
         guard let day = Self.isoDate.text(milliseconds: local) else {
             throw Fault(text, "its year does not have four digits")
@@ -98,6 +103,7 @@ extension CopyValues {
             let literal: (milliseconds: Int64, isTruncated: Bool) = try TimestampText.reading(text)
             return TimeReading(milliseconds: literal.milliseconds, isTruncated: literal.isTruncated)
         } catch {
+            guard text.prefix(while: \.isNumber).count == 4 else { throw error }
             for format in Self.lenientTimestamps {
                 if let reading = TimeParser.reading(of: text, in: format) { return reading }
             }

@@ -5,6 +5,8 @@ struct TimeReading {
     var milliseconds: Int64
     /// Whether a fraction of a millisecond was dropped.
     var isTruncated: Bool = false
+    /// Whether adjacent numbers lack a digit, so that the border between them is a guess.
+    var hasGuessedBorder: Bool = false
     /// The UTC offset in which the text is written.
     var zoneSeconds: Int = 0
     /// Why the value is not what the text says, although the text has the format.
@@ -17,6 +19,7 @@ struct TimeReading {
 struct TimeParser {
     private var rest: Substring
     private var fields: [(field: CalendarField, value: Int)] = []
+    private var lastNumber: (end: String.Index, isShort: Bool)?
     private var millisecond: Int = 0
     /// From `%s`, which overrides all other fields but the fraction.
     private var epochSeconds: Int64?
@@ -78,8 +81,15 @@ struct TimeParser {
         // In `930`, the hour has one digit.
         if Int(run) ?? 0 > field.range.upperBound { run = run.dropLast() }
         guard let value = Int(run), field.range.contains(value) else { return false }
+        let isShort: Bool = run.count < field.digitCount
+        let followsNumber: Bool = lastNumber?.end == rest.startIndex
+        if followsNumber, isShort || lastNumber?.isShort == true { result.hasGuessedBorder = true }
         rest = rest[run.endIndex...]
+        lastNumber = (rest.startIndex, isShort)
         if field.digitCount == 4, run.count <= 2 { result.flaw = "its year does not have four digits; use %y for two" }
+        if field.digitCount == 4, run.count == 3, followsNumber {
+            result.flaw = "it lacks a digit; restore its leading zeros"
+        }
         fields.append((field, field == .hourOfHalfDay && value == 0 ? 12 : value))
         return true
     }

@@ -2,7 +2,7 @@
 struct ValueClues: Equatable {
     /// A reading that may be intended, so it gets a warning and the row is imported.
     enum Remark: CaseIterable {
-        case droppedTimeOfDay, displayFormat, underflow, innerQuotes
+        case droppedTimeOfDay, displayFormat, guessedBorder, underflow, innerQuotes
 
         func warning(at location: String) -> String {
             switch self {
@@ -10,6 +10,8 @@ struct ValueClues: Equatable {
                 "the time of day was dropped from dates, first in \(location). To keep it, use a timestamp column"
             case .displayFormat:
                 "timestamps were read in cqlshrc's time_format, first in \(location). If that is wrong, set DATETIMEFORMAT"
+            case .guessedBorder:
+                "dates or times lack digits and may be misread, first in \(location). Restore their leading zeros"
             case .underflow:
                 "numbers too small for their type became 0, first in \(location). To keep them, use a decimal column"
             case .innerQuotes:

@@ -27,11 +27,17 @@ import Testing
         ("%T,%f", "05:06:07,123100", "milliseconds"), ("%s.%f", "5.0001", "milliseconds"),
         ("%H%M%S%f", "0506071231", "milliseconds"), ("%H:%M %p", "13:15 AM", "%p"), ("%s.%f", "-0.5", "sign"),
         ("%a %F", "Mon 2026-03-04", "weekday"), ("%F %H:%m", "2026-03-04 10:11", "%m"), ("%Y %j", "2026 366", "%Y"),
+        ("%d%m%Y", "1012024", "lacks a digit"),
     ])
     func nothingIsDroppedSilently(format: String, field: String, reason: String) throws {
         let values: CopyValues = try values(format: format)
         let fault = #expect(throws: CopyValues.Fault.self) { try values.value(of: field, type: .timestamp) }
         #expect(fault?.message.contains(reason) == true)
+    }
+
+    @Test func aLiteralNeedsAWholeYear() throws {
+        let values: CopyValues = try values("COPY t FROM 'x'")
+        #expect(throws: CopyValues.Fault.self) { try values.value(of: "202-01-05 03:04:05.000Z", type: .timestamp) }
     }
 
     @Test(arguments: ["%d.%m.%Y", "%Y-%d-%m %H:%M:%S.%f%z", "%s", "%Y%m%d%H%M%S"])
