@@ -20,17 +20,24 @@ struct FirstValues: EntryCollector {
     }
 
     mutating func add(_ term: UnsafeRawBufferPointer, _ rowKey: UnsafeRawBufferPointer) -> EntryStep {
-        let isAdmitted: Bool = filter?.admits(rowKey) ?? true
-        // Some rejected entries are compared too, or a source without matches would be read to its end.
-        if !isAdmitted { rejectedCount &+= 1 }
-        guard isAdmitted || rejectedCount & 63 == 0 else { return .nextEntry }
+        guard filter?.admits(rowKey) ?? true else {
+            // Some rejected entries are compared too, or a source without matches would be read to its end.
+            rejectedCount &+= 1
+            return rejectedCount & 63 == 0 ? step(past: term, rowKey) : .nextEntry
+        }
         let order: [UInt8] = FirstValues.order([UInt8](term), [UInt8](rowKey), isDescending: isDescending)
         if let bound, ByteOrder.precedes(bound, order) { return .nextSource }
-        if isAdmitted { found.append(RankedRowKey(score: 0, order: order, rowKey: [UInt8](rowKey))) }
+        found.append(RankedRowKey(score: 0, order: order, rowKey: [UInt8](rowKey)))
         guard found.count >= trimCount else { return .nextEntry }
         (found, trimCount) = (RankedRowKey.best(found, limit: limit), limit + limit / 2 + 1)
         if found.count == limit { bound = found[limit - 1].order }
         return .nextEntry
+    }
+
+    func step(past term: UnsafeRawBufferPointer, _ rowKey: UnsafeRawBufferPointer) -> EntryStep {
+        guard let bound else { return .nextEntry }
+        let order: [UInt8] = FirstValues.order([UInt8](term), [UInt8](rowKey), isDescending: isDescending)
+        return ByteOrder.precedes(bound, order) ? .nextSource : .nextEntry
     }
 
     func answer() -> IndexResponse { .ranked(RankedRowKey.best(found, limit: limit)) }

@@ -14,6 +14,8 @@ enum EntryStep {
 /// Builds a response from the entries of a term index.
 protocol EntryCollector {
     mutating func add(_ term: UnsafeRawBufferPointer, _ rowKey: UnsafeRawBufferPointer) -> EntryStep
+    /// Returns where to continue after an entry that is not added.
+    func step(past term: UnsafeRawBufferPointer, _ rowKey: UnsafeRawBufferPointer) -> EntryStep
     mutating func answer() throws(DecodingError) -> IndexResponse
 }
 
@@ -63,7 +65,9 @@ struct IndexEntryScan<Collector: EntryCollector> {
         if token.ordinal >= ordinals.last, slice.end.withUnsafeBytes({ ByteOrder.compare(rowKey, $0) >= 0 }) {
             return skip(isReversed ? .nextEntry : .nextTerm)
         }
-        if expiry.hasPassed(at: nowSeconds) { return skip(.nextEntry) }
+        if expiry.hasPassed(at: nowSeconds) {
+            return skip(skipCount == 0 ? collector.step(past: term, rowKey) : .nextEntry)
+        }
         remainingCount &-= 1
         return remainingCount < 0 ? .nextSource : collector.add(term, rowKey)
     }

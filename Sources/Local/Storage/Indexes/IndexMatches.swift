@@ -25,6 +25,11 @@ struct IndexMatches: EntryCollector {
         add(rowKey) ? .nextEntry : .nextTerm
     }
 
+    func step(past term: UnsafeRawBufferPointer, _ rowKey: UnsafeRawBufferPointer) -> EntryStep {
+        if let endNumber, RowNumber.of(rowKey) >= endNumber { return .nextTerm }
+        return end?.withUnsafeBytes({ ByteOrder.compare(rowKey, $0) >= 0 }) == true ? .nextTerm : .nextEntry
+    }
+
     /// Returns false if no later row key is needed.
     @inline(__always)
     mutating func add(_ rowKey: UnsafeRawBufferPointer) -> Bool {

@@ -12,7 +12,7 @@ struct IndexTermSearch {
 
     init(_ command: IndexCommand, _ index: TableIndex, _ table: TableStore, _ pacer: SearchPacer) {
         (self.command, target, cache) = (command, index.target, table.shard.cache)
-        view = table.indexView(index, command.rows(of: index.target))
+        view = table.indexView(index, command.rows(of: index.target), at: command.nowSeconds)
         budget = SearchBudget(command, table.shard.host.time, pacer)
     }
 
@@ -27,9 +27,13 @@ struct IndexTermSearch {
         var scan: IndexEntryScan<Collector> = IndexEntryScan(collector, command, view.stripe, budget)
         let slice: ClusteringSlice = command.rowKeySlice
         if ByteOrder.precedes(slice.start, slice.end) {
-            // The largest file comes first, since its matches bound those of the others best.
-            let files: [SSTable] = view.files.filter { command.partitions.intersects($0.tokens) }.map(\.entries).sorted
-            { $0.byteCount > $1.byteCount }
+            // The largest file comes first, since its matches bound those of the others best. Files with expired
+            // entries come last, where that bound saves passing them.
+            func rank(_ file: SSTable) -> Int {
+                file.statistics.minLocalDeletionSeconds <= command.nowSeconds ? 0 : file.byteCount
+            }
+            let files: [SSTable] = view.files.filter { command.partitions.intersects($0.tokens) }.map(\.entries)
+                .sorted { rank($0) > rank($1) }
             for terms in command.terms {
                 scan.remainingCount = if case .one = terms { .max } else { command.entryLimit }
                 for file in files {

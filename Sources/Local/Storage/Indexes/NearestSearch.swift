@@ -66,7 +66,7 @@ struct NearestSearch {
         self.table = table
         self.cache = table.shard.cache
         self.pacer = pacer
-        self.view = table.indexView(index, ReadCommand(partitions: command.partitions))
+        self.view = table.indexView(index, ReadCommand(partitions: command.partitions), at: command.nowSeconds)
         self.queryVector = QueryVector(vector, similarity)
         let slice = ClusteringSlice(
             start: IndexedRowKey.bound(command.partitions.start), end: IndexedRowKey.bound(command.partitions.end))
@@ -358,10 +358,12 @@ struct NearestSearch {
             }
         }
         if nearer.count < count { neighbors.isTruncated = true }
+        let nearerCount: Int = nearer.count
         nearer.removeAll { group.expiry($0.index).hasPassed(at: nowSeconds) }
-        if nearer.isEmpty { return false }
+        // Live neighbors may lie behind the expired ones, so their lists must not end the probing.
+        var isNearer: Bool = nearer.count < nearerCount
+        if nearer.isEmpty { return isNearer }
         if group.form == .quantized { largestStep = nearer.reduce(largestStep) { max($0, group.scale($1.index).step) } }
-        var isNearer = false
         var next = 0
         group.visitRowKeys(nearer.map(\.index)) { _, rowKey in
             if neighbors.add(nearer[next].distance, rowKey) { isNearer = true }

@@ -31,14 +31,16 @@ extension TableStore {
         if hasNewIndex { shard.maintenance.indexBuilder.requestIndexing(self) }
     }
 
-    /// Returns a snapshot of an index's entries, with cursors over the rows that are not indexed yet.
-    func indexView(_ index: TableIndex, _ read: ReadCommand) -> IndexView {
+    /// Returns a snapshot of an index's entries, with cursors over the rows that are not indexed yet. It omits
+    /// the files of SSTables that have no live data at `nowSeconds`.
+    func indexView(_ index: TableIndex, _ read: ReadCommand, at nowSeconds: Int64 = .min) -> IndexView {
         IndexView(
             runs: memtables.flatMap { $0.index(index.id)?.runs ?? [] },
             vectors: memtables.compactMap { $0.index(index.id)?.vectors },
             texts: memtables.compactMap { $0.index(index.id)?.texts },
             files: sstables.compactMap { file in
-                index.files[file.generation].map { (file.generation, $0, file.entry.tokens) }
+                file.table.statistics.isFullyExpired(before: nowSeconds)
+                    ? nil : index.files[file.generation].map { (file.generation, $0, file.entry.tokens) }
             },
             rows: unindexedSources(index, read), stripe: shard.stripe,
             borrowed: sstables.filter { file in

@@ -24,7 +24,7 @@ struct TextIndexSearch {
         (self.command, self.search, self.index) = (command, search, index)
         self.cache = table.shard.cache
         self.budget = SearchBudget(command, table.shard.host.time, pacer)
-        self.view = table.indexView(index, command.rows(of: index.target))
+        self.view = table.indexView(index, command.rows(of: index.target), at: command.nowSeconds)
         self.slice = command.rowKeySlice
     }
 

@@ -44,4 +44,17 @@ import Testing
             try cluster.flush()
         }
     }
+
+    @Test func expiredVectorsDoNotHideTheLiveOnesBehindThem() throws {
+        let cluster = try ClusterUnderTest(
+            nodes: 1, shards: 1, replication: ClusterUnderTest.simple(1), formats: .newest,
+            "CREATE TABLE t (k int PRIMARY KEY, v vector<float, 2>)",
+            "CREATE INDEX ON t (v) USING 'sai' WITH OPTIONS = {'similarity_function': 'euclidean'}")
+        for key in 0..<9_600 {
+            try cluster.run("INSERT INTO t (k, v) VALUES (\(key), [\(key), 0]) USING TTL \(key < 9_000 ? 600 : 0)")
+            if [9_499, 9_599].contains(key) { try cluster.flush() }
+        }
+        try cluster.world.run(for: .seconds(601))
+        #expect(try cluster.rows("SELECT k FROM t ORDER BY v ANN OF [0, 0] LIMIT 2") == ["9000", "9001"])
+    }
 }
