@@ -90,7 +90,7 @@ extension Restrictions {
             let count: Int = max(range.lower?.values.count ?? 0, range.upper?.values.count ?? 0)
             restricted += table.clustering.dropFirst(range.position).prefix(count)
         }
-        return table.columns.filter { column in restricted.contains { $0 === column } }
+        return table.columns(among: restricted)
     }
 }
 

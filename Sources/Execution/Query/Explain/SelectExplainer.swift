@@ -85,10 +85,11 @@ struct SelectExplainer {
             depth += 1
         }
         if choices.isEmpty { return depth }
-        let used: [IndexLookup] =
+        let lookups: [IndexLookup] =
             plan.isRanked
             ? CandidateSearch(reader: reader, read: read, plan: plan, context: context, choices: choices).firstLookups
             : IndexedRead(reader, read, plan, choices, context).firstLookups
+        let used = Set(lookups)
         func add(_ conjuncts: IndexChoices, at depth: Int) {
             if conjuncts.count > 1 { explanation.add(.init(depth: depth, name: "Intersect indexes")) }
             let depth: Int = conjuncts.count > 1 ? depth + 1 : depth
@@ -124,8 +125,9 @@ struct SelectExplainer {
         let estimate = try ReadEstimate(plan.table, read.commands, on: reader)
         var step = Explanation.Step(
             depth: depth, name: "", rowCount: estimate?.rowCount, byteCount: estimate?.byteCount)
-        let keys: String = explained.statement.select.whereClause.relations.filter { relation in
-            plan.restrictions.filters.allSatisfy { $0.isAlternative || !relation.columnNames.contains($0.column.name) }
+        let filtered = Set(plan.restrictions.filters.filter { !$0.isAlternative }.map(\.column.name))
+        let keys: String = explained.statement.select.whereClause.relations.filter {
+            filtered.isDisjoint(with: $0.columnNames)
         }.map(\.cqlText).joined(separator: " AND ")
         if case .one = first.partitions {
             let count: Int = read.commands.count
