@@ -200,10 +200,9 @@ final class IndexedRead: @unchecked Sendable {
         matchCount += commands.reduce(0) { $0 + $1.slices.count }
         if !commands.isEmpty {
             // No page size avoids the dead rows that stale entries name, and their number bounds the work.
-            let limit: TombstoneLimit = read.run.tombstoneLimit
-            if !namesPartitions { read.run.tombstoneLimit.isEnforced = false }
-            defer { read.run.tombstoneLimit = limit }
-            try await reader.read(commands, endsInside: !isComplete, read, plan, context)
+            try await read.run.withoutTombstoneLimit(if: !namesPartitions) {
+                try await reader.read(commands, endsInside: !isComplete, read, plan, context)
+            }
             if read.run.isPageFull || read.run.isDone { return true }
         }
         if isComplete { try read.run.leavePartition() }

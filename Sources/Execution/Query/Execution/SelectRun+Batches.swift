@@ -60,7 +60,6 @@ extension SelectRun {
             guard plan.countsEveryRow, group.isOpen else { return 0 }
             while count < batch.count, batch[count].body[0] == RowFlags.marker.rawValue { count &+= 1 }
             group.count(rows: count)
-            tombstones.countLiveRows(count)
         } else if let projection {
             let rowLimit: Int = min(missingRowCount, arePartitions ? .max : limits.remainingInPartition)
             reserve(rowCount: batch.count)
@@ -72,6 +71,7 @@ extension SelectRun {
             limits.countRows(count, arePartitions: arePartitions)
         }
         guard count > 0 else { return 0 }
+        tombstones.countLiveRows(count)
         partition.recordRow()
         last.set(arePartitions ? batch[count - 1].key : held.key, batch[count - 1].clustering)
         return count

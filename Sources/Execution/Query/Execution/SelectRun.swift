@@ -86,7 +86,7 @@ package final class SelectRun: @unchecked Sendable {
         // A sorted result is always a single page.
         if plan.sortsRows { self.tombstoneLimit.isEnforced = false }
         self.tombstones = TombstoneCounter(
-            innerPageSize: plan.returnsEveryRow
+            innerPageSize: plan.returnsEveryRow && !(plan.isScan && plan.restrictions.restrictsClustering)
                 ? .max : min(pageSize > 0 ? pageSize : .max, SelectRun.maximumInnerPageSize))
         self.resumedKey = resuming.flatMap { $0.rowMark.isEmpty ? nil : $0.partitionKey }
         if plan.isAggregate { self.group = RowGroup(plan, bindings) }
@@ -309,6 +309,7 @@ package final class SelectRun: @unchecked Sendable {
         guard partition.isOpen else { return }
         if !rangesAhead.isEmpty { countRemainingRanges() }
         partition.leave()
+        if !partition.hasRows, position.statics.isLive { tombstones.countLiveRows(1) }
         if let group, plan.groupColumnCount > 0, group.isOpen, !isFull { try emitGroup(group) }
         guard !partition.hasRows, position.statics.isLive, !plan.restrictions.restrictsClustering, !isDone, !isFull
         else {

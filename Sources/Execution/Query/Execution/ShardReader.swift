@@ -277,13 +277,19 @@ final class ShardReader: @unchecked Sendable {
         if tokens.lowerBound == tokens.upperBound || group.slices.count == 1 {
             return try await visit(group.slices.shard(of: tokens.lowerBound), command) || read.run.isDone
         }
-        let scan: ShardScan = ShardScan(
+        let scanReader: ShardScan.Reader = read.scanReader(trace)
+        let scan = ShardScan(
             command, of: read.run.plan.table.definition.id, on: coordination.reads.node, nowSeconds: read.run.now,
-            for: read.scanReader(trace))
+            for: scanReader)
         while let step = try await read.next(of: scan, on: loop) {
             let isFull: Bool =
                 switch step {
                 case .shard(let shard, let part): try await visit(shard, part)
+                // The shards have dropped the rejected rows, which would have ended internal pages.
+                case .gathered(let cursor) where scanReader.prefilter != nil:
+                    try await read.run.withoutTombstoneLimit {
+                        try await read.drive(read.run, cursor, on: loop, endsInside: endsInside)
+                    }
                 case .gathered(let cursor): try await read.drive(read.run, cursor, on: loop, endsInside: endsInside)
                 }
             if isFull || read.run.isDone { return true }

@@ -38,6 +38,21 @@ package struct TombstoneLimit: Sendable {
     }
 }
 
+extension SelectRun {
+    /// Reads a bounded number of rows, whose tombstones count only toward the warning.
+    func withoutTombstoneLimit<Result>(if condition: Bool = true, _ body: () async throws -> Result) async rethrows
+        -> Result
+    {
+        let limit: TombstoneLimit = tombstoneLimit
+        if condition { tombstoneLimit.isEnforced = false }
+        defer {
+            tombstoneLimit = limit
+            tombstones.beginPage()
+        }
+        return try await body()
+    }
+}
+
 /// Counts the tombstones that a SELECT scans, in total and in the page to which the `TombstoneLimit` applies.
 ///
 /// A filter or an aggregate can scan any number of live rows for one page of its result. It counts them in internal

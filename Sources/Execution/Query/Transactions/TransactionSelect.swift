@@ -10,7 +10,7 @@ struct TransactionSelect: Sendable {
     let plan: SelectPlan
     private var bindings: Bindings
     private let context: RequestContext
-    private let tombstones: TombstoneLimit
+    private var tombstones: TombstoneLimit
     private let host: Host
     private var budget: TransactionBudget
 
@@ -23,6 +23,8 @@ struct TransactionSelect: Sendable {
         self.bindings = bindings
         self.context = context.forTransactionReads
         (tombstones, host) = (TombstoneLimit(plan.table, context, executor.node), executor.host)
+        // A transaction cannot be paged, and its budget bounds what it reads.
+        tombstones.isEnforced = false
     }
 
     /// Returns the SELECT at the commit time.

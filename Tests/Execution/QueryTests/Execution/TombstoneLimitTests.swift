@@ -143,4 +143,20 @@ import Testing
             }
         }
     }
+
+    @Test(arguments: [1, 3]) func scansCountRejectedRowsAndStaticRows(nodes: Int) throws {
+        let cluster = try cluster(nodes)
+        try cluster.change("CREATE TABLE s (k int, c int, v int, a int static, b int static, PRIMARY KEY (k, c))")
+        for key in 0..<200 {
+            try cluster.run("INSERT INTO t (k, c, v) VALUES (\(key), 0, 1) USING TTL \(key % 5 == 0 ? 1 : 0)", .all)
+            try cluster.run("INSERT INTO s (k, a, b) VALUES (\(key), 1, null)", .all)
+            if key % 40 == 0 { try cluster.run("INSERT INTO s (k, c, v) VALUES (\(key), 0, null)", .all) }
+        }
+        try cluster.world.run(for: .seconds(2))
+        try cluster.flush()
+        for clause in ["t WHERE v = 2", "s WHERE a = 2", "s WHERE c = -1"] {
+            #expect(try cluster.pages("SELECT k FROM \(clause) ALLOW FILTERING", size: 5) == [[]], "\(clause)")
+        }
+        #expect(try cluster.pages("SELECT count(*) FROM s", size: 5) == [["200"]])
+    }
 }
