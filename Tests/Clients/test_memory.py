@@ -21,10 +21,11 @@ PATIENCE: dict[str, str] = dict.fromkeys(
 
 
 @pytest.fixture
-def bounded(make_node: Callable[..., MartletNode]) -> Iterator[Session]:
+def bounded(make_node: Callable[..., MartletNode], request: pytest.FixtureRequest) -> Iterator[Session]:
     """A session with a row of 1 MB. The test fails if its node ever exceeds the budget."""
     node: MartletNode = make_node(memory_budget=f"{BUDGET_MIB}MiB", shards=2, **PATIENCE).start()
-    with connections.connected(node, version=4, compression=False) as session:
+    version, compression = getattr(request, "param", (4, False))
+    with connections.connected(node, version=version, compression=compression) as session:
         session.execute(connections.CREATE_KEYSPACE)
         session.set_keyspace(connections.KEYSPACE)
         session.execute("CREATE TABLE t (k int, c int, v blob, PRIMARY KEY (k, c))")
@@ -52,6 +53,13 @@ def test_unpaged_results_above_the_share_of_reads_take_turns(bounded: Session) -
     select = SimpleStatement("SELECT v FROM t WHERE k = 1", fetch_size=None)
     for future in [bounded.execute_async(select, timeout=300) for _ in range(4)]:
         assert [row[0] == VALUE for row in future.result()] == [True] * 56
+
+
+@pytest.mark.parametrize("bounded", [(5, "lz4")], indirect=True)
+def test_an_incompressible_result_fits_with_compression(bounded: Session) -> None:
+    fill(bounded, 1, 62, VALUE)
+    select = SimpleStatement("SELECT v FROM t WHERE k = 1", fetch_size=None)
+    assert [row[0] == VALUE for row in bounded.execute(select, timeout=300)] == [True] * 62
 
 
 def test_a_page_is_short_only_near_the_largest_result(bounded: Session) -> None:

@@ -220,6 +220,8 @@ public struct FrameWriter: ~Copyable {
             scratch.write(UnsafeRawBufferPointer(rebasing: bytes[segmentStart...]))
         }
         output.truncate(to: segmentStart)
+        // Incompressible data gains a little. Growing for its last segment would take another copy of a large result.
+        if scratch.count > 4 << 20 { output.reserve(scratch.count + scratch.count / 128) }
         scratch.withUnsafeBytes { envelopes in
             var start = 0
             while start < envelopes.count {
