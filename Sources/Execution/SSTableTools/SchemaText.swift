@@ -207,7 +207,7 @@ package struct SchemaText {
         let id = UUID(high: 0, low: UInt64(schema.epoch) + 1)
         var context: SchemaContext = SchemaContext(
             keyspace: keyspace, nowMicroseconds: 0, newTableID: id, dataCenters: [:])
-        context.replacesUnknownMasks = true
+        context.isSnapshot = true
         do {
             guard let next = try SchemaTransition.applying(statement, to: schema, context: context) else { return }
             schema = next.schema

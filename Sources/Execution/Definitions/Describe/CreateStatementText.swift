@@ -141,7 +141,7 @@ private struct TableText {
     /// follow the table drop it and add it again.
     private mutating func appendColumns(isSingleKey: Bool) {
         let columns: [ColumnDefinition] = columnsInOrder
-        let dropped: [DroppedColumn] = withInternals ? table.droppedColumns : []
+        let dropped: [DroppedColumn] = withInternals ? droppedColumns : []
         for (index, column) in columns.enumerated() where !dropped.contains(where: { $0.name == column.name }) {
             text.append(declaration(column.name, column.type, column.kind) + masking(column) + checks(of: column))
             if isSingleKey, column.kind == .partitionKey { text.append(" PRIMARY KEY") }
@@ -153,6 +153,12 @@ private struct TableText {
             if !isSingleKey || index < dropped.count - 1 { text.append(",") }
             text.newLine()
         }
+    }
+
+    /// Omits those whose name a renamed key column has taken, since a key column cannot be dropped and added again.
+    private var droppedColumns: [DroppedColumn] {
+        let keyNames: [String] = (table.partitionKey + table.clustering).map(\.name)
+        return table.droppedColumns.filter { !keyNames.contains($0.name) }
     }
 
     /// Key columns, then static columns, then regular columns. Single-cell columns precede multi-cell ones of a kind.
@@ -214,7 +220,7 @@ private struct TableText {
     }
 
     private mutating func appendDroppedColumns() {
-        for dropped in table.droppedColumns {
+        for dropped in droppedColumns {
             text.newLine()
             text.append(
                 "ALTER TABLE \(qualifiedName) DROP \(CQLIdentifier.quotedIfNeeded(dropped.name)) "

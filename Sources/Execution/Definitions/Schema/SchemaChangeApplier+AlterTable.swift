@@ -53,12 +53,6 @@ extension SchemaChangeApplier {
                 throw .invalid(message: "Column with name '\(name)' already exists")
             }
             try CompactLayout.checkAdding(to: table)
-            if declaration.isStatic, table.clustering.isEmpty {
-                throw .invalid(
-                    message: "Static columns are only useful (and thus allowed) if the table has at least one "
-                        + "clustering column")
-            }
-            try checkNesting(type, suffix: " for column \(name)")
             try checkAgainstDropped(declaration, type: type, table: table)
             let mask: MaskDefinition? = try definition(of: declaration.mask, for: name, type, in: keyspace)
             let kind: ColumnKind = declaration.isStatic ? .static : .regular
@@ -111,10 +105,7 @@ extension SchemaChangeApplier {
     private func checkCounters(_ columns: [ColumnDefinition], table: TableDefinition) throws(CQLError) {
         let qualifiedName = "\(table.keyspace).\(table.name)"
         let cells: [ColumnDefinition] = columns.filter { $0.kind == .regular || $0.kind == .static }
-        let hadCells: Bool = !table.regulars.isEmpty || !table.statics.isEmpty
-        // A table that has dropped its last counter is still a counter table.
-        let isCounter: Bool =
-            table.isCounter || (!hadCells && table.droppedColumns.contains { $0.type == .counter })
+        let isCounter: Bool = table.isCounterTable
         for column in cells {
             if isCounter, column.type != .counter {
                 throw .configError(
@@ -193,9 +184,6 @@ extension SchemaChangeApplier {
         let map = try PropertyMap(properties)
         let options = try table.options.applying(map, isNew: false)
         if map.has("id") { throw .configError(message: "Cannot alter table id.") }
-        if table.isCounter, options.defaultTimeToLive > 0 {
-            throw .invalid(message: "Cannot set default_time_to_live on a table with counters")
-        }
         var altered: TableDefinition = table
         altered.options = options
         if context.formats >= .checkedWrites {

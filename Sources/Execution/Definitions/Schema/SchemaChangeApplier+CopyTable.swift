@@ -2,6 +2,7 @@ internal import CQL
 internal import Cluster
 internal import Coordination
 internal import DataModel
+internal import Primitives
 internal import Query
 internal import Storage
 
@@ -29,10 +30,11 @@ extension SchemaChangeApplier {
             throw .invalid(message: "A table with user-defined types cannot be copied into another keyspace")
         }
         let columns: [ColumnDefinition] = copiedColumns(of: source, statement, in: keyspace)
-        var options = try source.options.applying(try PropertyMap(statement.properties), isNew: false)
-        for name in TableOptions.historyExtensionNames { options.extensions[name] = nil }
+        let (options, id): (TableOptions, UUID) = try newOptionsAndID(
+            PropertyMap(statement.properties), copying: source.options)
+        try checkIsUnused(id)
         keyspace.tables[name] = TableDefinition(
-            keyspace: keyspaceName, name: name, id: context.newTableID, columns: columns, options: options,
+            keyspace: keyspaceName, name: name, id: id, columns: columns, options: options,
             nextColumnID: source.nextColumnID)
         return Outcome(
             keyspace: keyspace, event: SchemaChange(.created, keyspace: keyspaceName, target: .table(name)))

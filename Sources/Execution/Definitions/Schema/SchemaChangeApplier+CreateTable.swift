@@ -1,5 +1,6 @@
 internal import CQL
 internal import Cluster
+internal import Coordination
 internal import DataModel
 internal import Primitives
 internal import Query
@@ -40,10 +41,6 @@ extension SchemaChangeApplier {
         if layout.isCompact, layout.key.clustering.isEmpty, nextColumnID == 1 {
             throw .invalid(message: "No definition found that is not part of the PRIMARY KEY")
         }
-        let isCounter: Bool = columns.contains { $0.type == .counter }
-        if isCounter, options.defaultTimeToLive > 0 {
-            throw .invalid(message: "Cannot set default_time_to_live on a table with counters")
-        }
         try checkTableName(name, keyspace: keyspaceName)
         try checkIsUnused(id)
         let table: TableDefinition = TableDefinition(
@@ -56,13 +53,18 @@ extension SchemaChangeApplier {
     }
 
     /// The options and the ID of a new table or view.
-    func newOptionsAndID(_ properties: PropertyMap) throws(CQLError) -> (TableOptions, UUID) {
-        var options = TableOptions()
-        if let defaultCompaction = context.defaultCompaction {
+    ///
+    /// - Parameter copied: the options to start from, or nil for the defaults.
+    func newOptionsAndID(_ properties: PropertyMap, copying copied: TableOptions? = nil) throws(CQLError) -> (
+        TableOptions, UUID
+    ) {
+        var options: TableOptions = copied ?? TableOptions()
+        for name in TableOptions.historyExtensionNames { options.extensions[name] = nil }
+        if copied == nil, let defaultCompaction = context.defaultCompaction {
             options.compaction = defaultCompaction.options
             options.bloomFilterFalsePositiveChance = defaultCompaction.bloomFilterFalsePositiveChance
         }
-        options = try options.applying(properties, isNew: true)
+        options = try options.applying(properties, isNew: copied == nil)
         let id = try tableID(properties)
         if id != context.newTableID, context.formats >= .storageRecords {
             options.recordRecreation(epoch: schema.epoch &+ 1, atMicroseconds: context.nowMicroseconds)
@@ -123,15 +125,6 @@ extension SchemaChangeApplier {
         }
     }
 
-    /// Rejects a non-frozen user-defined type with multi-cell fields, which one column cannot store.
-    func checkNesting(_ type: CQLType, suffix: String = "") throws(CQLError) {
-        guard case .userDefined(let userType, true) = type else { return }
-        if userType.fieldTypes.contains(where: \.isMultiCell) {
-            throw .invalid(
-                message: "Non-frozen UDTs with nested non-frozen collections are not supported\(suffix)")
-        }
-    }
-
     private func tableID(_ properties: PropertyMap) throws(CQLError) -> UUID {
         guard let text = try properties.text("id") else { return context.newTableID }
         guard let id = UUID(text: text) else { throw .configError(message: "Invalid table id") }
@@ -178,18 +171,10 @@ extension SchemaChangeApplier {
             guard let declaration = layout.declarations[name] else { continue }
             types[name] = try resolver.resolve(declaration.type)
         }
-        for name in names { if let type = types[name] { try checkNesting(type) } }
-        try checkKey(layout, types: types, table: table)
+        try checkKey(layout, table: table)
         try checkOrdering(layout)
         let keyNames: [String] = layout.key.partition + layout.key.clustering
         let cellNames: [String] = names.filter { !keyNames.contains($0) }
-        if !layout.isCompact, layout.key.clustering.isEmpty,
-            cellNames.contains(where: { layout.declarations[$0]?.isStatic == true })
-        {
-            throw .invalid(
-                message: "Static columns are only useful (and thus allowed) if the table has at least one "
-                    + "clustering column")
-        }
         var columns: [ColumnDefinition] = []
         for (position, name) in layout.key.partition.enumerated() {
             guard let type = types[name] else { continue }
@@ -208,43 +193,22 @@ extension SchemaChangeApplier {
             columns.append(ColumnDefinition(name: name, id: UInt16(index + 1), kind: kind, type: type))
         }
         if layout.isCompact { try CompactLayout.check(columns) }
-        let cellTypes: [CQLType] = cellNames.compactMap { types[$0] }
-        if cellTypes.contains(.counter), cellTypes.contains(where: { $0 != .counter }) {
-            throw .invalid(message: "Cannot mix counter and non counter columns in the same table")
-        }
         return columns
     }
 
-    private func checkKey(_ layout: TableLayout, types: [String: CQLType], table: String) throws(CQLError) {
+    private func checkKey(_ layout: TableLayout, table: String) throws(CQLError) {
         var seen: Set<String> = []
         for name in layout.key.partition + layout.key.clustering {
-            guard let type = types[name], let declaration = layout.declarations[name] else {
+            guard let declaration = layout.declarations[name] else {
                 throw .invalid(message: "Unknown column '\(name)' referenced in PRIMARY KEY for table '\(table)'")
             }
             guard seen.insert(name).inserted else {
                 throw .invalid(message: "Duplicate column '\(name)' in PRIMARY KEY clause for table '\(table)'")
             }
-            if type.isMultiCell {
-                let noun: String = type.isCollection ? "collection" : "user-defined"
-                throw .invalid(
-                    message: "Invalid non-frozen \(noun) type \(messageName(type)) for PRIMARY KEY column '\(name)'")
-            }
-            if type == .counter {
-                throw .invalid(message: "counter type is not supported for PRIMARY KEY column '\(name)'")
-            }
-            if type.containsDuration {
-                throw .invalid(message: "duration type is not supported for PRIMARY KEY column '\(name)'")
-            }
             if declaration.isStatic {
                 throw .invalid(message: "Static column '\(name)' cannot be part of the PRIMARY KEY")
             }
         }
-    }
-
-    /// User-defined types in messages include their keyspace.
-    private func messageName(_ type: CQLType) -> String {
-        if case .userDefined(let userType, _) = type { return "\"\(userType.keyspace).\(userType.name)\"" }
-        return type.cqlName
     }
 
     private func checkOrdering(_ layout: TableLayout) throws(CQLError) {

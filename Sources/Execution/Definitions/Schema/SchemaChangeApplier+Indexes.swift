@@ -1,5 +1,6 @@
 internal import CQL
 internal import Cluster
+internal import Coordination
 internal import DataModel
 internal import Primitives
 internal import Query
@@ -20,7 +21,6 @@ extension SchemaChangeApplier {
             if statement.ifNotExists { return noChange(keyspaceName) }
             throw .invalid(message: "Index '\(name)' already exists")
         }
-        if table.isCounter { throw .invalid(message: "Secondary indexes on counter tables aren't supported") }
         guard statement.localKey.isEmpty || statement.localKey == table.partitionKey.map(\.name) else {
             throw .invalid(message: "A local index must begin with the whole partition key")
         }
@@ -31,7 +31,8 @@ extension SchemaChangeApplier {
             options: options)
         if let duplicate = column.indexes.first(where: { $0.isSame(as: index) }) {
             if statement.ifNotExists { return noChange(keyspaceName) }
-            if !statement.localKey.isEmpty {
+            // ScyllaDB allows a local and a global index on one column.
+            if !statement.localKey.isEmpty || table.localIndexNames.contains(duplicate.name) {
                 var outcome: Outcome = noChange(keyspaceName)
                 outcome.warnings = [
                     "The index \(name) is not created, because \(duplicate.name) serves the same queries"
@@ -48,6 +49,9 @@ extension SchemaChangeApplier {
             return other
         }
         keyspace.tables[tableName] = table.replacingColumns(columns)
+        if !statement.localKey.isEmpty, context.formats >= .localIndexes {
+            keyspace.tables[tableName]?.localIndexNames.append(name)
+        }
         return Outcome(
             keyspace: keyspace, event: SchemaChange(.updated, keyspace: keyspaceName, target: .table(tableName)))
     }
@@ -69,6 +73,7 @@ extension SchemaChangeApplier {
             return column
         }
         keyspace.tables[table.name] = table.replacingColumns(columns)
+        keyspace.tables[table.name]?.localIndexNames.removeAll { $0 == name }
         return Outcome(
             keyspace: keyspace, event: SchemaChange(.updated, keyspace: keyspaceName, target: .table(table.name)))
     }
@@ -142,9 +147,7 @@ extension SchemaChangeApplier {
     ) throws(CQLError) {
         let name: String = CQLIdentifier.quotedIfNeeded(column.name)
         let type: CQLType = column.type
-        if type.containsDurations {
-            throw .invalid(message: "Secondary indexes are not supported on \(type.durationsText)")
-        }
+        if let violation = TableRules.violation(byIndexOn: column, of: table) { throw violation }
         try CompactLayout.checkIndex(on: column, of: table)
         if column.kind == .partitionKey, table.partitionKey.count == 1 {
             throw .invalid(message: "Cannot create secondary index on the only partition key column \(name)")
@@ -177,6 +180,20 @@ extension SchemaChangeApplier {
         let names: String = column.indexes.map(\.name).sorted().joined(separator: ", ")
         throw .invalid(
             message: "\(change) column \(column.name) because it has dependent secondary indexes (\(names))")
+    }
+}
+
+extension TableDefinition {
+    /// The indexes that were declared as local. They work like any other.
+    fileprivate var localIndexNames: [String] {
+        get {
+            String(decoding: options.extensions[TableOptions.localIndexesName] ?? [], as: UTF8.self)
+                .split(separator: ",").map(String.init)
+        }
+        set {
+            options.extensions[TableOptions.localIndexesName] =
+                newValue.isEmpty ? nil : Array(newValue.joined(separator: ",").utf8)
+        }
     }
 }
 

@@ -55,7 +55,7 @@ extension SchemaChangeApplier {
             throw .invalid(message: "Aggregate function \(callText) cannot be used for masking table columns")
         }
         guard let function else {
-            if context.replacesUnknownMasks { return MaskDefinition(.null) }
+            if context.isSnapshot { return MaskDefinition(.null) }
             throw .invalid(
                 message: "Unable to find masking function for \(column), no declared function matches the signature "
                     + callText)

@@ -141,26 +141,10 @@ extension SchemaChangeApplier {
                     "Cannot add new field \(field.name) of type \(field.type.writtenText) to user type \(typeName) "
                     + "as the type is being used in partition key by the following tables: \(names)")
         }
-        try checkMultiCellUse(of: type, adding: fieldType, in: keyspace)
         var altered: UserDefinedType = type
         altered.fieldNames.append(field.name)
         altered.fieldTypes.append(fieldType)
         return altered
-    }
-
-    /// Rejects a new multi-cell field if a column uses the type non-frozen.
-    private func checkMultiCellUse(
-        of type: UserDefinedType, adding fieldType: CQLType, in keyspace: KeyspaceDefinition
-    ) throws(CQLError) {
-        guard fieldType.isMultiCell else { return }
-        let isUsed: Bool = keyspace.tables.values.contains { table in
-            table.columns.contains { column in
-                if case .userDefined(let used, true) = column.type { used.name == type.name } else { false }
-            }
-        }
-        if isUsed {
-            throw .invalid(message: "Non-frozen UDTs with nested non-frozen collections are not supported")
-        }
     }
 
     private func renaming(

@@ -23,8 +23,9 @@ package struct SchemaContext: Sendable {
     package var defaultCompaction: DefaultCompaction?
     /// `user_defined_functions_enabled`.
     package var areFunctionsEnabled: Bool = true
-    /// Whether a mask with an unknown function becomes `mask_null`. The schema of a snapshot has no functions.
-    package var replacesUnknownMasks: Bool = false
+    /// Whether the statement describes the table of a snapshot. Its schema has no functions, so a mask with an unknown
+    /// one becomes `mask_null`.
+    package var isSnapshot: Bool = false
     /// The format version that all nodes can read.
     package var formats: FormatVersion = .newest
 

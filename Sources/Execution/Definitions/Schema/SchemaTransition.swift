@@ -73,8 +73,27 @@ package struct SchemaTransition: Equatable, Sendable {
         change.warnings += translation.warnings
         let transition: SchemaTransition = SchemaTransition(
             from: schema, try ChangeLogRules(applier: applier).updatingLogs(after: change, of: statement))
-        try transition.checkTransactionalModes(context.formats)
+        try transition.checkTables(context)
         return transition
+    }
+
+    private func checkTables(_ context: SchemaContext) throws(CQLError) {
+        let all: [TableRules] =
+            createdTables.map { TableRules(table: $0, isSnapshot: context.isSnapshot) }
+            + alteredTables.map { TableRules(table: $0.after, former: $0.before, isSnapshot: context.isSnapshot) }
+        for rules in all {
+            do { try rules.check() } catch {
+                // ALTER TYPE does not name the table.
+                guard case .type? = event?.target else { throw error }
+                throw .invalid(message: "\(error.message): \(rules.table.keyspace).\(rules.table.name) uses the type")
+            }
+            if rules.table.options.transactionalMode != .off, context.formats < .transactionalModes {
+                throw .invalid(
+                    message:
+                        "transactional_mode needs format version \(FormatVersion.transactionalModes), to which the "
+                        + "cluster switches after all nodes are upgraded; see nodetool upgrade")
+            }
+        }
     }
 
     private init(from schema: Schema, _ change: SchemaChangeApplier.Outcome) {

@@ -36,7 +36,7 @@ struct ViewChanges {
             if statement.ifNotExists { return applier.noChange(keyspaceName) }
             throw .alreadyExists(keyspace: keyspaceName, table: name)
         }
-        if base.isCounter || base.droppedColumns.contains(where: { $0.type == .counter }) {
+        if base.isCounterTable {
             throw .invalid(message: "Materialized views are not supported on counter tables")
         }
         guard base.options.gcGraceSeconds > 0 else {

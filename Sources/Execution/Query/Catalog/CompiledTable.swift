@@ -165,8 +165,7 @@ public final class CompiledTable: Sendable {
         }
         self.regularSlots = slots(regulars)
         self.staticSlots = slots(statics)
-        var byName: [String: CompiledColumn] = [:]
-        for column in columns { byName[column.name] = column }
+        let byName: [String: CompiledColumn] = Dictionary(columns.map { ($0.name, $0) }) { _, last in last }
         self.byName = byName
         self.indexes = definition.indexes.compactMap { columnIndex in
             byName[columnIndex.column.name].map { CompiledIndex(columnIndex, $0, of: definition) }

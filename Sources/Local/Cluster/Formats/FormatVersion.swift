@@ -75,6 +75,8 @@ package struct FormatVersion: RawRepresentable, Hashable, Comparable, Sendable, 
     package static let changeGaps: FormatVersion = FormatVersion(rawValue: 15)
     /// Index searches have filters, alternatives and an order by value.
     package static let indexFilters: FormatVersion = FormatVersion(rawValue: 15)
+    /// Tables record which of their indexes were declared as local.
+    package static let localIndexes = FormatVersion(rawValue: 16)
 
     /// The newest version that this release supports.
     package static let newest = FormatVersion(rawValue: 16)
