@@ -20,7 +20,7 @@ final class OperatorConsole: @unchecked Sendable {
     private let cluster: SimulatedCluster
     private let driver: FaultDriver
     private let clock: HistoryClock
-    let hasFaults: Bool
+    private let hasFaults: Bool
     private var generator: SeededGenerator
     private var areFaultsActive = false
     private var delayCount = 0

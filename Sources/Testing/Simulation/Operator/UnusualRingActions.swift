@@ -84,14 +84,19 @@ struct UnusualRingActions {
     private func assassinate() async throws {
         for id in ring.destroy([site.generator.pick(ring.removableNodes())]) {
             console.note("assassinate \(id)")
+            let skipped = SkippedReplicas(removing: id)
             try await console.underFaults(seconds: RingActions.removalSeconds) {
                 try await console.wait(until: "assassinate ends") {
                     if ring.hasLeft(id) { return nil }
-                    return await ring.begin("/ring/assassinate", [("node", "\(id)")], at: console.someNode())
+                    let coordinator: Int = console.someNode()
+                    guard let process = site.cluster.nodes[coordinator].running else { return "no node is up" }
+                    skipped.watch(process)
+                    return await ring.begin("/ring/assassinate", [("node", "\(id)")], at: coordinator)
                 }
             }
-            // A forced change also skips the replicas that a fault makes unreachable, and together they can be a quorum.
-            if console.hasFaults { site.traffic.noteQuorumLoss() }
+            guard skipped.includeQuorum else { continue }
+            console.note("the coordinator saw a quorum of some range as down")
+            site.traffic.noteQuorumLoss()
         }
     }
 
