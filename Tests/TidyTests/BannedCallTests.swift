@@ -88,6 +88,9 @@ struct BannedCall: Sendable, CustomTestStringConvertible {
             needle: "Task.sleep", pattern: #"\bTask\.sleep\b"#, instead: "sleep through a TimeSource or a LoopTimer",
             allowed: worlds + realTests, places: everywhere),
         BannedCall(
+            needle: "Error", pattern: #"\bthrows:\s*\(?(any )?(Swift\.)?Error\)?\.self"#,
+            instead: "name the error, or the test passes when the call fails for another reason", places: everywhere),
+        BannedCall(
             needle: "fatalError(", pattern: #"\bfatalError\("#, instead: "use require",
             allowed: ["Sources/Foundation/Primitives/Checks/"]),
         BannedCall(
@@ -130,7 +133,8 @@ struct BannedCall: Sendable, CustomTestStringConvertible {
         ("let x = y!", 1), ("if x != y { }", 0), ("if !x { }", 0), ("let x = try! y()", 1), ("let x = y as! Z", 1),
         ("Task { await x() }", 1), ("Task(priority: .high) { }", 1), ("withTaskGroup { }", 0), ("struct Task { }", 0),
         ("Int.random(in: 0..<3)", 1), ("Int.random(in: 0..<3, using: &generator)", 0), ("x.print(y)", 0),
-        ("print(y)", 1),
+        ("print(y)", 1), ("#expect(throws: (any Error).self) { }", 1), ("#require(throws: Error.self) { }", 1),
+        ("#expect(throws: CQLError.self) { }", 0),
         ("import Foundation", 1), ("package import NIOCore", 1), ("import Environment", 0),
     ])
     func aBannedCallIsFoundInCodeOnly(_ line: String, _ count: Int) throws {

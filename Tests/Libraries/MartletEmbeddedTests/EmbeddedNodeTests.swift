@@ -89,7 +89,7 @@ private struct NoSockets: Network {
         await node.stop()
         await node.stop()
         #expect(try await disk.kind(of: node.directory) == nil)
-        await #expect(throws: (any Error).self) { try await session.execute("SELECT key FROM system.local") }
+        await #expect(throws: ClientError.self) { try await session.execute("SELECT key FROM system.local") }
         await #expect(throws: EmbeddedNodeError.self) { try await node.connect() }
     }
 

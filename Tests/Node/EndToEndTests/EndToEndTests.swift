@@ -132,9 +132,10 @@ import Testing
     @Test func aSecondNodeCannotUseTheFolder() async throws {
         try await withFolder { folder in
             try await RealNode.run(in: folder) { _ in
-                await #expect(throws: (any Error).self) {
+                let error = await #expect(throws: DiskError.self) {
                     try await RealNode.run(in: folder) { _ in }
                 }
+                #expect(String(describing: error).contains("in use by another process"))
             }
         }
     }

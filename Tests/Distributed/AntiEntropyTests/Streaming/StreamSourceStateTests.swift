@@ -68,9 +68,10 @@ import Testing
             let pull = test.pull([StreamSourceStateTests.low], sources: [0, 1, 2])
             for index in 0...2 { try await StreamSourceStateTests.truncate(test.nodes[index], 100 + Int64(index)) }
             test.nodes[1].isDead = true
-            await #expect(throws: (any Error).self) {
+            let error = await #expect(throws: StreamFailure.self) {
                 try await target.receiver.pull(pull, held: StreamSourceStateTests.silent)
             }
+            #expect(String(describing: error).contains("did not answer"))
             // The first source alone vouches for nothing.
             #expect(StreamSourceStateTests.watermark(target, StreamSourceStateTests.low) == TokenTimeMap.never)
             test.nodes[1].isDead = false

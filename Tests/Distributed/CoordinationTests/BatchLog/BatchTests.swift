@@ -3,6 +3,7 @@ import DataModel
 import Environment
 import Primitives
 import SimulatedHost
+import Synchronization
 import TestSupport
 import Testing
 
@@ -245,8 +246,10 @@ import Testing
             let node = try #require(test.nodes[0])
             try await node.writeBatch(BatchTests.values(8, "old"), at: test.time, .one)
             let time: Int64 = test.time
+            let isAcknowledged = Mutex(false)
             let write = LoopWork("batch", on: node.host.loops[0], of: node.host) {
                 try await node.writeBatch(BatchTests.values(8, "new"), at: time, .one)
+                isAcknowledged.withLock { $0 = true }
             }
             // Long enough for none, some or all of what the coordinator does; the watch is another machine's.
             let loop = test.machines[1].host.loops[0]
@@ -268,7 +271,8 @@ import Testing
                 let owner: Int = try BatchTests.owner("k\(number)", test)
                 seen.insert(try await test.nodes[owner]?.own("k\(number)") ?? "nothing")
             }
-            #expect(seen.count == 1, "seed \(seed)")
+            let allowed: [Set<String>] = isAcknowledged.withLock { $0 } ? [["new"]] : [["old"], ["new"]]
+            #expect(allowed.contains(seen), "seed \(seed)")
         }
     }
 }

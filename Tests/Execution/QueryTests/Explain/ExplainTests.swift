@@ -1,3 +1,4 @@
+import CQL
 import Testing
 
 @testable import Query
@@ -94,6 +95,7 @@ import Testing
         let node = try NodeUnderTest("CREATE TABLE explain (analyze int PRIMARY KEY)")
         _ = try node.run("INSERT INTO explain (analyze) VALUES (3)")
         #expect(try node.rows("SELECT analyze FROM explain") == ["3"])
-        #expect(throws: (any Error).self) { try node.run("EXPLAIN DELETE FROM explain WHERE analyze = 3") }
+        let error = #expect(throws: CQLError.self) { try node.run("EXPLAIN DELETE FROM explain WHERE analyze = 3") }
+        #expect(String(describing: error).contains("expecting K_SELECT"))
     }
 }

@@ -34,7 +34,8 @@ import Testing
         let pattern: TermValue = .bytes(Array("%nt%".utf8))
         #expect(try node.rows("SELECT c FROM t WHERE v LIKE ? ALLOW FILTERING", [pattern]) == ["'green'"])
         for text in ["SELECT c FROM t WHERE v LIKE 'win%'", "SELECT c FROM t WHERE n LIKE 1 ALLOW FILTERING"] {
-            #expect(throws: (any Error).self, "\(text)") { try node.run(text) }
+            let error = #expect(throws: CQLError.self, "\(text)") { try node.run(text) }
+            #expect(String(describing: error).contains("properly indexed columns"))
         }
     }
 

@@ -151,7 +151,7 @@ import Testing
             ("SELECT k FROM t ORDER BY a", "must have a limit"),
             ("SELECT k FROM t ORDER BY body BM25 OF 'a' WEIGHT 0 LIMIT 1", "WEIGHT"),
         ] {
-            let error = #expect(throws: (any Error).self) { try node.run(statement) }
+            let error = #expect(throws: CQLError.self) { try node.run(statement) }
             #expect("\(error as Any)".contains(reason), "\(statement)")
         }
     }

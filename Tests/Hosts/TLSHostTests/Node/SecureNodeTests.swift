@@ -26,8 +26,8 @@ import Testing
             #expect(try row["ssl_enabled", as: Bool.self] == true)
             #expect(try row["ssl_protocol", as: String.self] == "TLSv1.3")
             connection.close()
-            await #expect(throws: (any Error).self) { _ = try await node.connect(nil) }
-            await #expect(throws: (any Error).self) {
+            await #expect(throws: ClientError.self) { _ = try await node.connect(nil) }
+            await #expect(throws: ClientError.self) {
                 _ = try await node.connect(try Certificates.client(trusting: "stranger-authority"))
             }
         }
@@ -51,7 +51,7 @@ import Testing
             _ = try await node.host.network.connect(
                 to: node.node.clientAddress, on: node.host.loops[0], timeout: .seconds(5)
             ) { silent }
-            await #expect(throws: (any Error).self) { _ = try await node.connect(try Certificates.client()) }
+            await #expect(throws: ClientError.self) { _ = try await node.connect(try Certificates.client()) }
             await silent.close()
             _ = await silent.ending()
         }
@@ -64,7 +64,7 @@ import Testing
         ])
         // Those of the tests are good for 36,523 days.
         try await SecureNode.run(settings) { node in
-            await #expect(throws: (any Error).self) {
+            await #expect(throws: ClientError.self) {
                 _ = try await node.connect(try Certificates.client(as: "client"))
             }
         }

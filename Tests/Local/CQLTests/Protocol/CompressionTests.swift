@@ -73,8 +73,12 @@ import Testing
                 corrupted[generator.below(corrupted.count)] = UInt8(truncatingIfNeeded: generator.next())
             }
             corrupted.removeLast(generator.below(corrupted.count))
-            let held = (try? Self.unpacked(corrupted, compression, limit: 4_000))?.held ?? 0
-            #expect(held <= 4_256)
+            // A block that is refused must not have taken the memory either.
+            var writer = ByteWriter()
+            corrupted.withUnsafeBytes {
+                _ = try? BodyCompression.decompressBody($0, with: compression, limit: 4_000, into: &writer)
+            }
+            #expect(writer.capacityByteCount <= 4_256)
         }
     }
 

@@ -3,6 +3,7 @@ import CQL
 import DataModel
 import Driver
 import Environment
+import NodeRuntime
 import SimulatedHost
 import Simulation
 import Testing
@@ -196,7 +197,7 @@ import Testing
         let settings: [String: String] = AuditLogTests.enabled.merging(
             ["audit_logging_options.included_categories": "DML,DLL"]) { first, _ in first }
         let cluster = try SimulatedCluster(seed: 1, settings: settings)
-        let failure = #expect(throws: (any Error).self) { try cluster.start() }
+        let failure = #expect(throws: ConfigurationError.self) { try cluster.start() }
         #expect(failure.map { "\($0)".contains("Unknown audit log category DLL") } == true)
     }
 }

@@ -70,7 +70,8 @@ import Testing
             try await site.cluster.waitUntilMembersAgree()
             try await site.runOn()
             site[2].machine.resume()
-            await #expect(throws: (any Error).self) { try await site.count(at: 2, .quorum) }
+            let error = await #expect(throws: CQLError.self) { try await site.count(at: 2, .quorum) }
+            #expect(String(describing: error).contains("Cannot achieve consistency level QUORUM"))
             try await site.cluster.waitUntil("the original stops", within: 30) {
                 site.hasLogged(2, "taken this node's place")
             }

@@ -110,7 +110,7 @@ import Testing
             try await nodes.restart(0)
             try await nodes.letTimePass(.seconds(70))
             var stale = consumer
-            let failure = await #expect(throws: (any Error).self) { try await stale.read() }
+            let failure = await #expect(throws: CQLError.self) { try await stale.read() }
             #expect(String(describing: failure).contains("before a repair"))
             #expect(try await other.read() == [])
             consumer.position = "'now'"
@@ -147,7 +147,8 @@ import Testing
             #expect(try await mover.read() + consumer.read() == [])
             try await nodes.letTimePass(.seconds(70))
             #expect(try await consumer.read() == [])
-            await #expect(throws: (any Error).self) { try await mover.read() }
+            let error = await #expect(throws: CQLError.self) { try await mover.read() }
+            #expect(String(describing: error).contains("before a repair"))
         }
     }
 

@@ -1,4 +1,5 @@
 import AntiEntropy
+import CQL
 import Cluster
 import Coordination
 import DataModel
@@ -199,7 +200,8 @@ import Testing
                 try await nodes.cluster.waitUntilClockIsMeasured(of: 2)
                 // Whatever takes a timestamp leaves the clock ahead after it is corrected.
                 _ = try await nodes[2].perform { $0.services.messages.clock.next() }
-                await #expect(throws: (any Error).self) { try await nodes.query("TRUNCATE k.t", at: 2) }
+                let error = await #expect(throws: CQLError.self) { try await nodes.query("TRUNCATE k.t", at: 2) }
+                #expect(String(describing: error).contains("minutes ahead"))
                 #expect(try await nodes.count(.one) == all)
             }
             try await nodes.restart(2)

@@ -1,4 +1,5 @@
 import AntiEntropy
+import CQL
 import Cluster
 import DataModel
 import RingChanges
@@ -166,7 +167,8 @@ import Testing
             try await nodes.ring { try await $0.assassinate(dead) }
             try await nodes.letTimePass(.seconds(60))
             #expect(try nodes.isIncomplete(3))
-            await #expect(throws: (any Error).self) { try await nodes.count(.all) }
+            let error = await #expect(throws: CQLError.self) { try await nodes.count(.all) }
+            #expect(String(describing: error).contains("Operation failed"))
         }
     }
 }

@@ -86,10 +86,11 @@ import Testing
             var slow = LinkBehavior()
             slow.latency = SimulatedLatency(minimum: .milliseconds(1_500), maximum: .milliseconds(1_500))
             cluster.world.network.setLink(from: cluster.nodes[0].machine, to: cluster.nodes[2].machine, slow)
-            await #expect(throws: (any Error).self) {
+            let error = await #expect(throws: CQLError.self) {
                 try await cluster.execute(
                     "BEGIN BATCH \(Self.insert); INSERT INTO k.t (id, c) VALUES (2, 2); APPLY BATCH")
             }
+            #expect(String(describing: error).contains("Operation timed out"))
             try await cluster.execute("TRUNCATE k.t", at: 1)
             try await Self.deliverLateWrites(cluster)
             #expect(try await cluster.execute(Self.select, at: 1, .all) == [])
@@ -101,10 +102,11 @@ import Testing
             var slow = LinkBehavior()
             slow.latency = SimulatedLatency(minimum: .milliseconds(1_500), maximum: .milliseconds(1_500))
             cluster.world.network.setLink(from: cluster.nodes[0].machine, to: cluster.nodes[2].machine, slow)
-            await #expect(throws: (any Error).self) {
+            let error = await #expect(throws: CQLError.self) {
                 try await cluster.execute(
                     "BEGIN BATCH \(Self.insert); INSERT INTO k.t (id, c) VALUES (2, 2); APPLY BATCH")
             }
+            #expect(String(describing: error).contains("Operation timed out"))
             try await cluster.letTimePass(.milliseconds(1_800))
             async let truncated: [String] = cluster.execute("TRUNCATE k.t")
             try await cluster.letTimePass(.milliseconds(400))

@@ -52,9 +52,10 @@ import Testing
             _ = try await connection.query(LostWritesTests.batch(100..<120, "before"))
             cluster.world.network.split([cluster.nodes[0].machine], from: [cluster.nodes[3].machine])
             async let outcome: Void = {
-                await #expect(throws: (any Error).self) {
+                let error = await #expect(throws: ClientError.self) {
                     _ = try await connection.query(LostWritesTests.batch(0..<40, "x"))
                 }
+                #expect(String(describing: error).contains("no response"))
             }()
             try await cluster.letTimePass(.milliseconds(500))
             cluster.nodes[0].crash()
@@ -114,7 +115,8 @@ import Testing
             for id in 0..<30 {
                 _ = try await connection.query("INSERT INTO k.t (id, v) VALUES (\(id), '\(value)')", options: options)
             }
-            await #expect(throws: (any Error).self) { _ = try await connection.query("TRUNCATE k.t") }
+            let error = await #expect(throws: CQLError.self) { _ = try await connection.query("TRUNCATE k.t") }
+            #expect(String(describing: error).contains("Cannot achieve consistency level ALL"))
             #expect(try await LostWritesTests.ids(cluster, at: 1, .quorum).count == 30)
             try await cluster.nodes[2].restart()
             // The truncation falls within the throttled delivery.

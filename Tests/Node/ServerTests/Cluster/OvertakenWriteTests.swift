@@ -140,7 +140,7 @@ import Testing
             try await nodes.query("INSERT INTO k.t (id, v) VALUES (1, 1) USING TIMESTAMP 5", at: 0, .any)
             try await nodes.kill(0)
             if skewSeconds < -60 {
-                let error = await #expect(throws: (any Error).self) {
+                let error = await #expect(throws: CQLError.self) {
                     try await recreate("id int PRIMARY KEY, v int", nodes)
                 }
                 #expect(String(describing: error).contains("clock is more than a minute behind"))

@@ -33,9 +33,10 @@ import Testing
     @Test func aForcedCleanupDeletesNothingThatARebuildWouldStillFetch() throws {
         try withRetainedRows(["a", "a"], replication: "'a': 1") { nodes, _ in
             try await nodes.kill(1, 2)
-            await #expect(throws: (any Error).self) {
+            let error = await #expect(throws: MetadataFailure.self) {
                 try await nodes.ring { try await $0.cleanup(nil, isForced: true) }
             }
+            #expect(String(describing: error).contains("required for a quorum"))
             try await nodes.restart(1, 2)
             for index in 1...2 { try await nodes.ring(at: index) { try await $0.rebuild(from: nil, keyspaces: ["k"]) } }
             #expect(try await nodes.count(.one) == OperatedCluster.rowCount)

@@ -1,4 +1,5 @@
 import CQL
+import Cluster
 import DataModel
 import Driver
 import Environment
@@ -73,7 +74,7 @@ import Testing
             #expect(cluster.nodes[0].running?.owners.count == 3)
             #expect(try await RingTests.count(cluster, at: 2) == RingTests.rowCount)
             #expect(try await RingTests.count(cluster, at: 0, .all) == RingTests.rowCount)
-            await #expect(throws: (any Error).self) { try await cluster.nodes[1].restart() }
+            await #expect(throws: MetadataFailure.left) { try await cluster.nodes[1].restart() }
         }
     }
 
@@ -88,7 +89,7 @@ import Testing
             #expect(cluster.nodes[3].running?.owners.count == 3)
             #expect(try await RingTests.count(cluster, at: 3, .all) == RingTests.rowCount)
             // Whoever has been replaced does not come back.
-            await #expect(throws: (any Error).self) { try await cluster.nodes[2].restart() }
+            await #expect(throws: MetadataFailure.left) { try await cluster.nodes[2].restart() }
         }
     }
 
@@ -104,7 +105,7 @@ import Testing
             try await cluster.nodes[4].start()
             #expect(cluster.nodes[4].running?.owners.count == 3)
             #expect(try await RingTests.count(cluster, at: 4, .all) == RingTests.rowCount)
-            await #expect(throws: (any Error).self) { try await cluster.nodes[2].restart() }
+            await #expect(throws: MetadataFailure.left) { try await cluster.nodes[2].restart() }
         }
     }
 

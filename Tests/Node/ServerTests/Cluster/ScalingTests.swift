@@ -70,7 +70,8 @@ import Testing
             try await nodes.query("TRUNCATE k.large")
             #expect(try await nodes[0].perform { try await $0.services.engine.compactions() }.isEmpty)
             #expect(try await nodes.count("k.large", .one) == 0)
-            await #expect(throws: (any Error).self) { try await command.value() }
+            let error = await #expect(throws: AdminRequestFailure.self) { try await command.value() }
+            #expect(String(describing: error).contains("cancelled"))
         }
     }
 
@@ -83,7 +84,7 @@ import Testing
             let disk = nodes[0].machine.disk
             disk.faults.capacityByteCount = disk.usedByteCount + 300_000
             let table = try #require(try nodes.metadata(0).schema.table("k", "large")).id
-            let error = await #expect(throws: (any Error).self) {
+            let error = await #expect(throws: StorageError.self) {
                 try await nodes[0].perform { try await $0.services.engine.compact(table: table) }
             }
             #expect(String(describing: error).contains("compaction needs"))

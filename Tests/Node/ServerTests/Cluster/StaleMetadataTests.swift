@@ -128,7 +128,8 @@ import Testing
             let ann = try await cluster.logIn("ann", at: 1)
             Self.failMetadata(of: cluster.nodes[1], false)
             try await cluster.waitUntilMembersAgree()
-            await #expect(throws: (any Error).self) { try await ann.query("SELECT v FROM k.t") }
+            let error = await #expect(throws: ClientError.self) { try await ann.query("SELECT v FROM k.t") }
+            #expect(String(describing: error).contains("was closed"))
             _ = try await cluster.logIn("ann", "other", at: 1).query("SELECT v FROM k.t")
         }
     }

@@ -1,4 +1,5 @@
 import AntiEntropy
+import CQL
 import Cluster
 import Coordination
 import DataModel
@@ -22,9 +23,10 @@ import Testing
             try await nodes.restart(1)
             try await nodes.loseFiles(of: 0)
             try await nodes.letTimePass(.seconds(30))
-            await #expect(throws: (any Error).self) {
+            let error = await #expect(throws: StreamFailure.self) {
                 try await nodes.ring(at: 1) { try await $0.rebuild(from: nil, keyspaces: ["k"]) }
             }
+            #expect(String(describing: error).contains("has lost data"))
             try await nodes[0].command(.work, "/scrub", [("keyspace", "k")], from: nodes.cluster.clients)
             try await nodes.ring(at: 1) { try await $0.rebuild(from: nil, keyspaces: ["k"]) }
         }
@@ -55,7 +57,8 @@ import Testing
             #expect(try nodes.isIncomplete(0))
             try await nodes.alter("1")
             try await nodes.settle()
-            await #expect(throws: (any Error).self) { try await nodes.count(.one) }
+            let error = await #expect(throws: CQLError.self) { try await nodes.count(.one) }
+            #expect(String(describing: error).contains("is corrupt"))
         }
     }
 

@@ -119,7 +119,8 @@ import Testing
             try await nodes.fill(at: 2, .all)
             try await Self.letSamplesPass(1, on: nodes)
             try await nodes.kill(2)
-            await #expect(throws: (any Error).self) { try await nodes.fill(.all) }
+            let error = await #expect(throws: CQLError.self) { try await nodes.fill(.all) }
+            #expect(String(describing: error).contains("Cannot achieve consistency level ALL"))
             try await nodes.fill(.quorum)
             try await Self.letSamplesPass(6, on: nodes)
             let during = try await History(nodes, at: 1)

@@ -70,9 +70,9 @@ import Testing
         let bytes: [UInt8] = history.bytes
         #expect(try MetricHistory(bytes: bytes) == history)
         for count in bytes.indices {
-            #expect(throws: (any Error).self) { try MetricHistory(bytes: Array(bytes.prefix(count))) }
+            #expect(throws: DecodingError.self) { try MetricHistory(bytes: Array(bytes.prefix(count))) }
         }
-        #expect(throws: (any Error).self) { try MetricHistory(bytes: [2] + bytes.dropFirst()) }
+        #expect(throws: DecodingError.self) { try MetricHistory(bytes: [2] + bytes.dropFirst()) }
     }
 
     @Test func readsTheDocumentedFormatAndSkipsLaterAdditions() throws {

@@ -12,7 +12,8 @@ import Testing
             let host: Host = cluster.node.machine.host
             let other: any Listener = try await host.network.listen(
                 at: cluster.node.address, on: host.loops, security: nil, makeHandler: { _ in IdleHandler() })
-            await #expect(throws: (any Error).self) { try await cluster.node.start() }
+            let error = await #expect(throws: NetworkError.self) { try await cluster.node.start() }
+            #expect(String(describing: error).contains("is taken"))
             await other.close()
             // The folder and the other ports are free again, too.
             try await cluster.node.start()

@@ -1,3 +1,4 @@
+import CQL
 import Driver
 import SimulatedHost
 import Simulation
@@ -17,9 +18,10 @@ import Testing
             faults.failureProbability = 1
             faults.failingPathPart = "commitlog"
             cluster.node.machine.disk.faults = faults
-            await #expect(throws: (any Error).self) {
+            let error = await #expect(throws: CQLError.self) {
                 _ = try await connection.query("INSERT INTO k.t (id, v) VALUES (2, 'lost')")
             }
+            #expect(String(describing: error).contains("the commit log failed"))
             cluster.node.machine.disk.faults = DiskFaults()
             try await cluster.clients.sleep(for: .seconds(5))
             try await body(cluster, connection)
@@ -28,8 +30,8 @@ import Testing
 
     @Test func byStopItLeavesItsClients() throws {
         try run("stop") { cluster, connection in
-            await #expect(throws: (any Error).self) { _ = try await connection.query("SELECT * FROM k.t") }
-            await #expect(throws: (any Error).self) { _ = try await cluster.clients.connect(to: cluster.node) }
+            await #expect(throws: ClientError.self) { _ = try await connection.query("SELECT * FROM k.t") }
+            await #expect(throws: ClientError.self) { _ = try await cluster.clients.connect(to: cluster.node) }
         }
     }
 
@@ -37,9 +39,10 @@ import Testing
         try run("stop_commit") { cluster, connection in
             let found = try await connection.query("SELECT v FROM k.t WHERE id = 1")
             #expect(found.rows.count == 1)
-            await #expect(throws: (any Error).self) {
+            let error = await #expect(throws: CQLError.self) {
                 _ = try await connection.query("INSERT INTO k.t (id, v) VALUES (3, 'refused')")
             }
+            #expect(String(describing: error).contains("the commit log failed"))
         }
     }
 

@@ -160,7 +160,7 @@ import Testing
             try await nodes.cluster.waitUntil("the build has read the row", within: 30) {
                 try await nodes.viewStatus().build.share == 1
             }
-            let failure = await #expect(throws: (any Error).self) { try await nodes.checkView() }
+            let failure = await #expect(throws: ViewFailure.self) { try await nodes.checkView() }
             #expect(String(describing: failure).contains("commitlog_segment_size"))
         }
     }
@@ -171,7 +171,7 @@ import Testing
             try await nodes.loseRows(of: "by_v", on: [0, 1])
             let dead = try nodes.id(2)
             try await nodes.kill(2)
-            let failure = await #expect(throws: (any Error).self) {
+            let failure = await #expect(throws: AdminRequestFailure.self) {
                 try await nodes[0].command(.work, "/views/check", from: nodes.cluster.clients)
             }
             #expect(String(describing: failure).contains("The check of k.by_v is incomplete"))

@@ -1,3 +1,4 @@
+import CQL
 import Cluster
 import DataModel
 import NodeCore
@@ -96,7 +97,8 @@ import Testing
             let filler = update(-(ViewBacklog.byteLimit / ViewBacklog.mutationOverhead)..<0)
             try await nodes.query("BEGIN BATCH \(delete) >= 300; \(filler); APPLY BATCH")
             try await nodes.query(update(0..<1))
-            await #expect(throws: (any Error).self) { try await nodes.query(delete + ">= 0") }
+            let error = await #expect(throws: CQLError.self) { try await nodes.query(delete + ">= 0") }
+            #expect(String(describing: error).contains("overloaded"))
             nodes[1].machine.resume()
             try await nodes.waitUntilViewUpdatesAreDelivered()
             try await nodes.query(delete + ">= 0")
@@ -111,7 +113,8 @@ import Testing
             let update = "UPDATE k.wide SET v = \(other) WHERE p = \(own) AND id IN "
             nodes[1].machine.suspend()
             try await nodes.query(update + "(\((0..<rowCount).map(String.init).joined(separator: ", ")))")
-            await #expect(throws: (any Error).self) { try await nodes.query(update + "(-1)") }
+            let error = await #expect(throws: CQLError.self) { try await nodes.query(update + "(-1)") }
+            #expect(String(describing: error).contains("overloaded"))
             nodes[1].machine.resume()
             try await nodes.waitUntilViewUpdatesAreDelivered()
             try await nodes.query(update + "(-2)")
