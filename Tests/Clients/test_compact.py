@@ -91,3 +91,13 @@ def test_the_data_points_of_kairosdb(session):
         "ORDER BY column1 DESC LIMIT ?"
     )
     assert list(session.execute(select, (b"cpu", b"", b"\7", 10))) == [(b"\2", b"xx"), (b"\0", b"")]
+
+
+def test_describe_replays_after_compact_storage_is_dropped(session):
+    session.execute("CREATE TABLE tests.once_bare (k int, c int, PRIMARY KEY (k, c)) WITH COMPACT STORAGE")
+    session.execute("ALTER TABLE tests.once_bare DROP COMPACT STORAGE")
+    text = session.execute("DESCRIBE TABLE tests.once_bare").one().create_statement
+    session.execute("DROP TABLE tests.once_bare")
+    session.execute(text)
+    session.execute("INSERT INTO tests.once_bare (k, c) VALUES (1, 2)")
+    assert session.execute("SELECT c FROM tests.once_bare").one().c == 2

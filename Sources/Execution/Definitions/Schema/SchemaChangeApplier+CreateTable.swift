@@ -169,7 +169,11 @@ extension SchemaChangeApplier {
         let names: [String] = layout.declarations.keys.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) }
         for name in names {
             guard let declaration = layout.declarations[name] else { continue }
-            types[name] = try resolver.resolve(declaration.type)
+            // DESCRIBE shows this column after DROP COMPACT STORAGE.
+            let isEmptyValue: Bool =
+                name.hasPrefix("value") && declaration.type == .userDefined(QualifiedName(name: "empty"))
+                && keyspace.types["empty"] == nil
+            types[name] = isEmptyValue ? CQLType.emptyType : try resolver.resolve(declaration.type)
         }
         try checkKey(layout, table: table)
         try checkOrdering(layout)
