@@ -104,3 +104,31 @@ def test_only_a_position_within_a_snapshot_is_masked(guarded, roles, table, key)
         read(reader, "masked")
     admin.execute(f"GRANT UNMASK ON t TO {name}")
     assert shown(within) == {within}
+
+
+def test_a_filter_does_not_reveal_a_masked_position(roles):
+    admin, reader, name = roles
+    admin.execute(MASK)
+    admin.execute(f"GRANT SELECT, MODIFY ON {CONSUMERS} TO {name}")
+    row = f"WHERE keyspace_name = '{name}' AND table_name = 't' AND consumer = 'c'"
+    within = read(admin, "snapshot")[0][0].position
+    admin.execute(f"UPDATE {CONSUMERS} SET position = '{within}' {row}")
+    select = f"SELECT position FROM {CONSUMERS} {row} AND position > '{within[:-1]}' ALLOW FILTERING"
+    with pytest.raises(Unauthorized, match="SELECT_MASKED"):
+        reader.execute(select)
+    admin.execute(f"GRANT SELECT_MASKED ON t TO {name}")
+    assert reader.execute(select).one().position == "masked"
+
+
+@pytest.mark.parametrize("table", ["t_export_positions", "unrelated_export_positions"])
+def test_a_position_is_replaced_conditionally_without_unmask(roles, table):
+    admin, reader, name = roles
+    admin.execute(MASK)
+    admin.execute(f"CREATE TABLE {table} (job text PRIMARY KEY, position text)")
+    admin.execute(f"GRANT SELECT, MODIFY ON {table} TO {name}")
+    reader.execute(f"INSERT INTO {table} (job, position) VALUES ('j', 'a')")
+    update = f"UPDATE {table} SET position = 'b' WHERE job = 'j' IF position"
+    assert reader.execute(f"{update} = 'a'").was_applied
+    if table == "t_export_positions":
+        with pytest.raises(Unauthorized, match="SELECT_MASKED"):
+            reader.execute(f"{update} > 'a'")

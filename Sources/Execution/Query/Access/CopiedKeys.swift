@@ -52,8 +52,7 @@ enum CopiedKeys: Equatable, Sendable {
             return tables.map { (keyspace, name) -> MaskAccess in
                 let permissions: PermissionSet = principal.permissions(on: .table(keyspace: keyspace, name: name))
                 guard permissions.contains(.select) else { return .masked }
-                // Any reader of a feed may store its position with a condition.
-                return min(.filtering, CopiedKeys.access(toKeysOf: schema.table(keyspace, name), with: permissions))
+                return CopiedKeys.access(toKeysOf: schema.table(keyspace, name), with: permissions)
             }.max() ?? .clear
         }
         let exported: TableDefinition? = schema.table(keyspace, state.exportedName(of: tableName))

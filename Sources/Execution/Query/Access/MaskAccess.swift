@@ -57,7 +57,7 @@ extension RequestContext {
             let computed: [CompiledColumn] = (step.plan.staticChanges + step.plan.regularChanges).filter(\.isComputed)
                 .map(\.column)
             guard case .columns(let conditions) = step.plan.condition else { return computed }
-            return computed + conditions.map(\.column)
+            return computed + conditions.filter(\.canRevealMaskedValue).map(\.column)
         }
         let masked: [CompiledColumn] = work.table.columns.filter { column in
             column.mask != nil && compared.contains { $0 === column }
@@ -77,6 +77,14 @@ extension RequestContext {
                 "User \(login?.principal.role ?? "anonymous") has no UNMASK nor SELECT_MASKED permission on table "
                 + "\(table.keyspace).\(table.name), cannot query masked columns "
                 + "[\(columns.map(\.name).joined(separator: ", "))]")
+    }
+}
+
+extension ColumnCondition {
+    /// Any consumer may replace its position on the condition that it is unchanged. Unlike a range, that condition
+    /// cannot narrow down the key in a position.
+    fileprivate var canRevealMaskedValue: Bool {
+        if case .compare(.equal, _) = check { column.definition.mask != nil } else { true }
     }
 }
 
