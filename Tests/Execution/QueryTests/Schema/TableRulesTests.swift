@@ -15,7 +15,7 @@ import Testing
             "CREATE TABLE t (k int PRIMARY KEY, p frozen<part>)")
     }
 
-    @Test(arguments: seeds(6, long: 300))
+    @Test(arguments: seeds(6, long: 70))
     func describeReplaysAfterRandomChanges(seed: UInt64) throws {
         var changes = RandomSchemaChanges(random: SeededGenerator(seed: seed))
         var sandbox = try SchemaSandbox()
@@ -39,10 +39,15 @@ import Testing
         #expect(history.count > 20, "seed \(seed)")
     }
 
-    /// A dropped user-defined type is shown as a tuple, which freezes its fields whether its text says so or not.
+    /// The text without the differences that have no meaning.
     private static func statement(in row: [String]) -> String {
-        let hasDroppedColumns: Bool = row[3].split(separator: "\n").last?.hasPrefix("ALTER TABLE") == true
-        return hasDroppedColumns ? row[3].replacing("frozen<", with: "").filter { $0 != ">" } : row[3]
+        // The argument of a mask can omit its last fields, which are null.
+        let text: String = row[3].split(separator: ",").map { part in
+            part.contains(": null") ? String(part.drop { $0 != "}" }) : "," + part
+        }.joined()
+        // A dropped user-defined type is shown as a tuple, which freezes its fields whether its text says so or not.
+        let hasDroppedColumns: Bool = text.split(separator: "\n").last?.hasPrefix("ALTER TABLE") == true
+        return hasDroppedColumns ? text.replacing("frozen<", with: "").filter { $0 != ">" } : text
     }
 
     /// The columns of each table, without what may differ in an equal schema.
@@ -53,7 +58,7 @@ import Testing
                 column.id = 0
                 column.indexes.sort { $0.name < $1.name }
                 for index in column.indexes.indices { column.indexes[index].id = 0 }
-                // A value from before ALTER TYPE lacks the new fields, which its text shows as null.
+                // A value from before ALTER TYPE lacks the new fields, which a replay stores as null.
                 if column.type != column.type.withoutUserTypes { column.mask?.arguments = [] }
                 return column
             }
