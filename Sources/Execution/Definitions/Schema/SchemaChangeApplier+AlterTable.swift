@@ -45,20 +45,25 @@ extension SchemaChangeApplier {
         let resolver = TypeResolver(keyspace: keyspace)
         var columns: [ColumnDefinition] = table.columns
         var nextID: UInt16 = table.nextColumnID
+        var names = Set(columns.map(\.name))
+        let droppedByName: [String: DroppedColumn] = table.droppedColumns.keyed(by: \.name)
+        let isCounter: Bool = table.isCounter
         for declaration in declarations {
             let name: String = declaration.name
             let type = try resolver.resolve(declaration.type)
-            if columns.contains(where: { $0.name == name }) {
+            if !names.insert(name).inserted {
                 if ifNotExists { continue }
                 throw .invalid(message: "Column with name '\(name)' already exists")
             }
             try CompactLayout.checkAdding(to: table)
-            try checkAgainstDropped(declaration, type: type, table: table)
+            if let dropped = droppedByName[name] {
+                try check(declaration, type: type, against: dropped, inCounterTable: isCounter)
+            }
             let mask: MaskDefinition? = try definition(of: declaration.mask, for: name, type, in: keyspace)
             let kind: ColumnKind = declaration.isStatic ? .static : .regular
             // Older formats would also expose the cells written before the drop time.
             if context.formats >= .returningColumns,
-                let dropped = table.droppedColumns.first(where: { $0.name == name }), dropped.keepsLaterCells
+                let dropped = droppedByName[name], dropped.keepsLaterCells
             {
                 columns.append(ColumnDefinition(name: name, id: dropped.id, kind: kind, type: type, mask: mask))
                 columns[columns.count - 1].checks = try checks(
@@ -80,11 +85,10 @@ extension SchemaChangeApplier {
     }
 
     /// A re-added column sees the cells of the dropped one, so its type must be able to read them.
-    private func checkAgainstDropped(
-        _ declaration: ColumnDeclaration, type: CQLType, table: TableDefinition
+    private func check(
+        _ declaration: ColumnDeclaration, type: CQLType, against dropped: DroppedColumn, inCounterTable: Bool
     ) throws(CQLError) {
         let name: String = declaration.name
-        guard let dropped = table.droppedColumns.first(where: { $0.name == name }) else { return }
         let new: CQLType = type.withoutUserTypes
         guard new.canReadCells(of: dropped.type), !dropped.keepsLaterCells || new.canReadPaths(of: dropped.type) else {
             throw .invalid(
@@ -97,7 +101,7 @@ extension SchemaChangeApplier {
                 message: "Cannot re-add previously dropped column '\(name)' of kind \(kind.rawValue.uppercased()), "
                     + "incompatible with previous kind \(dropped.kind.rawValue.uppercased())")
         }
-        if table.isCounter || dropped.type == .counter {
+        if inCounterTable || dropped.type == .counter {
             throw .invalid(message: "Cannot re-add previously dropped counter column \(name)")
         }
     }
@@ -124,11 +128,11 @@ extension SchemaChangeApplier {
     private func dropping(
         _ names: [String], ifExists: Bool, at timestamp: Int64?, from table: TableDefinition
     ) throws(CQLError) -> TableDefinition {
-        var columns: [ColumnDefinition] = table.columns
-        var dropped: [DroppedColumn] = table.droppedColumns
+        var remaining: [String: ColumnDefinition] = table.columns.keyed(by: \.name)
+        var dropped: [String: DroppedColumn] = table.droppedColumns.keyed(by: \.name)
         var handled: Set<String> = []
         for name in names where handled.insert(name).inserted {
-            guard let column = table.column(named: name), column.name.isExactly(name) else {
+            guard let column = remaining[name], column.name.isExactly(name) else {
                 if ifExists { continue }
                 throw .invalid(message: "Column \(name) was not found in table '\(displayName(table))'")
             }
@@ -141,17 +145,15 @@ extension SchemaChangeApplier {
             }
             try CompactLayout.checkDropping(name, column.kind, from: table)
             try checkIndexes(of: column, "Cannot drop")
-            columns.removeAll { $0.name == name }
+            remaining[name] = nil
             // Cells that an earlier drop deleted stay deleted.
-            let earlier: Int64 = dropped.first { $0.name == name && $0.id == column.id }?.droppedAt ?? .min
-            dropped.removeAll { $0.name == name }
-            dropped.append(
-                DroppedColumn(
-                    name: name, id: timestamp == nil ? DroppedColumn.noID : column.id, kind: column.kind,
-                    type: column.type.withoutUserTypes, droppedAt: max(timestamp ?? context.nowMicroseconds, earlier)))
+            let earlier: Int64 = dropped[name].flatMap { $0.id == column.id ? $0.droppedAt : nil } ?? .min
+            dropped[name] = DroppedColumn(
+                name: name, id: timestamp == nil ? DroppedColumn.noID : column.id, kind: column.kind,
+                type: column.type.withoutUserTypes, droppedAt: max(timestamp ?? context.nowMicroseconds, earlier))
         }
-        var altered: TableDefinition = table.replacingColumns(columns)
-        altered.droppedColumns = dropped.sorted { $0.name.utf8.lexicographicallyPrecedes($1.name.utf8) }
+        var altered: TableDefinition = table.replacingColumns(table.columns.filter { remaining[$0.name] != nil })
+        altered.droppedColumns = dropped.values.sorted { $0.name.utf8.lexicographicallyPrecedes($1.name.utf8) }
         return altered
     }
 

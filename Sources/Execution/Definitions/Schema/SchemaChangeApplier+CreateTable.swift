@@ -32,8 +32,9 @@ extension SchemaChangeApplier {
         var (options, id): (TableOptions, UUID) = try newOptionsAndID(properties)
         var columns = try columns(of: layout, table: name, keyspace: keyspace)
         try mask(&columns, as: statement.columns, in: keyspace)
+        let indexes: [String: Int] = columns.indices.keyed { columns[$0].name }
         for declaration in statement.columns where !declaration.checks.isEmpty {
-            guard let index = columns.firstIndex(where: { $0.name == declaration.name }) else { continue }
+            guard let index = indexes[declaration.name] else { continue }
             columns[index].checks = try checks(declaration.checks, on: columns[index], in: keyspace)
         }
         let nextColumnID: UInt16 = try assignColumnIDs(&columns, &options)
@@ -177,7 +178,8 @@ extension SchemaChangeApplier {
         }
         try checkKey(layout, table: table)
         try checkOrdering(layout)
-        let keyNames: [String] = layout.key.partition + layout.key.clustering
+        let keyNames = Set(layout.key.partition + layout.key.clustering)
+        let descending = Set(layout.ordering.filter(\.isDescending).map(\.column))
         let cellNames: [String] = names.filter { !keyNames.contains($0) }
         var columns: [ColumnDefinition] = []
         for (position, name) in layout.key.partition.enumerated() {
@@ -186,7 +188,7 @@ extension SchemaChangeApplier {
         }
         for (position, name) in layout.key.clustering.enumerated() {
             guard let type = types[name] else { continue }
-            let isDescending: Bool = layout.ordering.first { $0.column == name }?.isDescending ?? false
+            let isDescending: Bool = descending.contains(name)
             columns.append(
                 ColumnDefinition(
                     name: name, kind: .clustering, position: position, type: type, isDescending: isDescending))

@@ -24,8 +24,9 @@ extension SchemaChangeApplier {
     func mask(
         _ columns: inout [ColumnDefinition], as declarations: [ColumnDeclaration], in keyspace: KeyspaceDefinition
     ) throws(CQLError) {
+        let indexes: [String: Int] = columns.indices.keyed { columns[$0].name }
         for declaration in declarations where declaration.mask != nil {
-            guard let index = columns.firstIndex(where: { $0.name == declaration.name }) else { continue }
+            guard let index = indexes[declaration.name] else { continue }
             columns[index].mask = try definition(
                 of: declaration.mask, for: declaration.name, columns[index].type, in: keyspace)
         }

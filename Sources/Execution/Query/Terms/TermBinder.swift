@@ -170,14 +170,16 @@ package struct TermBinder {
         guard case .userDefined(let definition, _) = type else {
             throw .invalid(message: "Invalid user type literal for \(name) of type \(type.cqlName)")
         }
-        try meter.add(8 * (fields.count + 8) * definition.fieldNames.count)
-        for field in fields where !definition.fieldNames.contains(field.field) {
+        try meter.add(64 * (fields.count + definition.fieldNames.count))
+        let known = Set(definition.fieldNames)
+        let given = Dictionary(fields.map { ($0.field, $0) }) { first, _ in first }
+        for field in fields where !known.contains(field.field) {
             throw .invalid(
                 message: "Unknown field '\(field.field)' in value of user defined type \(definition.name)")
         }
         var bound: [Expression] = []
         for (index, fieldName) in definition.fieldNames.enumerated() {
-            if let field = fields.first(where: { $0.field == fieldName }) {
+            if let field = given[fieldName] {
                 let literal = "Invalid user type literal for \(name): field \(fieldName)"
                 try check(field.value, is: definition.fieldTypes[index], literal)
                 bound.append(
