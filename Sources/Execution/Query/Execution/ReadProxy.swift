@@ -146,7 +146,7 @@ final class ReadProxy: @unchecked Sendable {
 
     private func request(_ search: IndexCommand, of table: CompiledTable, for read: SelectRead) -> IndexSearchRequest {
         var request = IndexSearchRequest(table: table.definition.id, command: search)
-        if coordination.view.messages.formats >= .newest { request.command.nowSeconds = read.run.now }
+        if coordination.view.messages.formats >= .indexExpiry { request.command.nowSeconds = read.run.now }
         return request
     }
 

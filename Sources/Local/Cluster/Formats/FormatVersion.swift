@@ -77,6 +77,8 @@ package struct FormatVersion: RawRepresentable, Hashable, Comparable, Sendable, 
     package static let indexFilters: FormatVersion = FormatVersion(rawValue: 15)
     /// Tables record which of their indexes were declared as local.
     package static let localIndexes = FormatVersion(rawValue: 16)
+    /// Index entries have an expiry, and searches have the time of their read.
+    package static let indexExpiry = FormatVersion(rawValue: 16)
 
     /// The newest version that this release supports.
     package static let newest = FormatVersion(rawValue: 16)

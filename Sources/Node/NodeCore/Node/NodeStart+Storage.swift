@@ -212,7 +212,7 @@ extension SSTableFormat {
 extension ShardManifest.Format {
     init(_ formats: FormatVersion) {
         switch formats {
-        case FormatVersion.newest...: self = .indexExpiry
+        case FormatVersion.indexExpiry...: self = .indexExpiry
         case FormatVersion.rangeStates...: self = .rangeStates
         case FormatVersion.storageRecords...: self = .records
         default: self = .first
