@@ -71,6 +71,7 @@ package enum InjectedBug: String, CaseIterable, Sendable {
     case rankingSkipsTooMuch = "ranking-skips-too-much"
     case rankingTrustsIndex = "ranking-trusts-index"
     case replicasIntersectAlone = "replicas-intersect-alone"
+    case startAfterDeadline = "start-after-deadline"
 
     /// The enabled bug. Set only by the simulator, on its single thread, before a simulation starts.
     package nonisolated(unsafe) static var active: InjectedBug?
@@ -149,6 +150,7 @@ package enum InjectedBug: String, CaseIterable, Sendable {
         case .applyRetryTwice: "a transaction whose ID has an outcome is executed again"
         case .commitAtArrivalTime: "a transaction evaluates now() and TTLs at the time of its arrival"
         case .backupTearsGroups: "backups do not record transactions and logged batches as a whole"
+        case .startAfterDeadline: "a statement that has timed out in a queue is still executed"
         case .copyIsNewWrite: "a driver's second copy of a serial write gets a new timestamp"
         }
     }

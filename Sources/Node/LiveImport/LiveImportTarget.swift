@@ -88,7 +88,8 @@ package final class LiveImportTarget: ImportTarget {
             }
             do {
                 _ = try await changes.apply(
-                    statement, keyspace: table.keyspace, by: nil, guardrails: RetriedGuardrails())
+                    statement, keyspace: table.keyspace, by: nil, guardrails: RetriedGuardrails(),
+                    deadline: Deadline(.seconds(10), services.group.executors[0].host.time))
             } catch let error as CQLError {
                 throw AdminFailure.unavailable("The table could not be created: \(error.message).")
             }

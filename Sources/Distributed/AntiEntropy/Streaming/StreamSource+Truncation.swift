@@ -38,7 +38,7 @@ extension StreamSource {
             throw Refusal(code: StreamRefusal.malformed, reason: "an invalid table ID")
         }
         do {
-            try await truncate(table)
+            try await truncate(table, message.sender)
         } catch { throw Refusal(code: StreamRefusal.failed, reason: "\(error)") }
         return []
     }

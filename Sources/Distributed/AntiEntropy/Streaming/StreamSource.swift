@@ -20,7 +20,7 @@ package final class StreamSource: @unchecked Sendable {
     let settings: StreamSettings
     private let appliedEpoch: @Sendable () -> UInt64
     private let isRemote: @Sendable (NodeID) -> Bool
-    let truncate: @Sendable (UUID) async throws -> Void
+    let truncate: @Sendable (UUID, _ source: NodeID) async throws -> Void
     private let truncations: TruncationTimes?
     private let watermarks: RepairWatermarks?
     private let verifyFailed: @Sendable (_ path: String, StorageError) -> Void
@@ -58,7 +58,8 @@ package final class StreamSource: @unchecked Sendable {
     package init(
         engine: StorageEngine, host: Host, messenger: any Messenger, settings: StreamSettings = StreamSettings(),
         appliedEpoch: @escaping @Sendable () -> UInt64, isRemote: @escaping @Sendable (NodeID) -> Bool = { _ in false },
-        truncate: @escaping @Sendable (UUID) async throws -> Void, truncations: TruncationTimes? = nil,
+        truncate: @escaping @Sendable (UUID, _ source: NodeID) async throws -> Void,
+        truncations: TruncationTimes? = nil,
         watermarks: RepairWatermarks? = nil,
         verifyFailed: @escaping @Sendable (_ path: String, StorageError) -> Void = { _, _ in }
     ) {

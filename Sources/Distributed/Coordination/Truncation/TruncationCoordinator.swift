@@ -35,6 +35,8 @@ package enum TruncationFailure: Error, Sendable, Equatable, CustomStringConverti
 /// returns it, and the coordinator retries with a higher stamp. Replicas use the stamp to distinguish rows read before
 /// the truncation from rows read after it.
 ///
+/// No shard removes rows after the deadline, because the client may then have written new ones.
+///
 ///     request := table (16) · stamp i64        response := nothing | stamp i64, the known stamp that is not older
 package final class TruncationCoordinator: Sendable {
     /// Pauses the writes to a table if they must not overlap its truncation, and returns a closure that resumes them
@@ -52,6 +54,7 @@ package final class TruncationCoordinator: Sendable {
     private let times: TruncationTimes
     private let clock: HybridClock
     private let messenger: any Messenger
+    private let deadlines: TruncationDeadlines
     private let liveness: Liveness
     private let host: Host
     private let emptied = Hook<@Sendable (UUID) async throws -> Void>()
@@ -64,7 +67,7 @@ package final class TruncationCoordinator: Sendable {
     private let coordinated: Mutex<[UUID: Int]> = Mutex([:])
 
     package init(
-        local: NodeID, engine: StorageEngine, times: TruncationTimes, clock: HybridClock, messenger: any Messenger,
+        local: NodeID, engine: StorageEngine, times: TruncationTimes, clock: HybridClock, messenger: MessageService,
         liveness: Liveness, host: Host
     ) {
         self.local = local
@@ -72,32 +75,27 @@ package final class TruncationCoordinator: Sendable {
         self.times = times
         self.clock = clock
         self.messenger = messenger
+        self.deadlines = TruncationDeadlines(messages: messenger, time: host.time)
         self.liveness = liveness
         self.host = host
     }
 
     /// Registers the handler for truncation requests. Call once, before any message arrives.
     package func register() {
+        deadlines.register()
         messenger.handle(.truncate) { [self] incoming in
-            let (table, stamp): (UUID, Int64) = try TruncationCoordinator.request(incoming.body)
+            let request = try TruncationRequest(decoding: incoming.body)
             if let skewReason = clock.futureSkewReason {
                 throw Refusal(code: TruncationCoordinator.failureCode, reason: skewReason)
             }
+            let deadline: Deadline = try await deadlines.deadline(of: request, from: incoming.sender)
             do throws(LocalFailure) {
-                guard let known = try await truncateLocally(table, stamp) else { return [] }
+                guard let known = try await truncateLocally(request, by: deadline) else { return [] }
                 var writer = ByteWriter(capacity: 8)
                 writer.write(known)
                 return writer.array()
             } catch { throw Refusal(code: TruncationCoordinator.failureCode, reason: error.reason) }
         }
-    }
-
-    private static func request(_ body: [UInt8]) throws -> (UUID, Int64) {
-        do throws(DecodingError) {
-            var reader = ByteReader(body.span.bytes)
-            let table: UUID = try reader.readIdentifier()
-            return (table, try reader.readInt64())
-        } catch { throw Refusal(code: malformedCode, reason: "\(error)") }
     }
 
     /// Sets the callback that runs after a table is emptied here and before that is acknowledged. It notifies the nodes
@@ -114,9 +112,14 @@ package final class TruncationCoordinator: Sendable {
 
     /// Empties a table on this node only, because a node that streamed rows to this one has truncated it. Does nothing
     /// if the table does not exist here.
-    package func truncateForSource(_ table: UUID) async throws {
+    package func truncateForSource(_ table: UUID, source: NodeID? = nil) async throws {
+        var deadline: Deadline?
+        if let source {
+            let request = TruncationRequest(table: table, stamp: TruncationDeadlines.anyStamp)
+            deadline = try await deadlines.deadline(of: request, from: source)
+        }
         do throws(LocalFailure) {
-            _ = try await emptyLocalTable(table, nil)
+            _ = try await emptyLocalTable(table, nil, by: deadline)
         } catch .unknownTable {
             return
         } catch { throw Refusal(code: TruncationCoordinator.failureCode, reason: error.reason) }
@@ -138,6 +141,7 @@ package final class TruncationCoordinator: Sendable {
     package func truncate(_ table: UUID, views: [UUID] = [], members: [Member], timeout: Duration)
         async throws(TruncationFailure)
     {
+        let deadline = Deadline(timeout, host.time)
         let members: [Member] = members.filter { $0.state != .left }
         let aliveCount: Int = members.count { liveness.isAlive($0.id) }
         guard aliveCount == members.count else { throw .unavailable(required: members.count, alive: aliveCount) }
@@ -147,15 +151,14 @@ package final class TruncationCoordinator: Sendable {
         {
             throw .failed(at: localMember.internode, reason: skewReason)
         }
-        let start: UInt64 = host.time.monotonicNanoseconds
         let resume: (@Sendable () async -> Void)?
         do {
-            resume = try await pausing.function?(
-                table, UInt64(clamping: Int128(start) + timeout.attoseconds / 1_000_000_000))
+            resume = try await pausing.function?(table, deadline.nanoseconds)
         } catch {
             throw error as? TruncationFailure ?? .timedOut(received: 0)
         }
-        let lease: IntentBarrier.Lease? = await barrier.function?.raise(on: [table], timeout: timeout)
+        let lease: IntentBarrier.Lease? = await barrier.function?.raise(
+            on: [table], timeout: deadline.remaining(host.time))
         var failure: TruncationFailure?
         do throws(TruncationFailure) {
             if let failures = lease?.failures, !failures.isEmpty {
@@ -164,17 +167,14 @@ package final class TruncationCoordinator: Sendable {
                 }
                 throw .timedOut(received: members.count - failures.count)
             }
-            try await truncate(table, on: members, since: start, timeout: timeout)
-            for view in views {
-                try await truncate(view, on: members, since: host.time.monotonicNanoseconds, timeout: timeout)
-            }
+            for id in [table] + views { try await truncate(id, on: members, by: deadline) }
         } catch { failure = error }
         barrier.function?.lift(lease)
         await resume?()
         if let failure { throw failure }
     }
 
-    private func truncate(_ table: UUID, on members: [Member], since start: UInt64, timeout: Duration)
+    private func truncate(_ table: UUID, on members: [Member], by deadline: Deadline)
         async throws(TruncationFailure)
     {
         countCoordinated(table, by: 1)
@@ -183,11 +183,10 @@ package final class TruncationCoordinator: Sendable {
         // knows.
         var newest: Int64 = times.newest
         for _ in 0..<TruncationCoordinator.attemptLimit {
-            // After the timeout, the client may have truncated again and written new rows.
-            guard Duration.nanoseconds(host.time.monotonicNanoseconds &- start) < timeout else { break }
+            if deadline.forbidsStart(host.time) { break }
             let (next, overflows) = newest.addingReportingOverflow(1)
             let stamp: Int64 = max(clock.next(), overflows ? newest : next)
-            newest = try await truncate(table, stamp: stamp, members: members, timeout: timeout)
+            newest = try await send(TruncationRequest(table: table, stamp: stamp), to: members, by: deadline)
             if newest < stamp { return }
         }
         throw .timedOut(received: 0)
@@ -205,11 +204,13 @@ package final class TruncationCoordinator: Sendable {
     }
 
     /// Sends one round of requests. Returns the newest conflicting stamp, or 0 if all members truncated the table.
-    private func truncate(
-        _ table: UUID, stamp: Int64, members: [Member], timeout: Duration
+    private func send(
+        _ request: TruncationRequest, to members: [Member], by deadline: Deadline
     ) async throws(TruncationFailure) -> Int64 {
+        deadlines.offer(deadline, for: request)
+        defer { deadlines.withdraw(request) }
         let requests = RequestFanOut<Member, Int64?>("truncate", to: members, of: host) { [self] member in
-            try await truncate(table, stamp, at: member, timeout: timeout)
+            try await truncate(request, at: member, by: deadline)
         }
         var receivedCount = 0
         var newest: Int64 = 0
@@ -232,22 +233,21 @@ package final class TruncationCoordinator: Sendable {
 
     /// Truncates the table on one member. Returns the member's stamp instead if that is not older. On loop 0.
     private func truncate(
-        _ table: UUID, _ stamp: Int64, at member: Member, timeout: Duration
+        _ request: TruncationRequest, at member: Member, by deadline: Deadline
     ) async throws(TruncationFailure) -> Int64? {
         if member.id == local {
             do throws(LocalFailure) {
-                return try await truncateLocally(table, stamp)
+                return try await truncateLocally(request, by: deadline)
             } catch {
+                if case .expired = error { throw .timedOut(received: 0) }
                 if case .storage(let failure) = error { throw .storage(failure) }
                 throw .failed(at: member.internode, reason: error.reason)
             }
         }
-        var writer = ByteWriter(capacity: 24)
-        writer.writeIdentifier(table)
-        writer.write(stamp)
         let response: [UInt8]
         do throws(MessageFailure) {
-            response = try await messenger.request(.truncate, writer.array(), to: member.id, timeout: timeout)
+            response = try await messenger.request(
+                .truncate, request.bytes, to: member.id, timeout: deadline.remaining(host.time))
         } catch {
             guard case .refused(_, _, let reason) = error else { throw .timedOut(received: 0) }
             throw .failed(at: member.internode, reason: reason)
@@ -264,6 +264,7 @@ package final class TruncationCoordinator: Sendable {
 
     private enum LocalFailure: Error {
         case unknownTable(UUID)
+        case expired
         case recordFailed(MetadataError)
         case storage(StorageError)
         case notificationFailed(String)
@@ -271,6 +272,7 @@ package final class TruncationCoordinator: Sendable {
         var reason: String {
             switch self {
             case .unknownTable(let table): "this node has no table with id \(table)"
+            case .expired: "it timed out before the rows were removed; repeat it, if necessary with USING TIMEOUT"
             case .recordFailed(let failure): "\(failure)"
             case .storage(let failure): "\(failure)"
             case .notificationFailed(let reason): "data streamed from this node could not be truncated: \(reason)"
@@ -279,25 +281,32 @@ package final class TruncationCoordinator: Sendable {
     }
 
     /// Performs this node's part of a truncation. On loop 0.
-    private func truncateLocally(_ table: UUID, _ stamp: Int64) async throws(LocalFailure) -> Int64? {
-        await willEmpty.function?(table)
-        if let known = try await emptyLocalTable(table, stamp) { return known }
+    private func truncateLocally(_ request: TruncationRequest, by deadline: Deadline) async throws(LocalFailure)
+        -> Int64?
+    {
+        await willEmpty.function?(request.table)
+        if let known = try await emptyLocalTable(request.table, request.stamp, by: deadline) { return known }
         guard let notify = emptied.function else { return nil }
+        deadlines.offer(deadline, for: request)
+        defer { deadlines.withdraw(request) }
         do {
-            try await notify(table)
+            try await notify(request.table)
         } catch { throw .notificationFailed("\(error)") }
         return nil
     }
 
     /// - Parameter stamp: nil unless this is part of a cluster-wide truncation.
     /// - Returns: This node's stamp if it is not older than `stamp`, in which case nothing was done.
-    private func emptyLocalTable(_ table: UUID, _ stamp: Int64?) async throws(LocalFailure) -> Int64? {
+    private func emptyLocalTable(_ table: UUID, _ stamp: Int64?, by deadline: Deadline?) async throws(LocalFailure)
+        -> Int64?
+    {
         // A truncation that timed out may still be taking its snapshot, and must not end after its retry is acknowledged.
         await enterGate(of: table)
         defer { leaveGate(of: table) }
         guard engine.shards[0].table(table) != nil else { throw .unknownTable(table) }
         // A slow source would otherwise remove the writes that this node has acknowledged since its own part.
         if stamp == nil, !times.mayHaveStreamedRows(table) { return nil }
+        if deadline?.forbidsStart(host.time) == true { throw .expired }
         // Truncation is a way to free space on a full disk, so it must work without any.
         await engine.reserve.release()
         do throws(MetadataError) {
@@ -308,7 +317,11 @@ package final class TruncationCoordinator: Sendable {
             }
         } catch { throw .recordFailed(error) }
         do throws(StorageError) {
-            try await engine.truncate(id: table)
+            try await engine.truncate(id: table, by: deadline)
+        } catch .cancelled {
+            // As after a crash at this point, the rows that remain count as written after the truncation.
+            if let stamp { times.finish(table, stamp: stamp) }
+            throw .expired
         } catch { throw .storage(error) }
         if let stamp {
             times.finish(table, stamp: stamp)

@@ -14,14 +14,11 @@ import Synchronization
 package final class RoleChanges: RoleStatements {
     private let log: MetadataLog
     private let host: Host
-    private let timeout: Duration
     private let liveness: Liveness
 
-    /// - Parameter timeout: how long a change may take (`request_timeout`).
-    package init(log: MetadataLog, host: Host, timeout: Duration, liveness: Liveness) {
+    package init(log: MetadataLog, host: Host, liveness: Liveness) {
         self.log = log
         self.host = host
-        self.timeout = timeout * 7 / 10
         self.liveness = liveness
     }
 
@@ -32,15 +29,19 @@ package final class RoleChanges: RoleStatements {
         try RoleLists(principal: principal, schema: schema, keyspace: keyspace).result(to: statement)
     }
 
-    package func apply(_ statement: Statement, by principal: Principal, keyspace: String?) async throws -> QueryResult {
+    package func apply(_ statement: Statement, by principal: Principal, keyspace: String?, deadline: Deadline)
+        async throws -> QueryResult
+    {
         var secret: Secret = try secret(of: statement)
         if mayNeedHash(secret, statement, by: principal, keyspace: keyspace) { try await secret.computeHash(on: host) }
         let (committed, transition): (ClusterMetadata, RoleTransition)
         do {
-            (committed, transition) = try await commit(statement, secret, by: principal, keyspace: keyspace)
+            (committed, transition) = try await commit(
+                statement, secret, by: principal, keyspace: keyspace, deadline: deadline)
         } catch is HashNeeded {
             try await secret.computeHash(on: host)
-            (committed, transition) = try await commit(statement, secret, by: principal, keyspace: keyspace)
+            (committed, transition) = try await commit(
+                statement, secret, by: principal, keyspace: keyspace, deadline: deadline)
         }
         var warnings: [String] = transition.warnings
         if transition.isRestricting, let warning = try await unconfirmedNodesWarning(of: committed) {
@@ -60,7 +61,7 @@ package final class RoleChanges: RoleStatements {
     private struct HashNeeded: Error {}
 
     private func commit(
-        _ statement: Statement, _ secret: Secret, by principal: Principal, keyspace: String?
+        _ statement: Statement, _ secret: Secret, by principal: Principal, keyspace: String?, deadline: Deadline
     ) async throws -> (ClusterMetadata, RoleTransition) {
         let lastTransition = Mutex<RoleTransition?>(nil)
         let change: @Sendable (ClusterMetadata) throws -> ClusterMetadata? = { before in
@@ -77,7 +78,7 @@ package final class RoleChanges: RoleStatements {
         }
         let committed: ClusterMetadata
         do {
-            committed = try await log.change(timeout: timeout, isRequested: true, confirmsNoChange: true, change)
+            committed = try await log.change(by: deadline, change)
         } catch let error as CQLError { throw error } catch let error as HashNeeded { throw error } catch {
             throw CQLError.serverError(message: "The roles could not be changed: \(StorageFailure.message(error))")
         }

@@ -16,7 +16,6 @@ package final class SchemaChanges: SchemaStatements {
     private let log: MetadataLog
     private let applied: AppliedEpoch?
     private let time: any TimeSource
-    private let timeout: Duration
     private let areViewsEnabled: Bool
     private let identifiers: TimeUUIDSource
     private let defaultCompaction: DefaultCompaction?
@@ -29,8 +28,6 @@ package final class SchemaChanges: SchemaStatements {
     private static let placementPollInterval: Duration = .milliseconds(20)
 
     /// - Parameters:
-    ///   - timeout: `request_timeout`. The change is abandoned earlier, so that if there is no quorum the client is
-    ///     still waiting and learns whether anything changed.
     ///   - defaultCompaction: the compaction strategy for new tables that specify none.
     ///   - dataCenterAlias: an alias for the cluster's only datacenter, or empty for none.
     ///   - applied: the epoch that this node has applied, or nil if it applies each epoch as the log delivers it.
@@ -38,7 +35,7 @@ package final class SchemaChanges: SchemaStatements {
     ///   - recreationStamp: `TruncationCoordinator.recreationStamp`, or nil for the wall clock.
     ///   - liveness: determines which nodes must confirm a DROP or a new change feed; nil to wait for none.
     package init(
-        log: MetadataLog, host: Host, timeout: Duration, areViewsEnabled: Bool = true,
+        log: MetadataLog, host: Host, areViewsEnabled: Bool = true,
         defaultCompaction: DefaultCompaction? = nil,
         dataCenterAlias: String = "", applied: AppliedEpoch? = nil, areFunctionsEnabled: Bool = true,
         recreationStamp: (@Sendable ([Member]) -> Int64?)? = nil, liveness: Liveness? = nil
@@ -52,12 +49,12 @@ package final class SchemaChanges: SchemaStatements {
         self.areViewsEnabled = areViewsEnabled
         self.applied = applied
         self.time = host.time
-        self.timeout = timeout * 7 / 10
         self.identifiers = TimeUUIDSource(time: host.time, entropy: host.entropy)
     }
 
     package func apply(
-        _ statement: Statement, keyspace: String?, by creator: Principal?, guardrails: RetriedGuardrails
+        _ statement: Statement, keyspace: String?, by creator: Principal?, guardrails: RetriedGuardrails,
+        deadline: Deadline
     ) async throws -> QueryResult {
         let lastTransition = Mutex<SchemaTransition?>(nil)
         let tableID: UUID = identifiers.next()
@@ -86,8 +83,7 @@ package final class SchemaChanges: SchemaStatements {
         let committed: ClusterMetadata
         do {
             // A no-op must be confirmed against the newest schema, not just this node's.
-            committed = try await log.change(
-                timeout: timeout, isRequested: true, confirmsNoChange: true, confirmsError: true, change)
+            committed = try await log.change(by: deadline, confirmsError: true, change)
         } catch let failure as MetadataFailure {
             if case .tooLarge = failure {
                 throw CQLError.invalid(message: "The schema could not be changed: \(failure)")
@@ -108,7 +104,7 @@ package final class SchemaChanges: SchemaStatements {
         guard let event = transition.event else { return QueryResult(.void, warnings: transition.warnings) }
         var warnings: [String] = transition.warnings + SchemaChanges.optionWarnings(transition)
         warnings += try await waitForSchemaAgreement(transition, committed)
-        if case .keyspace = event.target, try await !waitForPlacement(event.keyspace) {
+        if case .keyspace = event.target, try await !waitForPlacement(event.keyspace, by: deadline) {
             warnings.append(
                 "The new replication of \(event.keyspace) takes effect once its data has been streamed to the new replicas. "
                     + "'nodetool ringchanges' shows the progress.")
@@ -171,7 +167,8 @@ package final class SchemaChanges: SchemaStatements {
     }
 
     /// Waits briefly for a keyspace's replication to take effect, which is quick unless it has a lot of data.
-    private func waitForPlacement(_ keyspace: String) async throws -> Bool {
+    private func waitForPlacement(_ keyspace: String, by deadline: Deadline) async throws -> Bool {
+        let timeout: Duration = deadline.remaining(time)
         for _ in 0..<Int(min(timeout / 2, SchemaChanges.placementTimeout) / SchemaChanges.placementPollInterval) {
             guard let current = log.current else { break }
             if !current.isChangingReplication(of: keyspace), applied?.pendingReason(to: current.epoch) == nil {

@@ -34,6 +34,8 @@ package struct RequestContext: Sendable {
     package var staleness: StaleMetadata?
     /// The value of USING TIMEOUT; nil for the configured timeouts.
     package var timeout: Duration?
+    /// When the client gets a timeout even if the work has not ended; nil if the response waits for the work.
+    package var deadline: Deadline?
     /// The memory and priority of a read; nil for internal requests.
     package var permit: ReadPermit?
     /// How long the request has waited for admission.
@@ -59,9 +61,16 @@ package struct RequestContext: Sendable {
     }
 
     /// Gives a request without a timeout of its own that of its service level, and subtracts its time in the queue.
-    package mutating func applyTimeLimits() {
+    package mutating func applyTimeLimits(_ time: any TimeSource) {
         guard let limit = timeout ?? login?.serviceLevel.timeoutMilliseconds.map(Duration.milliseconds) else { return }
-        timeout = max(.zero, limit - .milliseconds(queuedNanoseconds / 1_000_000))
+        let remaining: Duration = max(.zero, limit - .milliseconds(queuedNanoseconds / 1_000_000))
+        timeout = remaining
+        deadline = Deadline(remaining + Host.timeoutGrace, time).limited(by: deadline)
+    }
+
+    /// Returns the deadline for a limit that counts from the arrival of the request.
+    func deadline(afterArrival limit: Duration, _ time: any TimeSource) -> Deadline {
+        Deadline(limit - .nanoseconds(queuedNanoseconds), time).limited(by: deadline)
     }
 
     /// Binds values, with the request's time for the expressions that need one.

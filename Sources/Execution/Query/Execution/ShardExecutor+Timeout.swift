@@ -42,10 +42,10 @@ extension ShardExecutor {
 
 extension Host {
     /// The delay after the deadline before a request is abandoned, so that an error with replica counts arrives first.
-    private static var timeoutGrace: Duration { .milliseconds(20) }
+    static var timeoutGrace: Duration { .milliseconds(20) }
 
     /// Runs work whose steps have their own timeouts, such as Paxos rounds or commit log waits, and stops waiting for
-    /// it after `timeout`. The work then continues until its own timeouts expire.
+    /// it after `timeout`. The work then continues, so it must observe `RequestContext.deadline`.
     ///
     /// - Returns: nil on timeout.
     func abandoning<Value: Sendable>(

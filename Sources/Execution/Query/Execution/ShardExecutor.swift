@@ -129,11 +129,14 @@ public final class ShardExecutor: @unchecked Sendable {
         try context.login?.check(statement, keyspace: keyspace, catalog.schema)
         var context: RequestContext = context
         context.timeout = try requestedTimeout(statement, values, context)
-        if case .truncate = statement.plan {} else { context.applyTimeLimits() }
+        switch statement.plan {
+        case .truncate, .schema, .access: break
+        default: context.applyTimeLimits(time)
+        }
         let warnings: [String] = hasGuardrails ? try admit(statement, values, context) : []
         context.consistency = statement.table?.level(for: context.consistency, coordination.view) ?? context.consistency
         switch statement.plan {
-        case .access(let statement): return try await changeAccess(statement, in: keyspace, context)
+        case .access(let statement): return try await DefinitionRun(self, context).changeAccess(statement, in: keyspace)
         case .select(let plan):
             plan.applyMode(to: &context)
             return try await reader.select(plan, values, context, text: statement.text).prepending(warnings)
@@ -143,13 +146,11 @@ public final class ShardExecutor: @unchecked Sendable {
             explained.plan.applyMode(to: &context)
             return try await SelectExplainer(reader: reader, makeTrace: makeTrace).explain(explained, values, context)
                 .prepending(warnings)
-        case .modification(let plan):
-            return try await modify([(plan, values)], kind: nil, context)
+        case .modification(let plan): return try await modify([(plan, values)], kind: nil, context)
         case .batch(let batch): return try await modify(batch, values, context)
         case .transaction(let plan):
             return try await TransactionRun.run(plan, statement.text, values, context, on: self).prepending(warnings)
-        case .truncate(let table):
-            return try await writer.truncate(table, within: context.timeout ?? configuration.timeouts.truncate)
+        case .truncate(let table): return try await writer.truncate(table, context)
         case .cancel(let plan):
             let id: UUID = try plan.statementID(bindings(values, context))
             try await RunningStatementsTable(group: group, context: context).cancel(id)
@@ -159,8 +160,7 @@ public final class ShardExecutor: @unchecked Sendable {
                 throw CQLError.invalid(message: "Keyspace '\(keyspace)' does not exist")
             }
             return QueryResult(.setKeyspace(keyspace))
-        case .schema(let change):
-            return try await changeSchema(change, in: keyspace, context)
+        case .schema(let change): return try await DefinitionRun(self, context).changeSchema(change, in: keyspace)
         case .backup(let plan):
             try plan.check(BackupAuthorizer(context.login?.principal))
             return try await node.runBackup.value(plan, context)
@@ -169,8 +169,7 @@ public final class ShardExecutor: @unchecked Sendable {
         case .describe(let describe):
             context.keyspace = keyspace
             return try node.schemaChanges.describe(
-                describe, catalog.schema, context, coordination.view.topology,
-                clusterName: node.local.clusterName)
+                describe, catalog.schema, context, coordination.view.topology, clusterName: node.local.clusterName)
         }
     }
 
@@ -202,41 +201,5 @@ public final class ShardExecutor: @unchecked Sendable {
             try writer.partition(statements, kind, isConditional: isConditional, context, into: &workItems)
         }
         return try await writer.modify(workItems, kind, isConditional: isConditional, context).prepending(warnings)
-    }
-
-    private func changeSchema(
-        _ change: Statement, in keyspace: String?, _ context: RequestContext
-    ) async throws -> QueryResult {
-        let changes: any SchemaStatements = node.schemaChanges
-        let creator: Principal? = context.login?.principal
-        let guardrails: RetriedGuardrails = RetriedGuardrails(self.guardrails(for: context.login))
-        defer { for violation in guardrails.lastCheck.violations { node.guardrails.record(violation) } }
-        // A failure does not prevent the DROP, which may be the way to unblock the transactions of a lost table.
-        let lease: IntentBarrier.Lease? = await group.coordination.intents.raise(
-            on: catalog.schema.tables(droppedBy: change, in: keyspace), timeout: .seconds(2))
-        defer { group.coordination.intents.lift(lease) }
-        let result: QueryResult? = try await host.within(configuration.timeouts.other, on: loop, "schema change") {
-            try await changes.apply(change, keyspace: keyspace, by: creator, guardrails: guardrails)
-        }
-        guard let result else {
-            throw CQLError.serverError(
-                message: "The schema change timed out; it may still take effect")
-        }
-        return result.prepending(guardrails.lastCheck.warnings + (lease?.warnings ?? []))
-    }
-
-    private func changeAccess(
-        _ statement: Statement, in keyspace: String?, _ context: RequestContext
-    ) async throws -> QueryResult {
-        guard let principal = context.login?.principal, let changes = node.roleChanges else {
-            throw Principal.anonymous
-        }
-        if let rows = try changes.list(statement, by: principal, keyspace: keyspace, catalog.schema) { return rows }
-        let result: QueryResult? = try await host.within(configuration.timeouts.other, on: loop, "change of roles") {
-            try await changes.apply(statement, by: principal, keyspace: keyspace)
-        }
-        if let result { return result }
-        throw CQLError.serverError(
-            message: "The role change timed out; it may still take effect")
     }
 }

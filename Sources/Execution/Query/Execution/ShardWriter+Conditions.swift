@@ -22,6 +22,15 @@ struct PaxosOptions: Sendable {
     var requestDigest: [UInt8]?
     /// Nil if no guardrail applies to the client.
     var guardrails: RetriedGuardrails?
+    /// `RequestContext.deadline`.
+    var deadline: Deadline?
+
+    /// Call before choosing a value. It gets a new timestamp, so it would replace what the client wrote after its timeout.
+    func checkDeadline(_ time: any TimeSource) throws(CoordinationFailure) {
+        if deadline?.forbidsStart(time) == true {
+            throw .writeTimedOut(.compareAndSet, serial, received: 0, required: 1)
+        }
+    }
 }
 
 /// Lightweight transactions.
@@ -53,7 +62,7 @@ extension ShardWriter {
         return PaxosOptions(
             serial: context.serialConsistency, commit: context.consistency,
             schemaEpoch: context.schemaEpoch ?? configuration.catalog.epoch, timeout: context.timeout,
-            permit: context.permit, nowSeconds: context.nowSeconds)
+            permit: context.permit, nowSeconds: context.nowSeconds, deadline: context.deadline)
     }
 
     func decide(_ work: PartitionWork, isBatch: Bool, _ options: PaxosOptions, _ trace: RequestTrace?) async throws
@@ -82,6 +91,7 @@ extension ShardWriter {
         var countedByteCount: Int = 0
         do {
             let rows: QueryRows = try await coordination.paxos.decide(request) { pages, ballot in
+                try options.checkDeadline(host.time)
                 // Contention repeats the evaluation. The repetitions must not add up to exceed the work limit.
                 requested.steps.first?.bindings.meter.reset()
                 let byteCount: Int = TransactionBudget.copyCount * pages.reduce(0) { $0 + $1.byteCount }

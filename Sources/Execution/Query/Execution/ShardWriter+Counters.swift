@@ -90,6 +90,9 @@ extension ShardWriter {
         let limit: Int = store.log.mutationLimit
         guard deltas.count <= limit else { throw StorageError.tooLarge(byteCount: deltas.count, limit: limit) }
         let plan: ReplicaPlan = try placements.replicaPlan(of: work.table, work.token)
+        if deadline.forbidsStart(host.time) {
+            throw CQLError.writeTimeout(.counter, level, received: 0, required: plan.writeRule(level).needed)
+        }
         do {
             try await coordination.counters.write(
                 deltas, plan, level, timeoutMilliseconds: max(1, deadline.remainingMilliseconds(host.time)),

@@ -1,5 +1,6 @@
 import CQL
 import DataModel
+import Environment
 import Synchronization
 
 /// A node's account of the writes with many statements or partitions, which hold far more than their size on the wire.

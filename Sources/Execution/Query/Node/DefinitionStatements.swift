@@ -1,12 +1,16 @@
 package import CQL
 package import Cluster
 package import DataModel
+package import Environment
 
 /// Executes the statements that change or describe the schema. The `Definitions` target implements it.
 package protocol SchemaStatements: Sendable {
-    /// - Parameter creator: the issuing role, which is granted all permissions on what it creates. Nil for none.
+    /// - Parameters:
+    ///   - creator: the issuing role, which is granted all permissions on what it creates. Nil for none.
+    ///   - deadline: the change is never proposed after it.
     func apply(
-        _ statement: Statement, keyspace: String?, by creator: Principal?, guardrails: RetriedGuardrails
+        _ statement: Statement, keyspace: String?, by creator: Principal?, guardrails: RetriedGuardrails,
+        deadline: Deadline
     ) async throws -> QueryResult
 
     /// Returns one page of a DESCRIBE result. Its paging state is valid only until the schema changes.
@@ -22,5 +26,6 @@ package protocol RoleStatements: Sendable {
     func list(_ statement: Statement, by principal: Principal, keyspace: String?, _ schema: Schema) throws(CQLError)
         -> QueryResult?
 
-    func apply(_ statement: Statement, by principal: Principal, keyspace: String?) async throws -> QueryResult
+    func apply(_ statement: Statement, by principal: Principal, keyspace: String?, deadline: Deadline) async throws
+        -> QueryResult
 }

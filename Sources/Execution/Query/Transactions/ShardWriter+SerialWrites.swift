@@ -70,6 +70,7 @@ extension ShardWriter {
         }
         let request: TransactionRequest = TransactionRequest(partitions, options, configuration.timeouts, trace)
         let mutations: [[UInt8]] = try await group.coordination.transactions.run(request) { attempt in
+            try options.checkDeadline(host.time)
             workItems.first?.steps.first?.bindings.meter.reset()
             let commitTime: CommitTime = CommitTime(dataClock, host.entropy, nowSeconds: options.nowSeconds)
             defer { commitTime.end() }

@@ -59,7 +59,8 @@ final class TransactionRun: @unchecked Sendable {
         options = PaxosOptions(
             serial: transactionContext.serialConsistency,
             commit: plan.isReadOnly ? .any : transactionContext.consistency,
-            schemaEpoch: context.schemaEpoch ?? executor.catalog.epoch, timeout: context.timeout, permit: context.permit
+            schemaEpoch: context.schemaEpoch ?? executor.catalog.epoch, timeout: context.timeout,
+            permit: context.permit, deadline: context.deadline
         )
         bindings = executor.bindings(
             values + Array(repeating: .null, count: plan.slotCount - values.count), transactionContext)
@@ -203,6 +204,7 @@ final class TransactionRun: @unchecked Sendable {
         do {
             let last: TransactionEvaluation.Output = try await executor.group.coordination.transactions.run(request) {
                 attempt in
+                try options.checkDeadline(executor.time)
                 if let stored = try outcome?.storedResult(in: attempt.snapshots) {
                     context.trace?.add("Returning the stored result of the transaction with this ID")
                     return ([], stored)

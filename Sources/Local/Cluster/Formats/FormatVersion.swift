@@ -75,6 +75,8 @@ package struct FormatVersion: RawRepresentable, Hashable, Comparable, Sendable, 
     package static let changeGaps: FormatVersion = FormatVersion(rawValue: 15)
     /// Index searches have filters, alternatives and an order by value.
     package static let indexFilters: FormatVersion = FormatVersion(rawValue: 15)
+    /// A node asks for the deadline of a truncation before it does its part.
+    package static let truncationDeadlines = FormatVersion(rawValue: 16)
     /// Tables record which of their indexes were declared as local.
     package static let localIndexes = FormatVersion(rawValue: 16)
     /// Index entries have an expiry, and searches have the time of their read.

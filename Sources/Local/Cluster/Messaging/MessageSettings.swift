@@ -83,7 +83,7 @@ extension Verb {
         case .ping, .gossipSyn, .gossipAck, .hello, .goodbye, .clock, .hears, .metadataFetch, .metadataPrepare,
             .metadataAccept, .metadataCommit, .ringBarrier, .ringPull, .ringArrival, .ringClear, .ringProgress,
             .ringReady, .metricHistory, .examine,
-            .backupProgress, .viewStatus, .changeStatus, .memberClaim:
+            .backupProgress, .viewStatus, .changeStatus, .memberClaim, .truncationDeadline:
             .control
         case .mutation, .readRow, .readRepair, .counterMutation, .forwardedMutation, .truncate, .paxosPrepare,
             .paxosPropose, .paxosCommit, .paxosPrepareWrite, .paxosRecordGroup, .intentFence, .paxosHoldingRead,

@@ -138,16 +138,8 @@ extension PeerLink {
 }
 
 extension Duration {
-    /// The duration in nanoseconds, clamped to between 0 and one day.
-    var clampedNanoseconds: UInt64 {
-        let parts: (seconds: Int64, attoseconds: Int64) = components
-        if parts.seconds < 0 || parts.attoseconds < 0 { return 0 }
-        if parts.seconds >= 86_400 { return 86_400_000_000_000 }
-        return UInt64(parts.seconds) * 1_000_000_000 + UInt64(parts.attoseconds) / 1_000_000_000
-    }
-
-    /// The duration in whole milliseconds, at least 1.
+    /// The duration in whole milliseconds, from 1 to one day.
     var timeoutMilliseconds: UInt32 {
-        UInt32(clamping: max(1, (clampedNanoseconds + 999_999) / 1_000_000))
+        UInt32(clamping: max(1, min(86_400_000, (clampedNanoseconds + 999_999) / 1_000_000)))
     }
 }

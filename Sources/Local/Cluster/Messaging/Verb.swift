@@ -33,6 +33,8 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     /// `mutation` and `forwardedMutation` with a ticket in front of the mutation (`FormatVersion.checkedWrites`).
     case checkedMutation = 40
     case checkedForwardedMutation = 41
+    /// Asks the sender of `truncate` or `streamTruncated` how much longer it waits.
+    case truncationDeadline = 42
 
     // Lightweight transactions.
     case paxosPrepare = 48

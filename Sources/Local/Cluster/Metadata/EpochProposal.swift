@@ -46,6 +46,8 @@ package struct EpochProposal: Sendable {
     package private(set) var hasAskedToAccept = false
     /// Nil when there is nothing to propose.
     private var edit: MetadataEdit?
+    /// An edit without effect, which is proposed unless every voter reports that it has accepted nothing.
+    private var fence: MetadataEdit?
     /// The ballot of the accepted edit that must be completed instead of this node's.
     private var highestAcceptedBallot: MetadataBallot = .none
     private var agreed: Set<NodeID> = []
@@ -57,8 +59,13 @@ package struct EpochProposal: Sendable {
         self.init(edit, epoch: edit.epoch, ballot: ballot, voters: voters)
     }
 
-    /// - Parameter edit: nil to find out whether the epoch is decided. An edit that may be decided is completed.
-    package init(_ edit: MetadataEdit?, epoch: UInt64, ballot: MetadataBallot, voters: [NodeID]) {
+    /// - Parameters:
+    ///   - edit: nil to find out whether the epoch is decided. An edit that may be decided is completed.
+    ///   - fence: also rules out that an edit which only a minority has accepted is completed later.
+    package init(
+        _ edit: MetadataEdit?, fence: MetadataEdit? = nil, epoch: UInt64, ballot: MetadataBallot, voters: [NodeID]
+    ) {
+        self.fence = fence
         self.epoch = epoch
         self.edit = edit
         self.ballot = ballot
@@ -68,6 +75,11 @@ package struct EpochProposal: Sendable {
     private var majority: Int { voters.count / 2 + 1 }
 
     package func start() -> [Action] { [.prepare(ballot, to: voters)] }
+
+    /// Gives up this node's edit, unless voters have been asked to accept it. An accepted edit is still completed.
+    package mutating func withdraw() {
+        if phase == .preparing, highestAcceptedBallot == .none { edit = nil }
+    }
 
     /// Processes a voter's reply to the request of phase `asked`. Replies to an earlier phase do not count as votes.
     package mutating func received(_ reply: Reply, from voter: NodeID, asked: Phase) -> [Action] {
@@ -98,6 +110,10 @@ package struct EpochProposal: Sendable {
     }
 
     private mutating func askToAccept() -> [Action] {
+        if edit == nil, let fence, agreed.count < voters.count {
+            if failed.isEmpty { return [] }
+            edit = fence
+        }
         guard let edit else { return end(.undecided) }
         phase = .accepting
         hasAskedToAccept = true
@@ -108,6 +124,7 @@ package struct EpochProposal: Sendable {
 
     private mutating func recordFailure(_ voter: NodeID) -> [Action] {
         failed.insert(voter)
+        if phase == .preparing, agreed.count >= majority { return askToAccept() }
         guard voters.count - failed.count < majority else { return [] }
         if highestCompetingBallot != .none { return end(.preempted(by: highestCompetingBallot)) }
         return end(.noMajority(reachable: reached.count, needed: majority))

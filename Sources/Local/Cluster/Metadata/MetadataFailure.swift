@@ -7,6 +7,8 @@ package enum MetadataFailure: Error, Equatable, Sendable, CustomStringConvertibl
     case noMajority(reachable: Int, needed: Int, isUncertain: Bool)
     /// Every attempt conflicted with a concurrent change. If `isUncertain`, the change may still take effect.
     case contended(isUncertain: Bool)
+    /// The deadline passed before the change was proposed.
+    case expired
     /// The node has not found its cluster yet.
     case notStarted
     case stopped
@@ -43,6 +45,9 @@ package enum MetadataFailure: Error, Equatable, Sendable, CustomStringConvertibl
                 + ". Start the nodes that are down; if they are permanently lost, run 'nodetool recovervoters'"
         case .contended(let isUncertain):
             "Every attempt conflicted with a concurrent metadata change" + MetadataFailure.consequence(isUncertain)
+        case .expired:
+            "The request timed out before this node could propose it" + MetadataFailure.consequence(false)
+                + ". Retry it, with fewer schema, role or ring changes at a time"
         case .seedIsNotClone(let seed, let name):
             "clone_name is '\(name)', but the seed \(seed) is not part of that clone. Give a clone its own seeds, and "
                 + "stop all of its nodes before you set clone_name; if this node is not part of a clone, unset it"

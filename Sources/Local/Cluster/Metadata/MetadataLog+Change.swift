@@ -1,11 +1,23 @@
-import Environment
+package import Environment
 import Primitives
 
 /// A proposal that is waiting for votes.
 struct ProposalInFlight {
     let number: UInt64
+    let deadline: Deadline?
     var proposal: EpochProposal
     var continuation: UnsafeContinuation<EpochProposal.Outcome, Never>?
+}
+
+/// The parameters of `MetadataLog.change`.
+private struct ChangeOptions {
+    let timeout: Duration
+    /// Nil for an automatic change.
+    let requestDeadline: Deadline?
+    let confirmsNoChange: Bool
+    let confirmsError: Bool
+
+    var isRequested: Bool { requestDeadline != nil }
 }
 
 extension MetadataLog {
@@ -13,7 +25,8 @@ extension MetadataLog {
     ///
     /// - Parameters:
     ///   - timeout: how long to retry. A vote that is in progress at the timeout is still awaited.
-    ///   - isRequested: whether a user has asked for the change. Any other waits for latecomers after a restart.
+    ///   - isRequested: whether a user has asked for the change. Its timeout then includes the wait for earlier changes,
+    ///     and it is never proposed after that. Any other change waits for its turn, and for latecomers after a restart.
     ///   - confirmsNoChange: whether a no-op succeeds only after a majority confirms that nothing newer is decided.
     ///   - confirmsError: whether that confirmation is also needed before an error from `body` is rethrown.
     ///   - body: derives the new metadata from the current one, or returns nil or an equal value for a no-op. It is
@@ -24,13 +37,50 @@ extension MetadataLog {
         timeout: Duration, isRequested: Bool = false, confirmsNoChange: Bool = false, confirmsError: Bool = false,
         _ body: @Sendable (ClusterMetadata) throws -> ClusterMetadata?
     ) async throws -> ClusterMetadata {
-        await lock(.propose)
-        defer { unlock(.propose) }
-        let deadline: UInt64 = host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(timeout)
+        let options = ChangeOptions(
+            timeout: timeout, requestDeadline: isRequested ? Deadline(timeout, host.time) : nil,
+            confirmsNoChange: confirmsNoChange, confirmsError: confirmsError)
+        return try await change(options, body)
+    }
+
+    /// Proposes the change of a statement, which took its deadline on arrival. A no-op is confirmed.
+    package func change(
+        by deadline: Deadline, confirmsError: Bool = false,
+        _ body: @Sendable (ClusterMetadata) throws -> ClusterMetadata?
+    ) async throws -> ClusterMetadata {
+        let options = ChangeOptions(
+            timeout: deadline.remaining(host.time), requestDeadline: deadline, confirmsNoChange: true,
+            confirmsError: confirmsError)
+        return try await change(options, body)
+    }
+
+    private func change(_ options: ChangeOptions, _ body: @Sendable (ClusterMetadata) throws -> ClusterMetadata?)
+        async throws -> ClusterMetadata
+    {
+        guard await lock(.propose, until: options.requestDeadline) else {
+            // A lost majority is what holds up the queue, and what the operator has to know.
+            guard case .noMajority? = lastOutcome else { throw MetadataFailure.expired }
+            throw failure(lastOutcome, isUncertain: false)
+        }
+        let result: Result<ClusterMetadata, any Error>
+        do { result = .success(try await propose(options, body)) } catch { result = .failure(error) }
+        unlock(.propose)
+        // A no-op or an error also relies on the last edit, so its client may expect that on other nodes.
+        _ = await announcement?.results()
+        return try result.get()
+    }
+
+    /// The caller must hold the proposal lock. Ballots rise across epochs, which favors the change that has lost most often.
+    private func propose(_ options: ChangeOptions, _ body: @Sendable (ClusterMetadata) throws -> ClusterMetadata?)
+        async throws -> ClusterMetadata
+    {
+        let deadline: Deadline = options.requestDeadline ?? Deadline(options.timeout, host.time)
         var proposedEditIDs: Set<UUID> = []
-        var (round, backoffCount): (UInt64, Int) = (1, 0)
+        var round: UInt64 = 1
+        var backoffCount: Int = 0
         // The epochs for which a voter may have accepted an edit of this change.
         var openEpochs: Set<UInt64> = []
+        defer { if options.isRequested, let epoch = openEpochs.max() { settleInBackground(epoch) } }
         while true {
             guard !isStopped else { throw MetadataFailure.stopped }
             guard let before = metadata else { throw MetadataFailure.notStarted }
@@ -45,34 +95,35 @@ extension MetadataLog {
             do { edit = try await self.edit(before, body) } catch {
                 // This very change may have caused the error, because a snapshot does not show its edits.
                 guard openEpochs.allSatisfy(knowsDecision) else { throw MetadataFailure.contended(isUncertain: true) }
-                guard confirmsError, confirmsNoChange, before.voters != [identity.id] else { throw error }
+                guard options.confirmsError, options.confirmsNoChange, before.voters != [identity.id] else {
+                    throw error
+                }
                 bodyError = error
             }
             if edit == nil {
                 if metadata?.epoch != before.epoch { continue }
-                if !confirmsNoChange || before.voters == [identity.id] {
+                if !options.confirmsNoChange || before.voters == [identity.id] {
                     await waitForDelivery(before.epoch)
                     return before
                 }
-            } else if !isRequested, latecomers != nil {
-                try await waitForLatecomers(until: deadline)
+            } else if !options.isRequested, latecomers != nil {
+                try await waitForLatecomers(until: deadline.nanoseconds)
                 continue
             }
             if let edit { proposedEditIDs.insert(edit.id) }
-            let (outcome, mayBeCompleted) = try await decide(edit, from: before, round)
+            let (outcome, mayBeCompleted) = try await decide(edit, from: before, round, options)
             if mayBeCompleted, edit != nil { openEpochs.insert(before.epoch + 1) }
             // Voters keep the promises of failed attempts, even this node's own, so the next ballot must be higher.
             round &+= 1
-            if try await processOutcome(outcome, from: before) {
+            if try await processOutcome(outcome), edit == nil, options.isRequested || epoch == before.epoch {
                 if let bodyError { throw bodyError }
                 await waitForDelivery(before.epoch)
                 return before
             }
             if case .preempted(let ballot) = outcome { round = max(round, ballot.round &+ 1) }
-            if metadata?.epoch != before.epoch { round = 1 }
             if recentEdits.contains(where: { proposedEditIDs.contains($0.id) }) { continue }
-            guard host.time.monotonicNanoseconds < deadline else {
-                throw failure(outcome, !openEpochs.allSatisfy(knowsDecision), before)
+            if deadline.hasPassed(host.time) {
+                throw failure(outcome, isUncertain: !openEpochs.allSatisfy(knowsDecision))
             }
             // If another node's change was chosen, retry without backoff.
             if case .chosen = outcome { continue }
@@ -84,34 +135,52 @@ extension MetadataLog {
     /// Whether this node has seen the edit that was decided for an epoch.
     private func knowsDecision(_ epoch: UInt64) -> Bool { recentEdits.contains { $0.epoch == epoch } }
 
-    /// Acts on the outcome of an attempt. Returns true if it has proved that there is nothing to do.
-    private func processOutcome(_ outcome: EpochProposal.Outcome, from before: ClusterMetadata) async throws -> Bool {
+    /// Decides the epoch of a failed request as soon as a majority responds. An edit that a voter has accepted would
+    /// otherwise take effect with the next change, which may be days later.
+    private func settleInBackground(_ epoch: UInt64) {
+        guard self.epoch < epoch, abandonedEpoch < epoch else { return }
+        abandonedEpoch = epoch
+        inBackground("metadata-settle") { log in await log.settle(epoch) }
+    }
+
+    private func settle(_ epoch: UInt64) async {
+        var round: UInt64 = 1
+        while self.epoch < epoch, !isStopped {
+            do { try await host.time.sleep(for: settings.maximumBackoff) } catch { return }
+            await lock(.propose)
+            defer { unlock(.propose) }
+            guard let before = metadata, before.epoch < epoch, !isStopped else { return }
+            let outcome: EpochProposal.Outcome = await vote(on: fence(after: before), from: before, round).outcome
+            if case .preempted(let ballot) = outcome { round = max(round, ballot.round) }
+            round &+= 1
+            // An edit that cannot be stored is decided all the same, and the next round learns it again.
+            _ = try? await processOutcome(outcome)
+        }
+    }
+
+    /// Acts on the outcome of an attempt. Returns true if it has proved that the metadata was the newest.
+    private func processOutcome(_ outcome: EpochProposal.Outcome) async throws -> Bool {
         switch outcome {
         case .chosen(let chosen):
-            do {
-                try await learn(chosen)
-            } catch {
-                // Notify the peers anyway. This node learns the edit again through their next messages.
-                await announce(chosen)
+            // If this node cannot store the edit, it learns it again through the next messages of its peers.
+            defer { announce(chosen) }
+            do { try await learn(chosen) } catch {
                 throw MetadataFailure.notPersisted(reason: "\(error)", isDecided: true)
             }
             await waitForDelivery(chosen.epoch)
-            await announce(chosen)
         case .behind(let node): _ = await catchUp(from: node)
-        case .undecided: return metadata?.epoch == before.epoch
+        case .undecided: return true
         case .preempted, .noMajority: break
         }
         return false
     }
 
-    private func failure(
-        _ outcome: EpochProposal.Outcome, _ isUncertain: Bool, _ before: ClusterMetadata
-    ) -> MetadataFailure {
-        guard case .noMajority(let reachable, let needed) = outcome else {
-            return .contended(isUncertain: isUncertain)
+    private func failure(_ outcome: EpochProposal.Outcome?, isUncertain: Bool) -> MetadataFailure {
+        guard case .noMajority(let reachable, let needed)? = outcome else {
+            return outcome == .undecided && !isUncertain ? .expired : .contended(isUncertain: isUncertain)
         }
         // The attempt can fail on unreachable peers before this node has persisted its own vote.
-        let ownCount: Int = before.voters.contains(identity.id) ? 1 : 0
+        let ownCount: Int = metadata?.voters.contains(identity.id) == true ? 1 : 0
         return .noMajority(reachable: max(reachable, ownCount), needed: needed, isUncertain: isUncertain)
     }
 
@@ -129,9 +198,7 @@ extension MetadataLog {
         if var desired {
             let id = UUID.version4(high: host.entropy.next(), low: host.entropy.next())
             var edit = MetadataEdit(from: before, to: desired, id: id)
-            let proposer: UInt64 = proposerID ?? id.low
-            proposerID = proposer
-            if !edit.isEmpty, desired.formats >= .rangeStates, desired.lineage.record(proposer, at: edit.epoch) {
+            if !edit.isEmpty, recordProposer(of: id, at: edit.epoch, in: &desired) {
                 edit = MetadataEdit(from: before, to: desired, id: id)
             }
             try sizeLimit.check(edit, from: before, to: desired)
@@ -145,31 +212,69 @@ extension MetadataLog {
         return nil
     }
 
+    /// Returns an edit that only uses up the next epoch. No edit that was proposed earlier can be decided after it.
+    private func fence(after before: ClusterMetadata) -> MetadataEdit {
+        let id = UUID.version4(high: host.entropy.next(), low: host.entropy.next())
+        var after: ClusterMetadata = before
+        _ = recordProposer(of: id, at: before.epoch + 1, in: &after)
+        return MetadataEdit(from: before, to: after, id: id)
+    }
+
+    /// Returns whether the lineage has changed.
+    private func recordProposer(of edit: UUID, at epoch: UInt64, in desired: inout ClusterMetadata) -> Bool {
+        let proposer: UInt64 = proposerID ?? edit.low
+        proposerID = proposer
+        return desired.formats >= .rangeStates && desired.lineage.record(proposer, at: epoch)
+    }
+
+    /// Makes one attempt. Its outcome is `.undecided` if there is no edit, or if the edit was withdrawn at the deadline.
     private func decide(
-        _ edit: MetadataEdit?, from before: ClusterMetadata, _ round: UInt64
-    ) async throws -> (EpochProposal.Outcome, mayBeCompleted: Bool) {
-        if before.voters == [identity.id], let edit { return (try await decideAlone(edit), false) }
+        _ edit: MetadataEdit?, from before: ClusterMetadata, _ round: UInt64, _ options: ChangeOptions
+    ) async throws -> (outcome: EpochProposal.Outcome, mayBeCompleted: Bool) {
+        if before.voters == [identity.id], let edit {
+            return (try await decideAlone(edit, by: options.requestDeadline), false)
+        }
+        guard edit == nil, options.isRequested, latecomers == nil else {
+            return await vote(on: edit, from: before, round, by: options.requestDeadline)
+        }
+        // A silent voter may hold the edit of a failed GRANT, which must not follow a REVOKE that finds nothing to do.
+        let fence: MetadataEdit = fence(after: before)
+        let mayAllAnswer: Bool = silentMembers.isDisjoint(with: before.voters)
+        let outcome: EpochProposal.Outcome =
+            await vote(on: mayAllAnswer ? nil : fence, fence: fence, from: before, round).outcome
+        guard outcome == .chosen(fence) else { return (outcome, false) }
+        _ = try await processOutcome(outcome)
+        return (.undecided, false)
+    }
+
+    private func vote(
+        on edit: MetadataEdit?, fence: MetadataEdit? = nil, from before: ClusterMetadata, _ round: UInt64,
+        by deadline: Deadline? = nil
+    ) async -> (outcome: EpochProposal.Outcome, mayBeCompleted: Bool) {
         let ballot = MetadataBallot(round: round, node: identity.id, nonce: host.entropy.next())
         attemptCount += 1
         let number: UInt64 = attemptCount
-        let proposal = EpochProposal(edit, epoch: before.epoch + 1, ballot: ballot, voters: before.voters)
+        let proposal = EpochProposal(edit, fence: fence, epoch: before.epoch + 1, ballot: ballot, voters: before.voters)
         let clusterID: UUID = before.clusterID
         let outcome: EpochProposal.Outcome = await withUnsafeContinuation { continuation in
-            attempt = ProposalInFlight(number: number, proposal: proposal, continuation: continuation)
+            attempt = ProposalInFlight(
+                number: number, deadline: deadline, proposal: proposal, continuation: continuation)
             perform(proposal.start(), number, clusterID)
         }
         let hasAskedToAccept: Bool = attempt?.proposal.hasAskedToAccept ?? true
         attempt = nil
+        lastOutcome = outcome
         return (outcome, hasAskedToAccept)
     }
 
     /// Decides an edit as the only voter, by persisting it. An edit that was already accepted from another node wins.
-    private func decideAlone(_ edit: MetadataEdit) async throws -> EpochProposal.Outcome {
+    private func decideAlone(_ edit: MetadataEdit, by deadline: Deadline?) async throws -> EpochProposal.Outcome {
         await lock(.write)
         defer { unlock(.write) }
         guard let before = metadata, before.voters == [identity.id], edit.epoch == before.epoch + 1,
             acceptor.epoch == edit.epoch
         else { return .behind(identity.id) }
+        if deadline?.forbidsStart(host.time) == true { return .undecided }
         let chosen: MetadataEdit = acceptor.accepted?.edit ?? edit
         do {
             try await advance(chosen, from: before)
@@ -231,67 +336,12 @@ extension MetadataLog {
         _ reply: EpochProposal.Reply, _ voter: NodeID, _ phase: EpochProposal.Phase, _ number: UInt64,
         _ clusterID: UUID
     ) {
+        if reply == .noResponse { silentMembers.insert(voter) } else { silentMembers.remove(voter) }
         guard var inFlight = attempt, inFlight.number == number else { return }
+        if inFlight.deadline?.forbidsStart(host.time) == true { inFlight.proposal.withdraw() }
         let actions: [EpochProposal.Action] = inFlight.proposal.received(reply, from: voter, asked: phase)
         attempt = inFlight
         perform(actions, number, clusterID)
-    }
-
-    /// Sends a decided edit to all members, and waits briefly for their acknowledgments.
-    private func announce(_ edit: MetadataEdit) async {
-        await announce(edit, to: otherMembers)
-    }
-
-    private var otherMembers: [NodeID] {
-        (metadata?.members ?? []).filter { $0.state != .left && $0.id != identity.id }.map(\.id)
-    }
-
-    /// Waits up to `timeout` until all members have applied an epoch that this node has.
-    ///
-    /// - Parameter isAlive: whether a member is worth waiting for.
-    /// - Returns: the members that have not confirmed the epoch.
-    package func unconfirmed(
-        _ epoch: UInt64, within timeout: Duration, isAlive: @Sendable (NodeID) -> Bool
-    ) async throws -> [NodeID] {
-        let deadline: UInt64 = host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(timeout)
-        #if PLANTS
-        if InjectedBug.isEnabled(.forgetSilentNodes) { return [] }
-        #endif
-        while true {
-            let missing: [NodeID] = otherMembers.filter { confirmedEpochs[$0] ?? 0 < epoch }
-            let awaited: [NodeID] = missing.filter(isAlive)
-            guard !awaited.isEmpty, !isStopped, host.time.monotonicNanoseconds < deadline, let last = recentEdits.last
-            else {
-                return missing
-            }
-            await announce(last, to: awaited)
-            if awaited.contains(where: { confirmedEpochs[$0] ?? 0 < epoch }) {
-                try await host.time.sleep(for: settings.seedInterval)
-            }
-        }
-    }
-
-    private func confirmed(_ epoch: UInt64, by node: NodeID) {
-        confirmedEpochs[node] = max(confirmedEpochs[node] ?? 0, epoch)
-    }
-
-    private func announce(_ edit: MetadataEdit, to others: [NodeID]) async {
-        guard let metadata else { return }
-        let body: [UInt8] = MetadataMessages.encode(.init(clusterID: metadata.clusterID, edit: edit))
-        let messenger: any Messenger = self.messenger
-        let timeout: Duration = settings.commitTimeout
-        await RequestFanOut.waitForConfirmations(
-            "metadata-ask", required: others.count, from: others, of: host, on: self
-        ) { node in
-            do {
-                _ = try await messenger.request(.metadataCommit, body, to: node, timeout: timeout)
-                await self.confirmed(edit.epoch, by: node)
-                return true
-            } catch {
-                // The member will see the epoch in the next message and fetch the edit.
-                return false
-            }
-        }
     }
 
     /// Catches up with a majority of the voters, if reachable, in case metadata newer than `before` has been decided.

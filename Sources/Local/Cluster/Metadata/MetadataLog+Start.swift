@@ -164,12 +164,12 @@ extension MetadataLog {
         until deadline: UInt64, _ joins: @escaping @Sendable (ClusterMetadata) -> Bool
     ) async throws {
         let now: UInt64 = host.time.monotonicNanoseconds
-        let remainingNanoseconds: UInt64 = deadline > now ? deadline - now : 1
+        // A node that has found its cluster at the last moment still gets an attempt.
+        let timeout: Duration = max(settings.fetchTimeout, .nanoseconds(deadline - min(deadline, now)))
         let seed: UInt64 = host.entropy.next()
         let own: Member = ownEntry(tokens: [], in: metadata?.formats ?? .first)
         let tokenCount: Int = identity.node.tokens.count
-        _ = try await change(timeout: .nanoseconds(Int64(clamping: remainingNanoseconds)), isRequested: true) {
-            before in
+        _ = try await change(timeout: timeout, isRequested: true) { before in
             if let known = before.member(own.id) {
                 if known.state == .left { throw MetadataFailure.left }
                 return nil

@@ -118,6 +118,15 @@ package actor MetadataLog {
     package internal(set) var hasFounded = false
     var attempt: ProposalInFlight?
     var attemptCount: UInt64 = 0
+    var lastOutcome: EpochProposal.Outcome?
+    /// The requests that tell the live members of the last edit that this node has decided.
+    var announcement: RequestFanOut<NodeID, Void>?
+    /// The members that did not answer the last request for a vote or the last announcement.
+    var silentMembers: Set<NodeID> = []
+    /// Nil until gossip starts.
+    private(set) var liveness: Liveness?
+    /// The last epoch in which a failed request may have left an accepted edit.
+    var abandonedEpoch: UInt64 = 0
     /// The latest epoch that each member has confirmed as applied.
     var confirmedEpochs: [NodeID: UInt64] = [:]
     var isUpdatingVoters = false
@@ -167,6 +176,11 @@ package actor MetadataLog {
     /// It returns false if the process at that address does not count as the member.
     package func onAddressChanged(_ body: @escaping @Sendable (NodeID, SocketAddress) -> Bool) {
         addressSeen = body
+    }
+
+    /// Lets changes return without waiting for members that are down.
+    package func follow(_ liveness: Liveness) {
+        self.liveness = liveness
     }
 
     /// Reports an epoch seen in a node's message. A newer epoch is fetched in the background.
@@ -364,8 +378,24 @@ package actor MetadataLog {
 
     // Actors are reentrant at every await, so operations that must not overlap hold a lock.
     func lock(_ kind: MetadataLocks.Kind) async {
-        if locks.tryAcquire(kind) { return }
-        await withUnsafeContinuation { locks.wait(kind, $0) }
+        _ = await lock(kind, until: nil)
+    }
+
+    /// Returns false, without the lock, if the deadline passes first.
+    func lock(_ kind: MetadataLocks.Kind, until deadline: Deadline?) async -> Bool {
+        if locks.tryAcquire(kind) { return true }
+        let timer: (any BackgroundWork)? = deadline.map { deadline in
+            host.background.run("metadata-deadline", on: host.loops[0]) { await self.expireWaiters(at: deadline) }
+        }
+        defer { timer?.cancel() }
+        return await withUnsafeContinuation { locks.wait(kind, until: deadline, $0) }
+    }
+
+    private func expireWaiters(at deadline: Deadline) async {
+        while !deadline.hasPassed(host.time) {
+            do { try await host.time.sleep(for: deadline.remaining(host.time)) } catch { return }
+        }
+        locks.expire { $0.forbidsStart(host.time) }
     }
 
     func unlock(_ kind: MetadataLocks.Kind) {
@@ -382,17 +412,23 @@ struct MetadataLocks {
     }
 
     private var taken: Set<Kind> = []
-    private var waiting: [(kind: Kind, continuation: UnsafeContinuation<Void, Never>)] = []
+    private var waiting: [(kind: Kind, deadline: Deadline?, continuation: UnsafeContinuation<Bool, Never>)] = []
 
     mutating func tryAcquire(_ kind: Kind) -> Bool { taken.insert(kind).inserted }
 
-    mutating func wait(_ kind: Kind, _ continuation: UnsafeContinuation<Void, Never>) {
-        waiting.append((kind, continuation))
+    mutating func wait(_ kind: Kind, until deadline: Deadline?, _ continuation: UnsafeContinuation<Bool, Never>) {
+        waiting.append((kind, deadline, continuation))
+    }
+
+    mutating func expire(where isExpired: (Deadline) -> Bool) {
+        while let index = waiting.firstIndex(where: { $0.deadline.map(isExpired) == true }) {
+            waiting.remove(at: index).continuation.resume(returning: false)
+        }
     }
 
     mutating func release(_ kind: Kind) {
         if let index = waiting.firstIndex(where: { $0.kind == kind }) {
-            waiting.remove(at: index).continuation.resume()
+            waiting.remove(at: index).continuation.resume(returning: true)
         } else {
             taken.remove(kind)
         }

@@ -7,7 +7,8 @@ extension ShardStore {
     /// Removes all data of a table. Writes made after this call starts are kept.
     ///
     /// - Parameter isDropped: whether the table is being dropped. Its commit log records are then never replayed.
-    func truncate(_ table: TableStore, isDropped: Bool) async throws(StorageError) {
+    /// - Throws: `.cancelled`, without having removed anything, if the deadline passes first.
+    func truncate(_ table: TableStore, isDropped: Bool, by deadline: Deadline? = nil) async throws(StorageError) {
         // Stop logging writes to the table, because such records would never be marked as flushed.
         if isDropped { table.isDropped = true }
         await maintenance.scheduler.stopCompaction(of: table)
@@ -16,6 +17,7 @@ extension ShardStore {
         defer { maintenance.flusher.flushGate.leave() }
         // A drop that waited for another drop must not touch a new table with the same ID.
         guard self.table(table.id) === table else { return }
+        if deadline?.forbidsStart(host.time) == true { throw .cancelled }
         // Count it even if the edit fails, because the edit may have reached the disk.
         table.counters.truncationCount += 1
         if !isDropped { observer?.truncated(table) }

@@ -1,5 +1,5 @@
 public import DataModel
-import Environment
+package import Environment
 package import Primitives
 import Synchronization
 
@@ -134,14 +134,16 @@ public final class StorageEngine: Sendable {
     }
 
     /// Removes all data of a table that was written before this call.
-    package func truncate(id: UUID) async throws(StorageError) {
+    ///
+    /// - Throws: `.cancelled` if a shard has kept its data, because it could not begin by the deadline.
+    package func truncate(id: UUID, by deadline: Deadline? = nil) async throws(StorageError) {
         // The table may be dropped and created again with its ID while the snapshot is taken.
         let incarnations: [UInt64?] = try await fromEachShard("find a table") { $0.table(id)?.incarnation }
         await reserve.release()
         try await snapshotBefore("truncated", id)
         try await onEachShard("truncate a table") { (shard) throws(StorageError) in
             guard let table = shard.table(id), table.incarnation == incarnations[shard.index] else { return }
-            try await shard.truncate(table, isDropped: false)
+            try await shard.truncate(table, isDropped: false, by: deadline)
         }
     }
 

@@ -250,11 +250,11 @@ struct DashboardRoutes: Sendable {
         let result: QueryResult?
         do {
             result = try await services.group.run(on: 0) { executor in
-                try await services.host.within(statementTimeout, on: executor.loop, "request") {
+                var context = RequestContext(consistency: statement.consistency, pageSize: maximumRowCount)
+                context.deadline = Deadline(statementTimeout, services.host.time)
+                return try await services.host.within(statementTimeout, on: executor.loop, "request") { [context] in
                     try await services.statements[0].query(
-                        statement.text, RequestContext(consistency: statement.consistency, pageSize: maximumRowCount),
-                        as: login,
-                        from: address ?? .loopback(port: 0))
+                        statement.text, context, as: login, from: address ?? .loopback(port: 0))
                 }
             }
         } catch { throw .invalid(StorageFailure.cqlError(error).message) }

@@ -18,7 +18,7 @@ extension NodeConfiguration {
     func schemaChanges(log: MetadataLog, coordination: NodeCoordination, applied: AppliedEpoch) throws -> SchemaChanges
     {
         SchemaChanges(
-            log: log, host: coordination.services.host, timeout: execution.timeouts.other,
+            log: log, host: coordination.services.host,
             areViewsEnabled: areViewsEnabled, defaultCompaction: try defaultCompaction,
             dataCenterAlias: self[.dataCenterAlias], applied: applied, areFunctionsEnabled: areFunctionsEnabled,
             recreationStamp: coordination.truncation.recreationStamp, liveness: coordination.services.liveness)

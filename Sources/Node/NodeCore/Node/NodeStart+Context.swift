@@ -34,8 +34,7 @@ extension NodeStart {
         let schemaChanges: SchemaChanges = try configuration.schemaChanges(
             log: metadata, coordination: data.coordination, applied: membership.follower.applied)
         let limits: QueryLimits = try configuration.queryLimits()
-        let roleChanges = RoleChanges(
-            log: metadata, host: host, timeout: configuration.execution.timeouts.other, liveness: data.gossip.liveness)
+        let roleChanges = RoleChanges(log: metadata, host: host, liveness: data.gossip.liveness)
         let tombstones = TombstoneLog(logs.logger("storage"), host.time)
         return NodeContext(
             local: description, host: host, sources: sources, schemaChanges: schemaChanges, roleChanges: roleChanges,

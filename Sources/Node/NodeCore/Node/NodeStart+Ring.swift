@@ -68,7 +68,7 @@ extension NodeStart {
             engine: engine, host: host, messenger: membership.messages.service, settings: settings,
             appliedEpoch: { applied.epoch },
             isRemote: { metadata.current?.member($0).map { $0.datacenter != datacenter } ?? false },
-            truncate: { try await truncation.truncateForSource($0) }, truncations: truncations,
+            truncate: { try await truncation.truncateForSource($0, source: $1) }, truncations: truncations,
             watermarks: repair.watermarks,
             verifyFailed: { [log = logs.logger("storage")] path, error in
                 log.warning(

@@ -362,6 +362,7 @@ struct NodeStart {
     ) async throws -> DataServices {
         let id = NodeID(local.hostID)
         let liveness = Liveness(local: id)
+        await membership.metadata.follow(liveness)
         let hintLog: Logger = logs.logger("hints")
         let hints = try await HintStore.open(host: host, options: configuration.hints) { problem in
             hintLog.warning("Hints need attention", metadata: ["reason": "\(problem)"])

@@ -147,7 +147,7 @@ package struct StatementRun {
     package mutating func execute(_ batch: Batch, _ kind: BatchStatement.Kind) async throws -> QueryResult {
         let executor: ShardExecutor = self.executor
         var batch: Batch = batch
-        batch.context.applyTimeLimits()
+        batch.context.applyTimeLimits(executor.host.time)
         let isConditional: Bool = batch.entries.contains { $0.plan.condition.isPresent }
         return counted(
             try await executor.measured(nil, batch.context, batchKind: isConditional ? .conditionalWrite : .write) {

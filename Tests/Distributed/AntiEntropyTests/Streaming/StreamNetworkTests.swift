@@ -154,7 +154,7 @@ final class ConnectedNode: Sendable {
         self.messages = messages
         self.source = StreamSource(
             engine: engine, host: host, messenger: messages, settings: settings, appliedEpoch: { 1 },
-            truncate: { [engine] in try await engine.truncate(id: $0) })
+            truncate: { [engine] table, _ in try await engine.truncate(id: table) })
         self.receiver = StreamReceiver(
             engine: engine, host: host, messenger: messages, settings: settings, paxosTable: nil, knownEpoch: { 1 })
     }

@@ -171,7 +171,7 @@ final class StreamNode: Messenger, @unchecked Sendable {
         let source = StreamSource(
             engine: engine, host: host, messenger: self, settings: world.settings,
             appliedEpoch: { [unowned self] in appliedEpoch }, isRemote: { $0 == StreamWorld.id(9) },
-            truncate: { [engine] in try await engine.truncate(id: $0) }, truncations: truncations,
+            truncate: { [engine] table, _ in try await engine.truncate(id: table) }, truncations: truncations,
             watermarks: watermarks, verifyFailed: { [unowned self] path, _ in unverifiedPaths.append(path) })
         source.register()
         let receiver = StreamReceiver(

@@ -17,7 +17,7 @@ extension NodeContext {
             liveRows: { _ in [] })
         let context = NodeContext(
             local: local, host: host, sources: sources,
-            schemaChanges: SchemaChanges(log: log, host: host, timeout: .seconds(10)), roleChanges: nil, limits: limits,
+            schemaChanges: SchemaChanges(log: log, host: host), roleChanges: nil, limits: limits,
             reportTombstones: { _ in }, exportTrace: nil)
         context.runBackup.bind { _, _ in throw CQLError.invalid(message: "This node has no backups.") }
         return context

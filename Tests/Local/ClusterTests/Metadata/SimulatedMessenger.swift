@@ -12,6 +12,7 @@ final class MessageNet: @unchecked Sendable {
     var repetitionProbability = 0.0
     /// For messages that tell of decisions.
     var commitLossProbability = 0.0
+    var lostVerbs: Set<Verb> = []
     var longestDelay: Duration = .milliseconds(5)
     /// Added to the delay of each answer to a fetch, as for a large answer on a slow link.
     var fetchDelay: Duration = .zero
@@ -86,7 +87,7 @@ final class SimulatedMessenger: Messenger, @unchecked Sendable {
             waiting.timer = host.loops[0].schedule(after: timeout) { waiting.end(.failure(.timedOut(other.id))) }
             let copies: Int = net.generator.chance(net.repetitionProbability) ? 2 : 1
             let isCommitLost: Bool = verb == .metadataCommit && net.generator.chance(net.commitLossProbability)
-            for _ in 0..<copies where !isCommitLost {
+            for _ in 0..<copies where !isCommitLost && !net.lostVerbs.contains(verb) {
                 if net.generator.chance(net.lossProbability) || net.isCut(id, other.id) { continue }
                 let message = IncomingMessage(verb: verb, sender: id, body: body)
                 _ = other.host.loops[0].schedule(after: net.delay()) { other.receive(message, from: self, waiting) }

@@ -10,7 +10,7 @@ import Simulation
 import Storage
 import Testing
 
-/// Truncations that a node finishes after their timeout.
+/// Truncations that a node cannot finish within their timeout.
 @Suite struct SlowTruncationTests {
     private static let insert: String = "INSERT INTO k.t (id, c) VALUES (1, 1)"
 
@@ -40,12 +40,21 @@ import Testing
     @Test func oneThatTimedOutDoesNotRemoveWritesAfterItsRetry() throws {
         try WriteFixture.started(settings: ["auto_snapshot": "true"]).run { cluster in
             try await Self.slowSnapshots(cluster)
-            var timeoutCount: Int = 0
-            while timeoutCount < 20, try await Self.timesOut(cluster) { timeoutCount += 1 }
-            #expect((2..<20).contains(timeoutCount))
+            for _ in 0..<2 { #expect(try await Self.timesOut(cluster)) }
+            try await cluster.execute("TRUNCATE k.t", at: 1)
             try await cluster.execute(Self.insert, .all)
             try await cluster.letTimePass(.seconds(20))
             #expect(try await cluster.execute("SELECT c FROM k.t", .nodeLocal) == ["1"])
+        }
+    }
+
+    @Test func oneThatTimedOutInItsSnapshotRemovesNoLaterWrite() throws {
+        try WriteFixture.started(settings: ["auto_snapshot": "true"]).run { cluster in
+            try await Self.slowSnapshots(cluster)
+            #expect(try await Self.timesOut(cluster))
+            try await cluster.execute(Self.insert, .all)
+            try await cluster.letTimePass(.seconds(20))
+            #expect(try await cluster.execute("SELECT c FROM k.t WHERE id = 1 AND c = 1", .nodeLocal) == ["1"])
         }
     }
 
@@ -71,10 +80,14 @@ import Testing
         try WriteFixture.started(settings: ["auto_snapshot": "true"]).run { cluster in
             try await Self.streamBetweenAllNodes(cluster)
             try await Self.slowSnapshots(cluster)
-            #expect(try await Self.timesOut(cluster))
+            let host: Host = cluster.clients.host
+            let truncation = LoopWork("truncate", on: host.loops[0], of: host) {
+                try await cluster.execute("TRUNCATE k.t", at: 1)
+            }
+            try await cluster.letTimePass(.milliseconds(900))
             try await cluster.execute(Self.insert, .all)
-            try await cluster.letTimePass(.seconds(20))
-            #expect(try await cluster.execute("SELECT c FROM k.t") == ["1"])
+            _ = try await truncation.value()
+            for node in 1...2 { #expect(try await cluster.execute("SELECT c FROM k.t", at: node, .nodeLocal) == ["1"]) }
         }
     }
 }
