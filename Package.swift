@@ -424,7 +424,7 @@ let benchmarks: [Target] =
             "floor", in: "FloorServer", imports: ["SystemHost", "CQL", "Environment", "DataModel", "Primitives"]),
         benchmark(
             "measure", in: "InProcess",
-            imports: ["SystemHost", "Server", "NodeCore", "Storage", "CQL", "Environment", "DataModel", "Primitives"]),
+            imports: ["SystemHost", "SimulatedHost", "Server", "NodeCore", "Storage", "CQL"] + foundation),
         benchmark(
             "stream", in: "Streaming",
             imports: [

@@ -1,7 +1,5 @@
 # What requests cost inside the process. A part of Benchmarks/run.
 
-exceeded=0
-
 # figure KIND UNITS: a sum of the last counts, for each request or row; KIND is total, portable or calls.
 figure() { awk -v kind="$1" -v units="$2" '$1 == kind { sum += $2 } END { printf "%.2f", sum / units }' "$folder/counts.last"; }
 
@@ -11,15 +9,18 @@ profile() {
         sort -rn | sed -n 1,15p | swift demangle --simplified
 }
 
-# compare NAME INSTRUCTIONS: says what was counted last, and notes when there are over 5 % more now.
+# compare NAME INSTRUCTIONS ALLOCATIONS: prints the recorded counts, and keeps the measured ones for check_counts.
 compare() {
-    local known
-    known=$(awk -F '\t' -v name="$1" '$1 == name { print $2 }' "$root/Benchmarks/counts")
-    printf ' %10s' "${known:-none}"
-    if [ -n "$known" ] && [ "$2" -gt $((known + known / 20)) ]; then
-        printf '  over 5 %% more'
-        exceeded=$((exceeded + 1))
-    fi
+    awk -F '\t' -v name="$1" '$1 == name { printf " %10s %8s", $2, $3 }' "$root/Benchmarks/counts"
+    printf '%s\t%s\t%s\n' "$@" >>"$folder/measured"
+}
+
+# check_counts MODE: compares the measured counts with Benchmarks/counts, and records them as counts.awk describes.
+check_counts() {
+    local status=0
+    awk -f "$root/Benchmarks/counts.awk" -v mode="$1" "$root/Benchmarks/counts" "$folder/measured" >"$folder/recorded" || status=$?
+    [ "$1" = check ] || [ "$status" -gt 1 ] || cp "$folder/recorded" "$root/Benchmarks/counts"
+    [ "$status" = 0 ] || die "The requests above do not match Benchmarks/counts. A count is never raised: find the added cost with --profile."
 }
 
 # counted SYNC WHO STEP…: runs martlet-measure under callgrind, and prints a line for each step.
@@ -46,7 +47,7 @@ counted() {
             scan) units=$((units * 5000)) budget=250 ;;
             count | filter) units=$((units * 8192)) budget=250 ;;
             batch) name="batch of ten, a row" units=$((units * 10)) budget=- ;;
-            select* | slice* | insert* | update-* | delete-* | *logged-*) name=$kind budget=- ;;
+            select* | slice* | insert* | update-* | delete-* | *logged-* | transaction) name=$kind$place budget=- ;;
             collections | payload-read) name="$kind, $burst at once" budget=- ;;
             delete) name="$kind, $sync, $burst at once" budget=5000 ;;
             text-*) name="$kind, $burst at once" budget=20000 ;;
@@ -55,7 +56,7 @@ counted() {
         instructions=$(figure total "$units") mallocs=$(figure calls "$units")
         portable=$(printf '%.0f' "$(figure portable "$units")")
         printf '%-40s %12.0f %8s %8.2f %10s' "$name" "$instructions" "$budget" "$mallocs" "$portable"
-        compare "$name" "$portable"
+        compare "$name" "$portable" "$mallocs"
         echo
         [ "$budget" != - ] || budget=null
         note "{\"figure\":\"in_process\",\"name\":\"$name\",\"instructions\":$instructions,\"budget\":$budget,\"mallocs\":$mallocs}"
@@ -67,7 +68,7 @@ measure_in_process() {
     command -v valgrind >/dev/null || need_packages valgrind
     # Callgrind cannot read the debugging information of newer compilers.
     strip -g -o "$folder/martlet-measure" "$binaries/martlet-measure"
-    printf '\n%-40s %12s %8s %8s %10s %10s\n' "inside the process" "instructions" "budget" "mallocs" "portable" "known"
+    printf '\n%-40s %12s %8s %8s %10s %10s %8s\n' "inside the process" "instructions" "budget" "mallocs" "portable" "recorded" "mallocs"
     # Each is 100 million instructions and more: what the node does by its clocks meanwhile hardly counts.
     local rows=(page:1:2560 scan:1:80 count:1:160 filter:1:48)
     counted periodic anybody read:32:40960 write:32:32768 read:1:32768 write:1:32768 text-read:32:16384 text-write:32:8192 \
@@ -76,6 +77,9 @@ measure_in_process() {
     counted periodic anybody select{,-named,-v3,-writetime,-json}:32:16384 select-{in-10,index}:32:2048 \
         slice{,-in-5,-second-page,-filter,-count}:32:4096 insert{,-v3,-now,-json,-static}:32:8192 \
         {update-{map,set,counter},delete-range,unlogged-1}:32:8192 {insert-view,update-if,unlogged-10,logged-2}:32:2048
+    counted periodic anybody transaction:8:1024
+    # These count all three replicas, and their simulated network and disks.
+    counted periodic replicated {select,insert}:32:16384 slice:32:4096 {logged-2,update-if}:32:2048 transaction:8:512
     counted periodic role read:32:40960 write:32:32768
     # What a write costs that has a sync of its own depends on how threads meet: it is shown, and not held against a count.
     local synced=(write:32:32768 write:1:32768:32)

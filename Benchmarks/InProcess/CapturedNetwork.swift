@@ -2,15 +2,17 @@ import Environment
 import Primitives
 import Synchronization
 
-/// A network without sockets: it keeps what a node would give to its connections.
+/// A network without sockets for clients: it keeps what a node would give to their connections. Other ports are passed on.
 final class CapturedNetwork: Network {
     private struct NotListening: Error {}
 
-    private let names: any Network
+    static let nativePort: UInt16 = 9_042
+
+    private let underlying: any Network
     private let makeHandler = Mutex<(@Sendable (any Loop) -> any ConnectionHandler)?>(nil)
 
-    init(_ names: any Network) {
-        self.names = names
+    init(_ underlying: any Network) {
+        self.underlying = underlying
     }
 
     /// What answers a connection that would be made now.
@@ -23,6 +25,10 @@ final class CapturedNetwork: Network {
         at address: SocketAddress, on loops: [any Loop], security: (any TransportSecurity)?,
         makeHandler: @escaping @Sendable (any Loop) -> any ConnectionHandler
     ) async throws(NetworkError) -> any Listener {
+        guard address.port == CapturedNetwork.nativePort else {
+            return try await underlying.listen(
+                at: address, on: loops, security: security, makeHandler: makeHandler)
+        }
         self.makeHandler.withLock { $0 = makeHandler }
         return CapturedListener(address: address)
     }
@@ -31,11 +37,12 @@ final class CapturedNetwork: Network {
         to address: SocketAddress, on loop: any Loop, security: (any TransportSecurity)?, timeout: Duration,
         makeHandler: @escaping @Sendable () -> any ConnectionHandler
     ) async throws(NetworkError) -> any Connection {
-        throw .refused(address)
+        try await underlying.connect(
+            to: address, on: loop, security: security, timeout: timeout, makeHandler: makeHandler)
     }
 
     func resolve(_ host: String, port: UInt16) async throws(NetworkError) -> [SocketAddress] {
-        try await names.resolve(host, port: port)
+        try await underlying.resolve(host, port: port)
     }
 }
 
@@ -55,7 +62,7 @@ private final class CapturedListener: Listener {
 final class MemoryConnection: Connection, @unchecked Sendable {
     let loop: any Loop
     let remoteAddress: SocketAddress = .loopback(port: 1)
-    let localAddress: SocketAddress = .loopback(port: 9_042)
+    let localAddress: SocketAddress = .loopback(port: CapturedNetwork.nativePort)
     private let client: MeasureClient
 
     init(loop: any Loop, client: MeasureClient) {

@@ -1,14 +1,17 @@
 import CQL
+import DataModel
 import Environment
 import Glibc
 import NodeCore
 import Server
+import SimulatedHost
 import Storage
 import SystemHost
 
-/// `martlet-measure SYNC FOLDER anybody|role|shards=N STEP…`: drives one connection's session inside the process; with `role` that of
+/// `martlet-measure SYNC FOLDER anybody|role|replicated|shards=N STEP…`: drives one connection's session inside the process; with `role` that of
 /// somebody who has logged in and may do nothing else; with `shards` one on each shard, at the same time and for
-/// the rows of that shard. A step is `KIND:BURST:COUNT[:READS]`, or `flush`.
+/// the rows of that shard; with `replicated` at QUORUM, on three simulated replicas.
+/// A step is `KIND:BURST:COUNT[:READS]`, or `flush`.
 ///
 /// Bytes of requests go in and bytes of answers come out, without sockets, so that a counter of instructions sees the
 /// node's own work and nothing of the kernel's. What is measured of a step lies between a call of `getppid` and one of
@@ -18,10 +21,11 @@ import SystemHost
 enum Measure {
     static func main() {
         guard let order = MeasureOrder(CommandLine.arguments) else {
-            let usage = "periodic|batch|group FOLDER anybody|role|shards=N KIND:BURST:COUNT[:READS]|flush…"
+            let usage = "periodic|batch|group FOLDER anybody|role|replicated|shards=N KIND:BURST:COUNT[:READS]|flush…"
             _ = Terminal.write("usage: martlet-measure \(usage)\n", to: .error)
             exit(64)
         }
+        if order.nodeCount > 1 { simulate(order) }
         let system = OperatingSystem(loopCount: order.shardCount, diskThreadCount: 4)
         let host: Host = system.host
         let end = UnsafeMutablePointer<sem_t>.allocate(capacity: 1)
@@ -29,11 +33,8 @@ enum Measure {
         let place = UInt(bitPattern: end)
         host.background.run("measure", on: host.loops[0]) {
             do {
-                try await measure(order, host)
-            } catch {
-                _ = Terminal.write("martlet-measure: \(error)\n", to: .error)
-                exit(1)
-            }
+                try await measure(order, on: [(host: host, address: "127.0.0.1")])
+            } catch { fail(error) }
             if let end = UnsafeMutablePointer<sem_t>(bitPattern: place) { sem_post(end) }
         }
         while sem_wait(end) != 0 {}
@@ -41,14 +42,42 @@ enum Measure {
         exit(0)
     }
 
-    private static func measure(_ order: MeasureOrder, _ host: Host) async throws {
-        let network = CapturedNetwork(host.network)
+    /// Measures a cluster in virtual time. Callgrind is so slow that real nodes would consider each other down.
+    private static func simulate(_ order: MeasureOrder) -> Never {
+        let world = SimulatedWorld(seed: 1)
+        world.network.defaultLink.splitProbability = 0
+        world.network.defaultLink.latency = SimulatedLatency(minimum: .microseconds(100), maximum: .microseconds(100))
+        let machines: [SimulatedMachine] = (1...order.nodeCount).map { world.makeHost(name: "node\($0)", loopCount: 1) }
+        do {
+            try world.run(on: machines[0].host.loops[0]) {
+                try await measure(order, on: machines.map { (host: $0.host, address: $0.address(port: 0).hostText) })
+            }
+        } catch { fail(error) }
+        exit(0)
+    }
+
+    private static func fail(_ error: any Error) -> Never {
+        _ = Terminal.write("martlet-measure: \(error)\n", to: .error)
+        exit(1)
+    }
+
+    private static func startNode(
+        _ order: MeasureOrder, on host: Host, network: any Network, address: String, seed: String
+    ) async throws -> Node {
         let world = Host(
             time: host.time, entropy: host.entropy, disk: host.disk, network: network, background: host.background,
             loops: host.loops, passwords: PlainPasswords())
         var configuration = NodeConfiguration()
         try configuration.set("data_file_directories", order.folder)
-        try configuration.set("storage_port", "0")
+        if order.nodeCount > 1 {
+            try configuration.set("listen_address", address)
+            try configuration.set("rpc_address", address)
+            try configuration.set("seeds", seed)
+            try configuration.set("num_tokens", "1")
+            try configuration.set("continuous_repair", "false")
+        } else {
+            try configuration.set("storage_port", "0")
+        }
         try configuration.set("admin_port", "-1")
         try configuration.set("commitlog_sync", order.sync)
         try configuration.set("commitlog_total_space", "512MiB")
@@ -56,21 +85,44 @@ enum Measure {
             try configuration.set("authenticator", "PasswordAuthenticator")
             try configuration.set("initial_password", "cassandra")
         }
-        let node = try await Node.start(configuration, on: world)
-        let owner = try MeasureClient(loop: host.loops[0], handler: network.handler(host.loops[0]))
+        return try await LoopWork<Node, any Error>("start", on: host.loops[0], of: host) { [configuration] in
+            try await Node.start(configuration, on: world)
+        }.value()
+    }
+
+    private static func measure(_ order: MeasureOrder, on machines: [(host: Host, address: String)]) async throws {
+        let host: Host = machines[0].host
+        let network = CapturedNetwork(host.network)
+        var nodes: [Node] = []
+        for machine in machines {
+            nodes.append(
+                try await startNode(
+                    order, on: machine.host, network: nodes.isEmpty ? network : machine.host.network,
+                    address: machine.address, seed: machines[0].address))
+        }
+        defer { extendLifetime(nodes) }
+        let owner = try MeasureClient(
+            loop: host.loops[0], consistency: order.nodeCount > 1 ? .all : .localOne,
+            handler: network.handler(host.loops[0]))
         try await owner.connect(as: "cassandra")
-        try await owner.prepareNode(for: order.hasRole ? "bench" : nil)
+        try await owner.prepareNode(for: order.hasRole ? "bench" : nil, replicationFactor: order.nodeCount)
         var clients: [MeasureClient] = []
         for loop in host.loops {
-            let client = try MeasureClient(loop: loop, of: order.shardCount, handler: network.handler(loop))
+            let client = try MeasureClient(
+                loop: loop, of: order.shardCount, consistency: order.nodeCount > 1 ? .quorum : .localOne,
+                handler: network.handler(loop))
             try await client.connect(as: "bench")
-            try await client.fill(withPartitions: order.steps.contains { $0?.kind == .page })
+            if order.nodeCount == 1 || order.steps.contains(where: { $0?.kind != nil }) {
+                try await client.fill(withPartitions: order.steps.contains { $0?.kind == .page })
+            }
             clients.append(client)
         }
         if order.steps.contains(where: { $0?.statement != nil }) { try await owner.prepareApplication() }
+        // The builds of the view and the index must not count.
+        if order.nodeCount > 1 { try await host.time.sleep(for: .seconds(30)) }
         for step in order.steps {
             guard let step else {
-                try await node.engine.flush()
+                for node in nodes { try await node.engine.flush() }
                 continue
             }
             var loads: [(client: MeasureClient, bursts: [[UInt8]])] = []
@@ -123,6 +175,7 @@ struct MeasureOrder: Sendable {
     let folder: String
     /// Whether the client logs in and is held to what it has been granted.
     let hasRole: Bool
+    let nodeCount: Int
     let shardCount: Int
     /// Nil brings all rows into files.
     private(set) var steps: [Step?] = []
@@ -132,6 +185,7 @@ struct MeasureOrder: Sendable {
         self.sync = arguments[1]
         self.folder = arguments[2]
         self.hasRole = arguments[3] == "role"
+        self.nodeCount = arguments[3] == "replicated" ? 3 : 1
         self.shardCount = max(1, Int(arguments[3].trimmingPrefix("shards=")) ?? 1)
         for text in arguments[4...] {
             if text == "flush" {

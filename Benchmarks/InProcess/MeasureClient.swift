@@ -19,6 +19,7 @@ final class MeasureClient: @unchecked Sendable {
     private let slices: ShardSlices
     private let session: any ConnectionHandler
     private let version: ProtocolVersion
+    private let consistency: Consistency
     private var splitter = FrameSplitter(side: .client, limits: .client)
     private var frames: FrameWriter
     private var answer: UnsafeContinuation<Response, any Error>?
@@ -31,12 +32,13 @@ final class MeasureClient: @unchecked Sendable {
     private var advance: (() -> Void)?
 
     init(
-        loop: any Loop, of shardCount: Int = 1, version: ProtocolVersion = .v5,
+        loop: any Loop, of shardCount: Int = 1, version: ProtocolVersion = .v5, consistency: Consistency = .localOne,
         handler: @Sendable () -> any ConnectionHandler
     ) throws {
         self.loop = loop
         self.slices = ShardSlices(count: shardCount)
         self.version = version
+        self.consistency = consistency
         self.frames = FrameWriter(version: version)
         self.session = handler()
     }
@@ -153,8 +155,10 @@ final class MeasureClient: @unchecked Sendable {
     }
 
     /// Makes the table, and a role that may read and write it.
-    func prepareNode(for role: String?) async throws {
-        try await query("CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+    func prepareNode(for role: String?, replicationFactor: Int) async throws {
+        try await query(
+            "CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': \(replicationFactor)}"
+        )
         let definitions: String = MeasuredKind.columns.map { $0 + " blob" }.joined(separator: ", ")
         try await query("CREATE TABLE bench.kv (key blob PRIMARY KEY, \(definitions))")
         try await query("CREATE TABLE bench.wide (key blob, place bigint, \(definitions), PRIMARY KEY (key, place))")
@@ -181,7 +185,7 @@ final class MeasureClient: @unchecked Sendable {
 
     private func bursts(_ kind: MeasuredKind, _ statement: PreparedResult?, _ size: Int, _ count: Int) -> [[UInt8]] {
         var generator = SeededGenerator(seed: 1)
-        var options = QueryOptions(consistency: .localOne)
+        var options = QueryOptions(consistency: consistency)
         options.skipsMetadata = kind.isPrepared && !kind.isWrite
         let text: String = kind.statement
         var bursts: [[UInt8]] = []
@@ -237,7 +241,7 @@ final class MeasureClient: @unchecked Sendable {
         for number in states.indices {
             guard case .secondPage = statement.form else { break }
             let first: Response = try await ask(.execute) {
-                statement.write(number, prepared, pagingState: nil, self.version, to: &$0)
+                statement.write(number, prepared, pagingState: nil, self.version, at: self.consistency, to: &$0)
             }
             guard case .rows(let rows) = first, let state = rows.metadata.pagingState else {
                 throw Failed(description: "no second page")
@@ -249,7 +253,8 @@ final class MeasureClient: @unchecked Sendable {
                 var output: ByteWriter = ByteWriter()
                 for number in burst * size..<(burst + 1) * size {
                     frames.begin(statement.opcode, stream: Int16(number), into: &output)
-                    statement.write(number, prepared, pagingState: states[number], version, to: &output)
+                    statement.write(
+                        number, prepared, pagingState: states[number], version, at: consistency, to: &output)
                     frames.end(in: &output)
                 }
                 frames.finish(&output)

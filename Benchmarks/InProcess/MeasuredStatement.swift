@@ -56,6 +56,11 @@ struct MeasuredStatement: Sendable {
         "unlogged-1": Self(insert, .batch(.unlogged, count: 1)),
         "unlogged-10": Self(insert, .batch(.unlogged, count: 10)),
         "logged-2": Self(insert, .batch(.logged, count: 2)),
+        // The partitions of a burst's transactions are all different, so none waits for another.
+        "transaction": Self(
+            "BEGIN TRANSACTION LET source = (SELECT v FROM bench.one WHERE k = ?); "
+                + "IF source IS NOT NULL THEN UPDATE bench.one SET v = source.v WHERE k = ?; "
+                + "UPDATE bench.one SET v = 'other' WHERE k = ?; END IF COMMIT TRANSACTION"),
     ]
 
     private init(_ text: String, _ form: Form = .plain) {
@@ -67,12 +72,12 @@ struct MeasuredStatement: Sendable {
     /// Appends the body of a request.
     func write(
         _ number: Int, _ prepared: PreparedResult, pagingState: [UInt8]?, _ version: ProtocolVersion,
-        to output: inout ByteWriter
+        at consistency: Consistency, to output: inout ByteWriter
     ) {
         func value(_ index: Int) -> BoundValue {
             .bytes(withUnsafeBytes(of: Int32((number + 37 * index) % Self.partitionCount).bigEndian) { [UInt8]($0) })
         }
-        var options: QueryOptions = QueryOptions(consistency: .localOne)
+        var options: QueryOptions = QueryOptions(consistency: consistency)
         if case .batch(let type, let count) = form {
             let rows: [BatchedStatement] = (0..<count).map {
                 BatchedStatement(.prepared(prepared.statementID), values: [value($0)])
