@@ -50,7 +50,7 @@ final class SelectRead: @unchecked Sendable {
     /// - Parameter textRead: for the vector-ranked read of a hybrid search, its text-ranked counterpart.
     init(
         _ plan: SelectPlan, _ bindings: Bindings, _ context: RequestContext, tombstones: TombstoneLimit,
-        _ timeouts: RequestTimeouts, _ host: Host, besides textRead: SelectRead? = nil
+        _ timeouts: RequestTimeouts, _ host: Host, memory: ResultMemory, besides textRead: SelectRead? = nil
     ) throws {
         self.plan = plan
         self.consistency = context.consistency
@@ -71,7 +71,6 @@ final class SelectRead: @unchecked Sendable {
         }
         try SelectRead.checkSorting(plan, limit: limit, pageSize: context.pageSize)
         var bindings: Bindings = bindings
-        let memory = ResultMemory(byteLimit: context.permit?.byteLimit ?? .max, permit: nil)
         bindings.resultMemory = memory
         if plan.ranksText || !plan.textCalls.isEmpty, textRead == nil {
             bindings.texts = try TextSearchState(plan, bindings)

@@ -51,18 +51,33 @@ final class ShardReader: @unchecked Sendable {
     ) throws -> SelectRead {
         let read = try SelectRead(
             plan, bindings, context, tombstones: TombstoneLimit(plan.table, context, node), configuration.timeouts,
-            host, besides: byText
+            host, memory: ResultMemory(byteLimit: store.reads.coordinators.resultLimit, permit: context.permit),
+            besides: byText
         )
         try ConsistencyCheck.validateRead(context.consistency)
         return read
     }
 
-    /// - Parameters:
-    ///   - text: the statement, for use in warnings.
-    ///   - mayScanLocally: false after a read of the local SSTables has failed.
-    func select(
+    /// - Parameter text: the statement, for use in warnings.
+    func select(_ plan: SelectPlan, _ values: [TermValue], _ context: RequestContext, text: String) async throws
+        -> QueryResult
+    {
+        do {
+            return try await select(plan, values, context, text: text, mayScanLocally: true)
+        } catch let error as CQLError where error == ResultMemory.shortage {
+            let timeouts: RequestTimeouts = configuration.timeouts
+            let deadline = Deadline(
+                plan.restrictions.namesPartitions ? timeouts.read : timeouts.range, requested: context.timeout,
+                host.time)
+            guard await context.permit?.waitForOverdraft(until: deadline.nanoseconds) == true else { throw error }
+            return try await select(plan, values, context, text: text, mayScanLocally: true)
+        }
+    }
+
+    /// - Parameter mayScanLocally: false after a read of the local SSTables has failed.
+    private func select(
         _ requestedPlan: SelectPlan, _ values: [TermValue], _ context: RequestContext, text: String,
-        mayScanLocally: Bool = true
+        mayScanLocally: Bool
     ) async throws -> QueryResult {
         let bindings = self.bindings(values, context)
         let plan: SelectPlan = try context.visible(requestedPlan, bindings, in: configuration.catalog)

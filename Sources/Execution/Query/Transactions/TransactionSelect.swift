@@ -12,6 +12,7 @@ struct TransactionSelect: Sendable {
     private let context: RequestContext
     private var tombstones: TombstoneLimit
     private let host: Host
+    private let resultLimit: Int
     private var budget: TransactionBudget
 
     init(
@@ -19,6 +20,7 @@ struct TransactionSelect: Sendable {
         _ executor: ShardExecutor
     ) throws {
         self.budget = budget
+        self.resultLimit = executor.store.reads.coordinators.resultLimit
         self.plan = try context.visible(plan, bindings, in: executor.catalog)
         self.bindings = bindings
         self.context = context.forTransactionReads
@@ -93,7 +95,9 @@ struct TransactionSelect: Sendable {
     private func makeRead() throws -> SelectRead {
         var selectBindings: Bindings = bindings
         selectBindings.meter = WorkMeter()
-        return try SelectRead(plan, selectBindings, context, tombstones: tombstones, RequestTimeouts(), host)
+        return try SelectRead(
+            plan, selectBindings, context, tombstones: tombstones, RequestTimeouts(), host,
+            memory: ResultMemory(byteLimit: resultLimit, permit: nil))
     }
 }
 

@@ -64,9 +64,6 @@ package final class ReadPermit: Sendable {
     /// Whether the statement is new, or has recently needed that much.
     package var mayReadMegabytes: Bool { forecast?.mayReachMegabytes ?? false }
 
-    /// The largest result that the read may build.
-    package var byteLimit: Int { memory.resultLimit }
-
     package var isReleased: Bool { account.withLock { $0.isReleased } }
 
     package var reservedByteCount: Int { account.withLock { $0.reserved } }
