@@ -15,6 +15,7 @@ public final class ShardGroup: @unchecked Sendable {
     package let slices: ShardSlices
     package let coordination: NodeCoordination
     let writeMemory: WriteMemory = WriteMemory()
+    let waitingWrites = WaitingWrites()
     private let storedTraceProbability = Mutex(0.0)
 
     package init(

@@ -37,9 +37,21 @@ extension ShardWriter {
     /// A sixteenth of the memory budget.
     var writeMemoryLimit: Int { store.reads.replicas.limit }
 
-    /// The caller must `release` the result.
-    func charge(_ byteCount: Int, isTimed: Bool = true) throws(CQLError) -> WriteMemory.Charge {
-        let counted: Int = try group.writeMemory.take(byteCount, limit: writeMemoryLimit)
+    /// Counts the memory of a write, after waiting for it if necessary. The caller must `release` the result.
+    func charge(_ byteCount: Int, for workItems: [PartitionWork], timeout: Duration?, isTimed: Bool = true) async throws
+        -> WriteMemory.Charge
+    {
+        let counted: Int
+        do {
+            counted = try group.writeMemory.take(byteCount, limit: writeMemoryLimit)
+        } catch {
+            let taken: Int? = try await group.waitingWrites.wait(
+                holding: workItems.reduce(0) { $0 + 512 * max(1, $1.steps.count) }, limit: writeMemoryLimit,
+                until: Deadline(configuration.timeouts.write, requested: timeout, host.time), host.time
+            ) { try? group.writeMemory.take(byteCount, limit: writeMemoryLimit) }
+            guard let taken else { throw error }
+            counted = taken
+        }
         return WriteMemory.Charge(
             byteCount: counted,
             deadline: isTimed && counted > 0 ? Deadline(configuration.timeouts.write / 4, host.time) : nil)
@@ -64,8 +76,8 @@ extension ShardExecutor {
     package var admitsLargeWrite: Bool { group.writeMemory.isWindowOpen }
 
     /// Counts the statements of a BATCH message before they are parsed. The caller passes the result to `releaseWriteMemory`.
-    package func takeWriteMemory(statementCount: Int, isCounter: Bool) throws(CQLError) -> WriteMemory.Charge {
-        try writer.charge(statementCount * (isCounter ? 9 << 10 : 2 << 10))
+    package func takeWriteMemory(statementCount: Int, isCounter: Bool) async throws -> WriteMemory.Charge {
+        try await writer.charge(statementCount * (isCounter ? 9 << 10 : 2 << 10), for: [], timeout: nil)
     }
 
     /// - Parameter hasEnded: false if the write goes on under another charge.

@@ -5,8 +5,8 @@ import Synchronization
 
 /// A node's account of the writes with many statements or partitions, which hold far more than their size on the wire.
 ///
-/// Above the limit, requests wait in their queues. Those that have started by then are refused at twice the limit: they
-/// already hold most of their memory, so waiting would not help.
+/// Above the limit, requests wait in their queues. Those that have started by then get no memory at twice the limit,
+/// and join the `WaitingWrites`.
 ///
 /// A node that is short of CPU time would let all admitted writes time out together. Large requests therefore also wait while a
 /// window is full, which grows while writes are prompt and shrinks while they are slow.

@@ -132,7 +132,8 @@ extension ShardWriter {
     fileprivate func write(encoded workItems: [PartitionWork], _ kind: BatchStatement.Kind, _ context: RequestContext)
         async throws -> QueryResult
     {
-        let charge: WriteMemory.Charge = try charge(WriteMemory.viewByteCount(of: workItems))
+        let charge: WriteMemory.Charge = try await charge(
+            WriteMemory.viewByteCount(of: workItems), for: workItems, timeout: context.timeout)
         defer { release(charge) }
         guard writesToFeed(workItems) else { return try await writeUnconditionally(workItems, kind, context) }
         return try await betweenTruncations(of: workItems, context) {

@@ -136,7 +136,7 @@ struct RequestRun {
             case .unlogged: .unlogged
             case .counter: .counter
             }
-        var charge: WriteMemory.Charge? = try executor.takeWriteMemory(
+        var charge: WriteMemory.Charge? = try await executor.takeWriteMemory(
             statementCount: request.statementCount, isCounter: kind == .counter)
         defer { executor.releaseWriteMemory(charge, hasEnded: true) }
         if let simpleBatch = body.withUnsafeBytes({ executor.simpleBatch(request, $0, version, batch.context) }) {

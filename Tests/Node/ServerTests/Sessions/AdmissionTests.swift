@@ -1,5 +1,6 @@
 import CQL
 import NodeCore
+import NodeRuntime
 import Primitives
 import Query
 import Storage
@@ -151,22 +152,39 @@ import Testing
         }
     }
 
-    @Test func aBurstOfWideCounterUpdatesIsRefusedInPartAndCountedExactly() throws {
+    @Test func aBurstOfWideCounterUpdatesWaitsAndIsCountedExactly() throws {
         try Self.withTable { _, wire in
             _ = try await wire.query("CREATE TABLE k.n (k int PRIMARY KEY, n counter)")
             let text = "UPDATE k.n SET n = n + 1 WHERE k IN (\((0..<500).map(String.init).joined(separator: ",")))"
             let statement = try await wire.prepare(text)
             wire.send(wire.executions(statement, Array(repeating: [], count: 20), options: QueryOptions()))
             let errors = try await wire.next(20).compactMap(\.error)
-            #expect(!errors.isEmpty && errors.allSatisfy { $0.message.contains("not executed") })
+            #expect(errors == [])
             #expect(try await wire.query(text).error == nil)
             #expect(
-                try await wire.query("SELECT k FROM k.n WHERE n = \(21 - errors.count) ALLOW FILTERING").rows().count
+                try await wire.query("SELECT k FROM k.n WHERE n = 21 ALLOW FILTERING").rows().count
                     == 500)
         }
     }
 
-    @Test(arguments: ["c = 1 AND k", "k = 1 AND c"]) func aBurstOfWideWritesToATableWithAViewIsRefusedInPart(
+    @Test func aWriteThatGetsNoMemoryInTimeIsNeverApplied() throws {
+        try Self.withTable { nodes, wire in
+            let group = try #require(nodes[0].running).services.group
+            let charge = try await group.run(on: 0) {
+                try await $0.takeWriteMemory(statementCount: 20_000, isCounter: false)
+            }
+            // The queue admits a conditional batch as a read, so it waits only after it has started.
+            let updates = String(repeating: "UPDATE k.b SET v = 'late' WHERE k = 99 IF v = null; ", count: 20)
+            #expect(
+                try await wire.query("BEGIN BATCH \(updates) APPLY BATCH").error?.message.contains("large batches")
+                    == true)
+            try await group.run(on: 0) { $0.releaseWriteMemory(charge, hasEnded: false) }
+            try await nodes.letTimePass(.seconds(1))
+            #expect(try await wire.query("SELECT v FROM k.b WHERE k = 99").rows().isEmpty)
+        }
+    }
+
+    @Test(arguments: ["c = 1 AND k", "k = 1 AND c"]) func aBurstOfWideWritesToATableWithAViewWaits(
         key: String
     ) throws {
         try Self.withTable { nodes, wire in
@@ -179,7 +197,7 @@ import Testing
                 "UPDATE k.p SET v = 1 WHERE \(key) IN (\((0..<250).map(String.init).joined(separator: ",")))")
             wire.send(wire.executions(statement, Array(repeating: [], count: 40), options: QueryOptions()))
             let errors = try await wire.next(40).compactMap(\.error)
-            #expect((1..<40).contains(errors.count) && errors.allSatisfy { $0.message.contains("not executed") })
+            #expect(errors == [])
         }
     }
 
