@@ -16,6 +16,8 @@ private struct ChangeOptions {
     let requestDeadline: Deadline?
     let confirmsNoChange: Bool
     let confirmsError: Bool
+    /// How many attempts this node had begun when the change arrived.
+    let earlierAttemptCount: UInt64
 
     var isRequested: Bool { requestDeadline != nil }
 }
@@ -39,7 +41,7 @@ extension MetadataLog {
     ) async throws -> ClusterMetadata {
         let options = ChangeOptions(
             timeout: timeout, requestDeadline: isRequested ? Deadline(timeout, host.time) : nil,
-            confirmsNoChange: confirmsNoChange, confirmsError: confirmsError)
+            confirmsNoChange: confirmsNoChange, confirmsError: confirmsError, earlierAttemptCount: attemptCount)
         return try await change(options, body)
     }
 
@@ -50,7 +52,7 @@ extension MetadataLog {
     ) async throws -> ClusterMetadata {
         let options = ChangeOptions(
             timeout: deadline.remaining(host.time), requestDeadline: deadline, confirmsNoChange: true,
-            confirmsError: confirmsError)
+            confirmsError: confirmsError, earlierAttemptCount: attemptCount)
         return try await change(options, body)
     }
 
@@ -237,13 +239,16 @@ extension MetadataLog {
         guard edit == nil, options.isRequested, latecomers == nil else {
             return await vote(on: edit, from: before, round, by: options.requestDeadline)
         }
+        // A confirmation waits for the slowest voter or uses an epoch, so it serves all no-ops that arrived before it.
+        if round == 1, lastConfirmingAttempt > options.earlierAttemptCount { return (.undecided, false) }
         // A silent voter may hold the edit of a failed GRANT, which must not follow a REVOKE that finds nothing to do.
         let fence: MetadataEdit = fence(after: before)
         let mayAllAnswer: Bool = silentMembers.isDisjoint(with: before.voters)
         let outcome: EpochProposal.Outcome =
             await vote(on: mayAllAnswer ? nil : fence, fence: fence, from: before, round).outcome
-        guard outcome == .chosen(fence) else { return (outcome, false) }
+        guard outcome == .undecided || outcome == .chosen(fence) else { return (outcome, false) }
         _ = try await processOutcome(outcome)
+        lastConfirmingAttempt = attemptCount
         return (.undecided, false)
     }
 

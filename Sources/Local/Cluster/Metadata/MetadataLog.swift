@@ -118,6 +118,8 @@ package actor MetadataLog {
     package internal(set) var hasFounded = false
     var attempt: ProposalInFlight?
     var attemptCount: UInt64 = 0
+    /// The number of the last attempt that proved that no newer edit was decided, and that no pending one can be.
+    var lastConfirmingAttempt: UInt64 = 0
     var lastOutcome: EpochProposal.Outcome?
     /// The requests that tell the live members of the last edit that this node has decided.
     var announcement: RequestFanOut<NodeID, Void>?

@@ -52,6 +52,26 @@ import Testing
         }
     }
 
+    @Test func concurrentNoOpsShareAConfirmation() throws {
+        let harness = MetadataHarness(seed: 5, machineCount: 3)
+        try harness.run {
+            for index in 0..<3 { try await harness.start(index) }
+            let epoch: UInt64 = try await harness.createKeyspace("first", on: 0).epoch
+            harness.net.island = [try #require(harness.ids[2])]
+            let log: MetadataLog = try #require(harness.logs[0])
+            let deadline = Deadline(.seconds(7), harness.machines[0].host.time)
+            let requests = RequestFanOut<Int, Void>("no-op", to: Array(0..<20), of: harness.machines[0].host) { _ in
+                _ = try await log.change(by: deadline) { _ in nil }
+            }
+            for result in await requests.results() { try result.get() }
+            let sharedEpoch: UInt64 = log.epoch
+            #expect(sharedEpoch <= epoch + 2)
+            // A later no-op needs its own confirmation.
+            _ = try await log.change(by: deadline) { _ in nil }
+            #expect(log.epoch == sharedEpoch + 1)
+        }
+    }
+
     @Test func aNoOpUsesNoEpochWhileAllVotersAnswer() throws {
         let harness = MetadataHarness(seed: 4, machineCount: 3)
         try harness.run {
