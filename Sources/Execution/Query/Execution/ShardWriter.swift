@@ -195,7 +195,8 @@ final class ShardWriter: @unchecked Sendable {
                 warnings.append(warning)
             }
             let deadline = Deadline(configuration.timeouts.counterWrite, requested: context.timeout, host.time)
-            try await writeCounters(workItems, context.consistency, deadline, context.trace)
+            try await writeCounters(
+                workItems, context.consistency, deadline.limited(by: context.deadline), context.trace)
         } else {
             try await write(workItems, kind, context)
         }
