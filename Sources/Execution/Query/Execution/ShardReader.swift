@@ -49,9 +49,11 @@ final class ShardReader: @unchecked Sendable {
     func makeRead(
         _ plan: SelectPlan, _ bindings: Bindings, _ context: RequestContext, besides byText: SelectRead? = nil
     ) throws -> SelectRead {
+        // Sorting holds a further copy of the result.
+        let byteLimit: Int = store.reads.coordinators.resultLimit / (plan.sortsRows ? 2 : 1)
         let read = try SelectRead(
             plan, bindings, context, tombstones: TombstoneLimit(plan.table, context, node), configuration.timeouts,
-            host, memory: ResultMemory(byteLimit: store.reads.coordinators.resultLimit, permit: context.permit),
+            host, memory: ResultMemory(byteLimit: byteLimit, permit: context.permit),
             besides: byText
         )
         try ConsistencyCheck.validateRead(context.consistency)
