@@ -22,7 +22,7 @@ extension MetadataLog {
     package func unconfirmed(
         _ epoch: UInt64, within timeout: Duration, isAlive: @Sendable (NodeID) -> Bool
     ) async throws -> [NodeID] {
-        let deadline: UInt64 = host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(timeout)
+        let deadline: UInt64 = host.time.monotonicNanoseconds &+ timeout.clampedNanoseconds
         #if PLANTS
         if InjectedBug.isEnabled(.forgetSilentNodes) { return [] }
         #endif

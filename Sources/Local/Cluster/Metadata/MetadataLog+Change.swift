@@ -367,18 +367,10 @@ extension MetadataLog {
 
     /// Sleeps for an exponential backoff with jitter, so that competing proposers stop colliding.
     func backOff(_ attempt: Int) async throws {
-        let longest: UInt64 = MetadataLog.nanoseconds(settings.maximumBackoff)
-        let first: UInt64 = MetadataLog.nanoseconds(settings.initialBackoff)
+        let longest: UInt64 = settings.maximumBackoff.clampedNanoseconds
+        let first: UInt64 = settings.initialBackoff.clampedNanoseconds
         let bound: UInt64 = max(1, min(longest, first << UInt64(min(attempt, 20))))
         let nanoseconds: UInt64 = bound / 4 + host.entropy.next() % bound
         try await host.time.sleep(for: .nanoseconds(Int64(clamping: nanoseconds)))
-    }
-
-    static func nanoseconds(_ duration: Duration) -> UInt64 {
-        let parts = duration.components
-        let seconds = UInt64(clamping: parts.seconds)
-        let whole = seconds.multipliedReportingOverflow(by: 1_000_000_000)
-        return whole.overflow
-            ? .max / 2 : min(.max / 2, whole.partialValue) &+ UInt64(clamping: parts.attoseconds / 1_000_000_000)
     }
 }

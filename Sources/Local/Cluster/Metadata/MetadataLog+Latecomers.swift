@@ -65,7 +65,7 @@ extension MetadataLog {
     }
 
     private var latecomerDeadline: UInt64 {
-        host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(settings.latecomerTimeout)
+        host.time.monotonicNanoseconds &+ settings.latecomerTimeout.clampedNanoseconds
     }
 
     private func awaitedMembers(of known: ClusterMetadata) -> [NodeID] {

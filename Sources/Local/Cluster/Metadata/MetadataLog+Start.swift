@@ -22,7 +22,7 @@ extension MetadataLog {
         seeds: @escaping @Sendable () async -> SeedAddresses, timeout: Duration, hasData: Bool = false,
         joins: @escaping @Sendable (ClusterMetadata) -> Bool = { _ in true }
     ) async throws -> ClusterMetadata {
-        let deadline: UInt64 = host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(timeout)
+        let deadline: UInt64 = host.time.monotonicNanoseconds &+ timeout.clampedNanoseconds
         if let saved = try await store.load() {
             guard saved.metadata.clusterName == identity.clusterName else {
                 throw MetadataError.clusterNameChanged(
@@ -112,7 +112,7 @@ extension MetadataLog {
             let now: UInt64 = host.time.monotonicNanoseconds
             let mayCreateCluster: Bool =
                 switch settings.founding {
-                case .afterWaitingForSeeds: isFounder && now &- startNanoseconds >= MetadataLog.nanoseconds(seedWait)
+                case .afterWaitingForSeeds: isFounder && now &- startNanoseconds >= seedWait.clampedNanoseconds
                 case .immediately: isFounder
                 case .never: false
                 }
@@ -226,7 +226,7 @@ extension MetadataLog {
             await log.catchUpFromAnyPeer()
             await signal.finish()
         }
-        let deadline: UInt64 = host.time.monotonicNanoseconds &+ MetadataLog.nanoseconds(settings.catchUpTimeout)
+        let deadline: UInt64 = host.time.monotonicNanoseconds &+ settings.catchUpTimeout.clampedNanoseconds
         while !isStopped, await !signal.isFinished, host.time.monotonicNanoseconds < deadline {
             do { try await host.time.sleep(for: .milliseconds(5)) } catch { return }
         }

@@ -192,7 +192,7 @@ package actor MetadataLog {
         let until: UInt64 = nextFetchNanoseconds.load(ordering: .relaxed)
         guard now >= until else { return }
         let doublings: Int = min(4, unansweredCount.load(ordering: .relaxed))
-        let end: UInt64 = now &+ max(1, MetadataLog.nanoseconds(settings.fetchRetryDelay) << doublings)
+        let end: UInt64 = now &+ max(1, settings.fetchRetryDelay.clampedNanoseconds << doublings)
         let (isFirst, _) = nextFetchNanoseconds.compareExchange(expected: until, desired: end, ordering: .relaxed)
         guard isFirst else { return }
         unansweredCount.store(doublings + 1, ordering: .relaxed)
