@@ -36,7 +36,7 @@ package final class LiveImportTarget: ImportTarget {
                     + "Run nodetool repair when all replicas are up."
             case .skippedRows:
                 "Some rows outside this node's token ranges were not imported, because all their replicas are down. "
-                    + "Import again when they are up."
+                    + "Import again when they are up. Until then, deleted rows may be visible."
             }
         }
     }
@@ -60,6 +60,9 @@ package final class LiveImportTarget: ImportTarget {
     }
 
     package var warnings: [String] { Shortfall.allCases.filter(shortfalls.withLock { $0 }.contains).map(\.warning) }
+
+    /// Whether rows were left out because all their replicas were down. The import must then end with an error.
+    package var hasSkippedRows: Bool { shortfalls.withLock { $0.contains(.skippedRows) } }
 
     private func schema() throws -> Schema {
         guard let metadata = services.metadata.current else {
@@ -178,7 +181,7 @@ package final class LiveImportTarget: ImportTarget {
                 failures = [CoordinationFailure?](repeating: failure, count: waiting.count)
             }
             for case (let index, .unavailable(.one, _, alive: 0)?) in failures.enumerated() {
-                // This node is up, so it is no replica, and linking would not have served these rows either.
+                // This node is up, so it is no replica. Its own rows are still imported, as linking would do.
                 failures[index] = nil
                 shortfalls.withLock { _ = $0.insert(.skippedRows) }
             }

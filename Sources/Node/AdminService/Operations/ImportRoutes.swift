@@ -82,6 +82,7 @@ struct ImportRoutes: Sendable {
             let report: JSONValue = try ImportRoutes.report(
                 try await tableImport.run(folders), otherWarnings: folders.flatMap(\.warnings) + target.warnings,
                 staleFolder: stale)
+            if target.hasSkippedRows { throw AdminFailure.unavailable(target.warnings.joined(separator: "\n")) }
             try await requireOpenArchive(services)
             return report
         }

@@ -115,16 +115,20 @@ import Testing
         }
     }
 
-    @Test func anImportIntoATableWithAViewNeedsNoOtherNode() throws {
+    @Test(arguments: [false, true])
+    func anImportIntoATableWithAViewNeedsOtherNodesOnlyForTheirRows(hasOtherRows: Bool) throws {
         try OperatedCluster.run(["a", "a"], replication: "1") { nodes in
-            try await backUpAndTruncate([0, 1], of: nodes)
+            try await backUpAndTruncate(hasOtherRows ? [0, 1] : [0], of: nodes)
             try await nodes.query(
                 "CREATE MATERIALIZED VIEW k.w AS SELECT * FROM k.t WHERE id IS NOT NULL PRIMARY KEY (id)")
             await nodes[1].stop()
             try await nodes.cluster.waitUntilSeenDown([1])
             let report = try await restore(nodes)
-            #expect(report.reason == nil)
-            #expect(report.result["warning"].plainText.contains("outside this node's token ranges were not imported"))
+            if hasOtherRows {
+                #expect(report.reason?.contains("outside this node's token ranges were not imported") == true)
+            } else {
+                #expect(report.reason == nil)
+            }
         }
     }
 
