@@ -132,3 +132,21 @@ def test_a_position_is_replaced_conditionally_without_unmask(roles, table):
     if table == "t_export_positions":
         with pytest.raises(Unauthorized, match="SELECT_MASKED"):
             reader.execute(f"{update} > 'a'")
+
+
+def test_appending_to_a_position_does_not_remove_its_mask(roles):
+    admin, reader, name = roles
+    admin.execute(MASK)
+    admin.execute("CREATE TABLE t_export_positions (consumer text PRIMARY KEY, position text)")
+    admin.execute(f"GRANT SELECT, MODIFY ON t_export_positions TO {name}")
+    append = "BEGIN TRANSACTION UPDATE t_export_positions SET position += 'z' WHERE consumer = 'c'; COMMIT TRANSACTION"
+    with pytest.raises(Unauthorized, match="UNMASK"):
+        reader.execute(append)
+    admin.execute(f"GRANT UNMASK ON t TO {name}")
+    reader.execute(append)
+
+
+def test_dropping_a_table_warns_of_its_exported_keys(guarded, roles):
+    admin, _, name = roles
+    export(guarded, name, "cassandra")
+    assert "t_export_keys still holds" in str(admin.execute("DROP TABLE t").response_future.warnings)

@@ -110,8 +110,15 @@ extension SchemaChangeApplier {
             throw .invalid(message: "Table '\(keyspaceName).\(name)' doesn't exist")
         }
         keyspace.tables[name] = nil
-        return Outcome(
+        var outcome = Outcome(
             keyspace: keyspace, event: SchemaChange(.dropped, keyspace: keyspaceName, target: .table(name)))
+        if let keys = keyspace.tables[name + ExportState.keys.rawValue], ExportState(keys) != nil {
+            outcome.warnings = [
+                "\(keyspaceName).\(keys.name) still holds primary keys of \(name). Drop the export tables too, "
+                    + "or they get the permissions and masks of the next table with that name"
+            ]
+        }
+        return outcome
     }
 
     /// The maximum number of non-key columns over a table's lifetime, because column IDs have 16 bits.

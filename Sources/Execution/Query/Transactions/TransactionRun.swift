@@ -90,11 +90,17 @@ final class TransactionRun: @unchecked Sendable {
 
     /// A condition would reveal a masked value, and a write would store its mask.
     private func checkMasks() throws(CQLError) {
-        var uses: [(table: CompiledTable, columns: [CompiledColumn])] = plan.maskedUses.map {
-            ($0.table, [$0.maskedColumn].compactMap(\.self))
+        var uses: [(table: CompiledTable, columns: [CompiledColumn], access: MaskAccess)] = plan.maskedUses.map {
+            ($0.table, [$0.maskedColumn].compactMap(\.self), context.maskAccess(on: $0.table))
         }
-        uses += plan.writes.map { ($0.plan.table, $0.storedValues.map(\.column).filter { $0.mask != nil }) }
-        for (table, columns) in uses where !columns.isEmpty && context.maskAccess(on: table) != .clear {
+        for write in plan.writes {
+            let columns: [CompiledColumn] = write.storedValues.map(\.column).filter { $0.mask != nil }
+            if columns.isEmpty { continue }
+            // A position with appended text would no longer be recognized, and so lose its mask.
+            let access: MaskAccess = try context.maskAccess(on: write.plan.table, in: executor.catalog) { nil }
+            uses.append((write.plan.table, columns, access))
+        }
+        for (table, columns, access) in uses where !columns.isEmpty && access != .clear {
             throw .unauthorized(
                 message: "User \(context.login?.principal.role ?? "anonymous") has no UNMASK permission on table "
                     + "\(table.keyspace).\(table.name), cannot use the masked column \(columns[0].name) in a condition "
