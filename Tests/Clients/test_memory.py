@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 import pytest
 from cassandra import InvalidRequest
 from cassandra.cluster import Session
-from cassandra.query import SimpleStatement
+from cassandra.query import BatchStatement, BatchType, SimpleStatement
 
 import connections
 from martlet_node import MartletNode
@@ -109,3 +109,21 @@ def test_concurrent_large_rows_wait_for_memory(bounded: Session, selector: str) 
     futures = [bounded.execute_async(select, timeout=300) for _ in range(20)]
     while futures:
         assert set(futures.pop(0).result().one()) == {VALUE[:100_000]}
+
+
+def test_a_batch_for_a_view_does_not_wait_for_its_own_memory(make_node: Callable[..., MartletNode]) -> None:
+    node: MartletNode = make_node(memory_budget=f"{BUDGET_MIB}MiB", materialized_views_enabled="true", **PATIENCE)
+    with connections.connected(node.start()) as session:
+        session.execute(connections.CREATE_KEYSPACE)
+        session.set_keyspace(connections.KEYSPACE)
+        session.execute("CREATE TABLE t (k int, c int, PRIMARY KEY (k, c))")
+        session.execute(
+            "CREATE MATERIALIZED VIEW v AS SELECT * FROM t WHERE k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (c, k)"
+        )
+        insert = session.prepare("INSERT INTO t (k, c) VALUES (1, ?)")
+        batch = BatchStatement(BatchType.UNLOGGED)
+        # At 2 KiB each, the statements alone take the eighth of the budget that writes may hold.
+        for row in range(16_500):
+            batch.add(insert, (row % 50,))
+        session.execute(batch, timeout=120)
+        assert session.execute("SELECT count(*) FROM t").one()[0] == 50

@@ -49,6 +49,12 @@ package struct SimpleBatch: Sendable {
         workItems[workIndex].encodedStatementCount += 1
         return workItems[workIndex].mutation?.joinRow(mutation, keyByteCount: buffers.key.count) ?? false
     }
+
+    /// Whether there is no memory for the view updates. The batch must then take the general path, which returns the
+    /// memory of its statements before it waits. Otherwise batches would wait for memory that they hold themselves.
+    fileprivate func mustWaitForMemory(of writer: ShardWriter) -> Bool {
+        !writer.group.writeMemory.isBelow(2 * writer.writeMemoryLimit) && WriteMemory.viewByteCount(of: workItems) > 0
+    }
 }
 
 extension [UInt8] {
@@ -74,7 +80,7 @@ extension [UInt8] {
 }
 
 extension ShardExecutor {
-    /// Returns nil if a statement is not simple, or on any error, which the general path then reports.
+    /// Returns nil if a statement is not simple, if the batch must wait, or on any error, which the general path then reports.
     package func simpleBatch(
         _ request: BatchRequest, _ body: UnsafeRawBufferPointer, _ version: ProtocolVersion, _ context: RequestContext
     ) -> SimpleBatch? {
@@ -112,7 +118,7 @@ extension ShardExecutor {
             else { return nil }
             batch.statements.append(statement.prepared)
         }
-        return batch
+        return batch.mustWaitForMemory(of: writer) ? nil : batch
     }
 
     package func write(
