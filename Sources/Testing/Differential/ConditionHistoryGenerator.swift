@@ -18,6 +18,11 @@ struct ConditionHistoryGenerator {
     private let mark = ModelColumn("mark", .int, .regular)
     private let sources: [ModelColumn] = numericTypes.map { ModelColumn("a_\($0.type.name)", $0.type, .regular) }
     private let targets: [ModelColumn] = numericTypes.map { ModelColumn("b_\($0.type.name)", $0.type, .regular) }
+    /// Integers that a float or a double would round. Each value exceeds its base by 1 to 99.
+    private let largeSources: [(column: ModelColumn, base: Int64)] = [
+        (ModelColumn("large_int", .int, .regular), 1_700_000_000),
+        (ModelColumn("large_bigint", .bigint, .regular), 1_700_000_000_000_000_000),
+    ]
     private var compared: [ModelColumn] = []
     /// The row of the current round.
     private var row: [ModelRelation] = []
@@ -39,8 +44,9 @@ struct ConditionHistoryGenerator {
             addConditions()
             addArithmetic()
         }
+        let numbers: [ModelColumn] = sources + largeSources.map(\.column) + targets
         return History(
-            table: ModelTable(columns: [key, mark] + sources + targets + compared), hasRisingTimestamps: true,
+            table: ModelTable(columns: [key, mark] + numbers + compared), hasRisingTimestamps: true,
             hasViews: false, searchColumns: [], events: statements.map(History.Event.statement))
     }
 
@@ -115,6 +121,10 @@ struct ConditionHistoryGenerator {
         }
         var insert = ModelWrite(.insert, key: row)
         insert.changes = (operands + [target]).map { ($0, .assign(number(of: $0.type, isLarge: isLarge))) }
+        for (column, base) in largeSources {
+            let value: Int64 = base + Int64(1 + pools.random.below(99))
+            insert.changes.append((column, .assign(column.type == .int ? .int(Int32(value)) : .bigint(value))))
+        }
         statements.append(.write(insert))
         let mayWrap: Bool = target.type == .tinyint || isLarge && [.smallint, .int].contains(target.type)
         for columns in [[], operands, operands] {
@@ -139,12 +149,24 @@ struct ConditionHistoryGenerator {
             let factorCount: Int = count == 1 && use == .assigned ? 2 : pools.pick([1, 2, 2])
             let factors: [ModelSum.Factor] = (0..<factorCount).map { _ in
                 columns.isEmpty || pools.random.oneIn(3)
-                    ? .constant(number(of: type, isLarge: isLarge)) : .column(pools.pick(columns))
+                    ? .constant(number(of: type, isLarge: isLarge)) : factor(like: pools.pick(columns))
             }
             let isSubtracted: Bool = (index > 0 || use == .continued) && pools.random.oneIn(2)
             products.append(ModelSum.Product(isSubtracted: isSubtracted, factors: factors))
         }
         return ModelSum(products)
+    }
+
+    /// Returns the column, or an operation that reduces a large integer of its type to between 1 and 99 in magnitude.
+    private mutating func factor(like column: ModelColumn) -> ModelSum.Factor {
+        guard let large = largeSources.first(where: { $0.column.type == column.type }) else { return .column(column) }
+        let sign: Int64 = pools.pick([1, -1])
+        return switch pools.random.below(5) {
+        case 0: .integer(large.column, .subtract, large.base)
+        case 1: .integer(large.column, .remainder, sign * 100)
+        case 2: .integer(large.column, .divide, sign * large.base / 100 * Int64(2 + pools.random.below(98)))
+        default: .column(column)
+        }
     }
 
     /// Never returns a floating-point zero, whose products have a sign.

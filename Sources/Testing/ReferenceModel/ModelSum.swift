@@ -6,6 +6,25 @@ package struct ModelSum: Sendable {
         /// Only in a transaction.
         case column(ModelColumn)
         case constant(ModelValue)
+        /// An integer column and a literal in parentheses, such as `(x.a / 16)`. Only in a transaction.
+        case integer(ModelColumn, IntegerOperator, Int64)
+    }
+
+    package enum IntegerOperator: String, Sendable {
+        case subtract = "-"
+        case divide = "/"
+        case remainder = "%"
+
+        /// Returns nil unless the value is an `int` or a `bigint`.
+        func result(of value: ModelValue?, and literal: Int64) -> ModelValue? {
+            if case .int(let number) = value { return result(of: .bigint(Int64(number)), and: literal) }
+            guard case .bigint(let number) = value else { return nil }
+            return switch self {
+            case .subtract: .bigint(number - literal)
+            case .divide: .bigint(number / literal)
+            case .remainder: .bigint(number % literal)
+            }
+        }
     }
 
     package struct Product: Sendable {
@@ -43,6 +62,8 @@ package struct ModelSum: Sendable {
                     switch factor {
                     case .column(let column): row[column.name]
                     case .constant(let constant): constant
+                    case .integer(let column, let operation, let literal):
+                        operation.result(of: row[column.name], and: literal)
                     }
                 guard let units = value?.units else { return nil }
                 result = result * Int128(units) / Int128(ModelValue.unitsPerOne)

@@ -138,6 +138,8 @@ package struct ModelText {
                 switch factor {
                 case .column(let column): "x." + column.name
                 case .constant(let value): term(value)
+                case .integer(let column, let operation, let literal):
+                    "(x.\(column.name) \(operation.rawValue) \(literal))"
                 }
             }
             text += factors.joined(separator: " * ")
