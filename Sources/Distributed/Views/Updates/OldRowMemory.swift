@@ -28,7 +28,7 @@ final class OldRowMemory: @unchecked Sendable {
         let reads: ReadScheduler = replica.store.reads
         let held: ReadPermit = permit ?? ReadPermit(reads, reads.replicas, shares: ServiceLevel.fullShares)
         permit = held
-        guard byteCount <= 4 * held.byteLimit else {
+        guard byteCount <= 4 * reads.replicas.limit else {
             throw ViewFailure("the rows of one write are too large for memory_budget")
         }
         if held.use(copyCount * added), await !held.waitForMemory(until: deadline) { throw Shortage() }
