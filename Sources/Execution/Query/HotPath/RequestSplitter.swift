@@ -169,9 +169,9 @@ package struct RequestSplitter {
         if write.isLogged {
             if executor.coordination.writes.mustWait { return .noRoom }
             let deadline: Deadline = Deadline(executor.configuration.timeouts.write, executor.time)
-            let charge: WriteMemory.Charge = try executor.writer.charge(
-                WriteMemory.byteCount(of: write.batch.workItems))
             return executor.startWriteTask(byteCount: write.byteCount, observer, tag) { [executor, ticket] in
+                let charge: WriteMemory.Charge = try await executor.writer.charge(
+                    WriteMemory.byteCount(of: write.batch.workItems), for: write.batch.workItems, timeout: nil)
                 defer { executor.writer.release(charge) }
                 try await executor.writer.writeLogged(write.batch.workItems, write.level, ticket, deadline, nil)
             }
