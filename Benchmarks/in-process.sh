@@ -20,7 +20,8 @@ check_counts() {
     local status=0
     awk -f "$root/Benchmarks/counts.awk" -v mode="$1" "$root/Benchmarks/counts" "$folder/measured" >"$folder/recorded" || status=$?
     [ "$1" = check ] || [ "$status" -gt 1 ] || cp "$folder/recorded" "$root/Benchmarks/counts"
-    [ "$status" = 0 ] || die "The requests above do not match Benchmarks/counts. A count is never raised: find the added cost with --profile."
+    [ "$status" = 0 ] ||
+        die "The requests above do not match Benchmarks/counts. A count is never raised: find the added cost with --profile."
 }
 
 # counted SYNC WHO STEP…: runs martlet-measure under callgrind, and prints a line for each step.

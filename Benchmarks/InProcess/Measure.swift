@@ -8,8 +8,8 @@ import SimulatedHost
 import Storage
 import SystemHost
 
-/// `martlet-measure SYNC FOLDER anybody|role|replicated|shards=N STEP…`: drives one connection's session inside the process; with `role` that of
-/// somebody who has logged in and may do nothing else; with `shards` one on each shard, at the same time and for
+/// `martlet-measure SYNC FOLDER anybody|role|replicated|shards=N STEP…`: drives one connection's session inside the process;
+/// with `role` that of somebody who has logged in and may do nothing else; with `shards` one on each shard, at the same time and for
 /// the rows of that shard; with `replicated` at QUORUM, on three simulated replicas.
 /// A step is `KIND:BURST:COUNT[:READS]`, or `flush`.
 ///

@@ -40,7 +40,7 @@ def compare(node, session, new_table, tmp_path):
 
     def imported(command, types, options):
         names = [f"v{index}" for index in range(len(types))]
-        table = new_table("k int PRIMARY KEY, " + ", ".join(map(" ".join, zip(names, types))))
+        table = new_table("k int PRIMARY KEY, " + ", ".join(map(" ".join, zip(names, types, strict=True))))
         statement = f"COPY tests.{table} (k, {', '.join(names)}) FROM 'in.csv' WITH NUMPROCESSES = 1 {options}"
         done = subprocess.run(
             [*command, "127.0.0.1", str(node.port), "--cqlshrc", "cqlshrc", "-e", statement], cwd=tmp_path,
@@ -157,5 +157,6 @@ def test_an_export_writes_each_directive_as_strftime_does(node, session, new_tab
         session.execute(f"INSERT INTO {table} (k) VALUES (%s)", [time])
     pattern = " ".join("%" + letter for letter in "aAbBcdDeFGHIjmMpRSTuUVwWxXyY%")
     statement = f"COPY tests.{table} TO STDOUT WITH DATETIMEFORMAT = '{pattern}'"
-    output = subprocess.check_output([binary(), "cql", f"127.0.0.1:{node.port}", "-e", statement], text=True, timeout=60)
+    command = [binary(), "cql", f"127.0.0.1:{node.port}", "-e", statement]
+    output = subprocess.check_output(command, text=True, timeout=60)
     assert set(output.splitlines()) == {time.strftime(pattern) for time in times}

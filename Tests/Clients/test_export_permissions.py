@@ -6,8 +6,12 @@ import subprocess
 import pytest
 from cassandra import Unauthorized
 
+import test_change_operations
 from martlet_node import binary
-from test_change_operations import CONSUMERS, guarded, read, roles  # noqa: F401
+from test_change_operations import CONSUMERS, read
+
+guarded = test_change_operations.guarded
+roles = test_change_operations.roles
 
 MASK = "ALTER TABLE t ALTER k MASKED WITH DEFAULT"
 
