@@ -51,6 +51,7 @@ WITH_TRANSACTIONS = [folder for folder in WITH_FEEDS if not folder.name.startswi
 WITH_MODES = [folder for folder in WITH_TRANSACTIONS if not folder.name.startswith("1.18.")]
 WITH_SEARCH = [folder for folder in WITH_MODES if not folder.name.startswith("1.19.")]
 WITH_LEVELS = [folder for folder in WITH_SEARCH if not folder.name.startswith("1.20.")]
+WITH_EXPIRY = [folder for folder in WITH_LEVELS if not folder.name.startswith("1.21.")]
 
 
 @pytest.fixture(params=FOLDERS, ids=lambda path: path.name.removesuffix(".tar.gz"))
@@ -112,6 +113,14 @@ def test_indexes_of_a_release_find_what_they_found(folder, make_node):
         assert session.execute("SELECT id FROM cities ORDER BY place ANN OF [2.8, 1] LIMIT 2").all() == [(3,), (2,)]
         with pytest.raises(cassandra.InvalidRequest, match="size"):
             session.execute("INSERT INTO cities (id, size) VALUES (4, 0)")
+
+
+@pytest.mark.parametrize("opened", WITH_EXPIRY, indirect=True, ids=lambda path: path.name.removesuffix(".tar.gz"))
+def test_index_entries_of_a_release_keep_their_expiry(opened):
+    live = sorted(opened.execute("SELECT id FROM offers"))
+    assert (2,) in live
+    for clause in ("WHERE price > 0", "WHERE title : 'nest'", "ORDER BY place ANN OF [1, 1] LIMIT 2"):
+        assert sorted(opened.execute(f"SELECT id FROM offers {clause}")) == live
 
 
 @pytest.mark.parametrize("folder", WITH_BACKUPS, ids=lambda path: path.name.removesuffix(".tar.gz"))

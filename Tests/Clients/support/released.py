@@ -89,6 +89,12 @@ EARLIER = [
     "CREATE TABLE articles (id int PRIMARY KEY, body text)",
     "CREATE INDEX ON articles (body) USING 'sai' WITH OPTIONS = {'index_analyzer': 'english'}",
     "INSERT INTO articles (id, body) VALUES (1, 'Migrating swifts')",
+    "CREATE TABLE offers (id int PRIMARY KEY, price int, title text, place vector<float, 2>)",
+    "CREATE INDEX ON offers (price) USING 'sai'",
+    "CREATE INDEX ON offers (title) USING 'sai' WITH OPTIONS = {'index_analyzer': 'english'}",
+    "CREATE INDEX ON offers (place) USING 'sai'",
+    "INSERT INTO offers (id, price, title, place) VALUES (1, 1, 'nest', [1, 1]) USING TTL 30",
+    "INSERT INTO offers (id, price, title, place) VALUES (2, 2, 'nest', [2, 1]) USING TTL 630720000",
 ]
 # What only the commit log has when the process is killed.
 LATER = [
