@@ -67,7 +67,11 @@ import Testing
             "CREATE TABLE r.t (id int PRIMARY KEY)", "CREATE ROLE reader")
         return try cluster.run { cluster in
             try await cluster.waitUntilMembersAgree()
-            let client: CQLConnection = try await cluster.logIn("cassandra")
+            var options = ConnectionOptions()
+            options.credentials = Credentials(user: "cassandra", password: "cassandra's")
+            // The node's own timeout must come first.
+            options.requestTimeout = .seconds(20)
+            let client: CQLConnection = try await cluster.clients.connect(to: cluster.nodes[0], options: options)
             switch scenario {
             case .queuedDrop:
                 try await failBehindOtherChanges("DROP TABLE r.t", over: client, in: cluster)
