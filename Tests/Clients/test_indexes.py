@@ -146,3 +146,12 @@ def test_parts_of_a_joined_text(session, new_table):
         ("service = 'web' AND took >= 100 AND took <= 1000", ["b"]),
     ):
         assert keys(session.execute(f"SELECT trace FROM {name} WHERE {condition} LIMIT 10 ALLOW FILTERING")) == found
+
+
+def test_the_plan_of_a_long_or_grows_linearly(session, new_table):
+    table = new_table("k int PRIMARY KEY, v int")
+    session.execute(f"CREATE INDEX ON {table} (v) USING 'sai'")
+    conditions = " OR ".join(f"v > {number}" for number in range(500))
+    steps = list(session.execute(f"EXPLAIN SELECT k FROM {table} WHERE {conditions}"))
+    assert [step.step.split()[0] for step in steps if "Index lookup" in step.step] == ["├─"] * 500
+    assert sum(len(step.detail) for step in steps) < 600_000

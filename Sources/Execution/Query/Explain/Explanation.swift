@@ -46,24 +46,24 @@ struct Explanation {
         return QueryRows(columns: Explanation.columns, rows: rows, hasOwnMetadata: false)
     }
 
+    /// Without a limit, each step of a long OR would be padded to the length of the whole statement.
+    private static let maximumPaddedWidth: Int = 1_000
+
     /// Pads texts to equal length, because shells right-align text, which would break up the tree.
     private static func paddedToEqualWidth(_ texts: [String]) -> [String] {
-        let width: Int = texts.reduce(0) { max($0, $1.count) }
-        return texts.map { $0 + String(repeating: " ", count: width - $0.count) }
+        let width: Int = min(maximumPaddedWidth, texts.reduce(0) { max($0, $1.count) })
+        return texts.map { $0 + String(repeating: " ", count: max(0, width - $0.count)) }
     }
 
     /// The tree lines that precede each step's name.
     var branches: [String] {
-        steps.indices.map { index in
-            let depth: Int = steps[index].depth
-            guard depth > 0 else { return "" }
-            let lines: [String] = (1..<depth).map { hasLaterSibling(from: index, at: $0) ? "│  " : "   " }
-            return lines.joined() + (hasLaterSibling(from: index, at: depth) ? "├─ " : "└─ ")
-        }
-    }
-
-    /// Returns whether a later step at `depth` has the same parent.
-    private func hasLaterSibling(from index: Int, at depth: Int) -> Bool {
-        steps[(index + 1)...].first { $0.depth <= depth }?.depth == depth
+        // The depths at which a later step has the same parent.
+        var continued: Set<Int> = []
+        return steps.reversed().map { (step: Step) -> String in
+            defer { continued = continued.filter { $0 < step.depth }.union([step.depth]) }
+            guard step.depth > 0 else { return "" }
+            let lines: [String] = (1..<step.depth).map { continued.contains($0) ? "│  " : "   " }
+            return lines.joined() + (continued.contains(step.depth) ? "├─ " : "└─ ")
+        }.reversed()
     }
 }
