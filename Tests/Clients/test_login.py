@@ -1,6 +1,7 @@
 """Programs that log in: the shell, the load generator, cqlsh and the Python driver."""
 
 import os
+import pathlib
 import subprocess
 
 import pytest
@@ -54,6 +55,14 @@ def test_a_wrong_password_is_said_without_it(locked):
     assert "MARTLET_PASSWORD" in martlet(locked, "cql", "-e", WHO, status=1)
     assert "incorrect" in martlet(locked, "cql", "-u", "cassandra", "-p", "-abc1", "-e", WHO, status=1)
     assert "MARTLET_PASSWORD" in martlet(locked, "cql", "-u", "cassandra", "-p", "-e", WHO, status=1)
+
+
+def test_password_hashing_yields_to_a_busy_shard_but_is_not_starved(locked):
+    martlet(locked, "cql", "-u", "cassandra", "-p", "gue55", "-e", WHO, status=1)
+    threads = pathlib.Path(f"/proc/{locked.process.pid}/task").iterdir()
+    (hashing,) = [int(thread.name) for thread in threads if (thread / "comm").read_text() == "martlet-patient\n"]
+    # Each step of niceness divides a thread's weight by 1.25, so five steps leave it a quarter of a shared core.
+    assert os.getpriority(os.PRIO_PROCESS, hashing) == min(19, os.getpriority(os.PRIO_PROCESS, locked.process.pid) + 5)
 
 
 def test_the_load_generator_logs_in(locked):

@@ -108,7 +108,9 @@ void martlet_name_thread(const char *name) {
 
 void martlet_lower_priority(void) {
     // In Linux this is of one thread. Where it is refused the thread is as all others.
-    setpriority(PRIO_PROCESS, (id_t)syscall(SYS_gettid), 15);
+    // Five steps leave it a quarter of a core that a shard keeps busy. With much less, logins would time out under load.
+    id_t thread = (id_t)syscall(SYS_gettid);
+    setpriority(PRIO_PROCESS, thread, getpriority(PRIO_PROCESS, thread) + 5);
 }
 
 static volatile int termination_write_end = -1;
