@@ -138,16 +138,55 @@ def test_a_position_is_replaced_conditionally_without_unmask(roles, table):
             reader.execute(f"{update} > 'a'")
 
 
-def test_appending_to_a_position_does_not_remove_its_mask(roles):
+@pytest.mark.parametrize("form", ["BEGIN TRANSACTION {}; COMMIT TRANSACTION", "{} IF EXISTS"])
+def test_appending_to_a_position_does_not_remove_its_mask(roles, form):
     admin, reader, name = roles
     admin.execute(MASK)
     admin.execute("CREATE TABLE t_export_positions (consumer text PRIMARY KEY, position text)")
     admin.execute(f"GRANT SELECT, MODIFY ON t_export_positions TO {name}")
-    append = "BEGIN TRANSACTION UPDATE t_export_positions SET position += 'z' WHERE consumer = 'c'; COMMIT TRANSACTION"
+    admin.execute(f"GRANT SELECT_MASKED ON t TO {name}")
+    append = form.format("UPDATE t_export_positions SET position += 'z' WHERE consumer = 'c'")
     with pytest.raises(Unauthorized, match="UNMASK"):
         reader.execute(append)
     admin.execute(f"GRANT UNMASK ON t TO {name}")
     reader.execute(append)
+
+
+def test_a_declared_mask_does_not_replace_that_of_a_position(roles):
+    admin, reader, name = roles
+    admin.execute(MASK)
+    admin.execute("CREATE TABLE t_export_positions (consumer text PRIMARY KEY, position text)")
+    admin.execute(f"GRANT ALL ON t_export_positions TO {name}")
+    within = read(admin, "snapshot")[0][0].position
+    admin.execute(f"INSERT INTO t_export_positions (consumer, position) VALUES ('c', '{within}')")
+    reader.execute("ALTER TABLE t_export_positions ALTER position MASKED WITH mask_outer(1, 0)")
+    assert reader.execute("SELECT position FROM t_export_positions").one().position == "*asked"
+
+
+@pytest.mark.parametrize("is_masked", [True, False])
+def test_a_new_table_does_not_unmask_the_keys_of_a_dropped_one(guarded, roles, is_masked):
+    admin, reader, name = roles
+    export(guarded, name, "cassandra")
+    within, row = read(admin, "snapshot")[0][0].position, "WHERE consumer = 'c' AND number = 0"
+    admin.execute(f"UPDATE t_export_ranges SET position = '{within}' {row}")
+    admin.execute(
+        "CREATE MATERIALIZED VIEW v AS SELECT * FROM t_export_ranges "
+        "WHERE consumer IS NOT NULL AND number IS NOT NULL PRIMARY KEY (number, consumer)"
+    )
+    admin.execute(f"GRANT SELECT ON KEYSPACE {name} TO {name}")
+    if is_masked:
+        admin.execute(MASK)
+    admin.execute("DROP TABLE t")
+    admin.execute("CREATE TABLE t (k int PRIMARY KEY)")
+    if is_masked:
+        with pytest.raises(Unauthorized, match="no UNMASK permission on <table .*t_export_keys>"):
+            reader.execute("SELECT key FROM t_export_keys")
+        assert reader.execute(f"SELECT position FROM t_export_ranges {row}").one().position == "masked"
+        masks = admin.execute(f"SELECT table_name FROM system_schema.column_masks WHERE keyspace_name = '{name}'")
+        assert {mask.table_name for mask in masks} == {"t_export_keys", "t_export_ranges", "v"}
+        admin.execute(f"GRANT UNMASK ON KEYSPACE {name} TO {name}")
+    assert "[1]" in {found.key for found in reader.execute("SELECT key FROM t_export_keys")}
+    assert reader.execute(f"SELECT position FROM t_export_ranges {row}").one().position == within
 
 
 def test_dropping_a_table_warns_of_its_exported_keys(guarded, roles):

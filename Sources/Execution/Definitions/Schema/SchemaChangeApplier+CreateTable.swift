@@ -105,17 +105,17 @@ extension SchemaChangeApplier {
         let keyspaceName = try keyspaceName(of: statement.name)
         let name: String = statement.name.name
         try checkIsChangeable(keyspaceName, permission: "DROP", resource: "<table \(keyspaceName).\(name)>")
-        guard var keyspace = schema.keyspaces[keyspaceName], keyspace.tables[name] != nil else {
+        guard var keyspace = schema.keyspaces[keyspaceName], let dropped = keyspace.tables.removeValue(forKey: name)
+        else {
             if statement.ifExists { return noChange(keyspaceName) }
             throw .invalid(message: "Table '\(keyspaceName).\(name)' doesn't exist")
         }
-        keyspace.tables[name] = nil
+        maskExportedKeys(of: dropped, in: &keyspace)
         var outcome = Outcome(
             keyspace: keyspace, event: SchemaChange(.dropped, keyspace: keyspaceName, target: .table(name)))
         if let keys = keyspace.tables[name + ExportState.keys.rawValue], ExportState(keys) != nil {
             outcome.warnings = [
-                "\(keyspaceName).\(keys.name) still holds primary keys of \(name). Drop the export tables too, "
-                    + "or they get the permissions and masks of the next table with that name"
+                "\(keyspaceName).\(keys.name) still holds primary keys of \(name). Drop the export tables too"
             ]
         }
         return outcome

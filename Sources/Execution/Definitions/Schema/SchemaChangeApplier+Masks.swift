@@ -32,6 +32,26 @@ extension SchemaChangeApplier {
         }
     }
 
+    /// Gives the export tables of a dropped table masks of their own, because the next table with its name may have none.
+    func maskExportedKeys(of dropped: TableDefinition, in keyspace: inout KeyspaceDefinition) {
+        guard (dropped.partitionKey + dropped.clustering).contains(where: { $0.mask != nil }) else { return }
+        for state in ExportState.allCases {
+            guard let table = keyspace.tables[dropped.name + state.rawValue], ExportState(table) == state else {
+                continue
+            }
+            let name: String = state == .keys ? table.partitionKey[0].name : "position"
+            for holder in keyspace.tables.values where holder.id == table.id || holder.view?.baseID == table.id {
+                var columns: [ColumnDefinition] = holder.columns
+                guard let index = columns.firstIndex(where: { $0.name == name }) else { continue }
+                columns[index].mask =
+                    state == .keys
+                    ? MaskDefinition(.standard)
+                    : MaskDefinition(.replace, arguments: [Array(CopiedKeys.maskedPosition.utf8)])
+                keyspace.tables[holder.name] = holder.replacingColumns(columns)
+            }
+        }
+    }
+
     /// Resolves a declared mask for a column of the given type.
     func definition(
         of mask: ColumnMask?, for column: String, _ type: CQLType, in keyspace: KeyspaceDefinition,

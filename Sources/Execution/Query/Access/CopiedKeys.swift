@@ -1,20 +1,21 @@
 import CQL
 import ChangeFeeds
 import Coordination
-import DataModel
+package import DataModel
 import Primitives
 
 /// The primary keys of other tables that a table holds. They have the permissions and masks of those tables.
 ///
 /// Each read looks those tables up in the current schema, so a mask applies to the keys that were copied before it.
-enum CopiedKeys: Equatable, Sendable {
+/// DROP TABLE leaves masks on the export tables themselves.
+package enum CopiedKeys: Equatable, Sendable {
     /// The state table with this name, or a view of it.
     case export(ExportState, tableName: String)
     /// The positions of named consumers. Each partition belongs to one table.
     case consumers
 
     /// Replaces a position that contains a key. A feed refuses it, so a reader cannot resume at a wrong place.
-    static let maskedPosition: String = "masked"
+    package static let maskedPosition: String = "masked"
 
     /// Only a position within a snapshot contains a key. Readers without UNMASK depend on seeing all others.
     private static let positionMask = ScalarFunction("system.mask_position", [.text], returns: .text) {
@@ -54,6 +55,9 @@ enum CopiedKeys: Equatable, Sendable {
                 guard permissions.contains(.select) else { return .masked }
                 return CopiedKeys.access(toKeysOf: schema.table(keyspace, name), with: permissions)
             }.max() ?? .clear
+        }
+        if state == .keys, schema.table(keyspace, tableName)?.partitionKey.first?.mask != nil {
+            try principal.require(.unmask, on: .table(keyspace: keyspace, name: tableName))
         }
         let exported: TableDefinition? = schema.table(keyspace, state.exportedName(of: tableName))
         let resource: AccessResource = .table(keyspace: keyspace, name: exported?.name ?? tableName)

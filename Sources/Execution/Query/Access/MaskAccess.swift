@@ -52,12 +52,17 @@ extension RequestContext {
     func visible(_ work: PartitionWork, in catalog: Catalog) throws(CQLError) -> PartitionWork {
         let access: MaskAccess = try maskAccess(on: work.table, in: catalog) { [work.key] }
         if access == .clear { return work }
-        let compared: [CompiledColumn] = work.steps.flatMap { step -> [CompiledColumn] in
-            // A constraint on the result of arithmetic reveals as much as a condition.
-            let computed: [CompiledColumn] = (step.plan.staticChanges + step.plan.regularChanges).filter(\.isComputed)
-                .map(\.column)
-            guard case .columns(let conditions) = step.plan.condition else { return computed }
-            return computed + conditions.filter(\.canRevealMaskedValue).map(\.column)
+        let computed: [CompiledColumn] = work.steps.flatMap { step in
+            (step.plan.staticChanges + step.plan.regularChanges).filter(\.isComputed).map(\.column)
+        }
+        // A position with appended text would no longer be recognized, and so lose its mask.
+        if let position = computed.first(where: { work.table.copiedKeys?.mask(of: $0.definition) != nil }) {
+            throw needsUnmask(toUse: position, of: work.table)
+        }
+        // A constraint on the result of arithmetic reveals as much as a condition.
+        var compared: [CompiledColumn] = computed
+        for case .columns(let conditions) in work.steps.map(\.plan.condition) {
+            compared += conditions.filter(\.canRevealMaskedValue).map(\.column)
         }
         let masked: [CompiledColumn] = work.table.columns.filter { column in
             column.mask != nil && compared.contains { $0 === column }
@@ -66,6 +71,13 @@ extension RequestContext {
         var maskedWork: PartitionWork = work
         maskedWork.showsMasks = true
         return maskedWork
+    }
+
+    func needsUnmask(toUse column: CompiledColumn, of table: CompiledTable) -> CQLError {
+        .unauthorized(
+            message: "User \(login?.principal.role ?? "anonymous") has no UNMASK permission on table "
+                + "\(table.keyspace).\(table.name), cannot use the masked column \(column.name) in a condition or write"
+        )
     }
 
     func check(

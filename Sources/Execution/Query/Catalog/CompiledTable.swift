@@ -40,8 +40,10 @@ public final class CompiledColumn: Sendable {
             definition.type.kind == .vector
             ? definition.indexes.first { $0.family == .attached }.map { VectorSimilarity($0) } : nil
         (self.textByteLimit, self.textIndexFailure) = TextIndexCheck.state(of: definition)
-        self.mask =
-            definition.mask.map { MaskingFunctions.storedMask($0, for: definition.type, maskFunction) } ?? implicitMask
+        let declared: ScalarFunction? = definition.mask.map {
+            MaskingFunctions.storedMask($0, for: definition.type, maskFunction)
+        }
+        self.mask = declared.map { MaskingFunctions.applying($0, after: implicitMask) } ?? implicitMask
         var patterns: [[UInt8]: CheckPattern] = [:]
         for check in definition.checks where check.subject == .regexp {
             patterns[check.value] = CheckPattern(String(decoding: check.value, as: UTF8.self))

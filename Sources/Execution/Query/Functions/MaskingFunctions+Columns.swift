@@ -27,6 +27,16 @@ extension MaskingFunctions {
             ?? ScalarFunction("system.mask_null", [type.frozen], returns: type.frozen) { _, _ throws(CQLError) in nil }
     }
 
+    /// Combines two masks, so that a weak declared mask cannot replace that of a copied key.
+    static func applying(_ declared: ScalarFunction, after implicit: ScalarFunction?) -> ScalarFunction {
+        guard let implicit else { return declared }
+        let body: ScalarFunction.Body = { values, bindings throws(CQLError) in
+            try declared.call([implicit.call(values, bindings)], bindings)
+        }
+        if let user = declared.user { return ScalarFunction(user, argumentTypes: declared.argumentTypes, body: body) }
+        return ScalarFunction(declared.name, declared.argumentTypes, returns: declared.returnType, body: body)
+    }
+
     private static func calling(_ user: UserFunction, _ constants: [[UInt8]?], for type: CQLType) -> ScalarFunction {
         let function: ScalarFunction = user.normalizing
         return ScalarFunction(user, argumentTypes: [type.frozen]) { values, bindings throws(CQLError) in

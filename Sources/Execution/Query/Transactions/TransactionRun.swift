@@ -101,10 +101,7 @@ final class TransactionRun: @unchecked Sendable {
             uses.append((write.plan.table, columns, access))
         }
         for (table, columns, access) in uses where !columns.isEmpty && access != .clear {
-            throw .unauthorized(
-                message: "User \(context.login?.principal.role ?? "anonymous") has no UNMASK permission on table "
-                    + "\(table.keyspace).\(table.name), cannot use the masked column \(columns[0].name) in a condition "
-                    + "or write")
+            throw context.needsUnmask(toUse: columns[0], of: table)
         }
     }
 
