@@ -228,8 +228,7 @@ let layers: [Target] = [
             "Primitives", logging,
         ]),
     // Formats metrics and keeps their history.
-    layer(
-        "NodeMetrics", imports: ["AntiEntropy", "Cluster", "Storage", "CQL", "DataModel", "Environment", "Primitives"]),
+    layer("NodeMetrics", imports: ["Cluster", "Storage", "CQL", "DataModel", "Environment", "Primitives"]),
     // Writes imported partitions to the cluster.
     layer(
         "LiveImport",

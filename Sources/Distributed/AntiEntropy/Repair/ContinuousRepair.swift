@@ -87,8 +87,8 @@ package final class ContinuousRepair: Sendable {
     /// The delay before repairing a range again in which writes were missed during its repair.
     private static let missedRetrySeconds: Int64 = 10
 
-    private let services: Services
-    private let startedAtSeconds: Int64
+    let services: Services
+    let startedAtSeconds: Int64
     private let cuts = RepairFlushTimes()
     private let tick: Duration
     private let shared: Mutex<Shared>
@@ -135,6 +135,7 @@ package final class ContinuousRepair: Sendable {
     package var isEnabled: Bool { shared.withLock(\.isEnabled) }
     package var windowSeconds: Int64 { shared.withLock(\.windowSeconds) }
     package var counters: Counters { shared.withLock(\.counters) }
+    var running: RepairTarget? { shared.withLock(\.running) }
 
     private func run() async {
         var lastEndNanoseconds: UInt64?
@@ -386,7 +387,7 @@ package final class ContinuousRepair: Sendable {
     }
 
     /// The ranges of a table that have several replicas.
-    private static func ranges(of table: RepairTable, _ topology: Topology) -> [RepairTarget] {
+    static func ranges(of table: RepairTable, _ topology: Topology) -> [RepairTarget] {
         do throws(RepairRefusal) {
             return try RepairPlan(everythingOf: table, topology: topology).targets
         } catch {
@@ -438,47 +439,5 @@ package final class ContinuousRepair: Sendable {
                 }
             }
         }
-    }
-
-    // MARK: Status
-
-    /// Returns the status of the ranges that this node replicates, by keyspace, table and range.
-    package func status() -> [RangeStatus] {
-        guard let topology = services.topology() else { return [] }
-        let now: Int64 = services.host.time.wallSeconds
-        let (running, window) = shared.withLock { ($0.running, $0.windowSeconds) }
-        let schedule = RepairSchedule(windowSeconds: window)
-        var found: [RangeStatus] = []
-        // Planning visits the whole ring, and the tables of a keyspace have the same ranges and replicas.
-        var byKeyspace: [String: [RepairTarget]] = [:]
-        for table in services.tables() {
-            let targets: [RepairTarget] =
-                byKeyspace[table.keyspace]
-                ?? ContinuousRepair.ranges(of: table, topology).filter { $0.replicas.contains(services.local) }
-            byKeyspace[table.keyspace] = targets
-            for target in targets {
-                let watermark: Int64 = services.watermarks.watermark(table: table.id, range: target.range)
-                let verified: Int64 = services.watermarks.verifiedAt(table, range: target.range, nowSeconds: now)
-                let isMissed: Bool = target.range.tokens.map { services.missed.contains(table.id, $0) } ?? false
-                var state: RangeStatus.State = schedule.isDue(verified, now) ? .due : .current
-                let createdAtSeconds: Int64 = table.createdAtSeconds ?? startedAtSeconds
-                let isOverdue: Bool = schedule.isOverdue(verified, createdAtSeconds: createdAtSeconds, now)
-                if isOverdue { state = .overdue }
-                if isMissed { state = .missed }
-                if running?.table.id == table.id, let part = running?.range,
-                    !target.range.intersection(part).isEmpty
-                {
-                    state = .running
-                }
-                found.append(
-                    RangeStatus(
-                        keyspace: table.keyspace, table: table.name, range: target.range,
-                        verifiedAtSeconds: watermark == TokenTimeMap.never ? nil : verified,
-                        watermarkSeconds: watermark == TokenTimeMap.never ? nil : watermark, isMissed: isMissed,
-                        isOverdue: isOverdue, state: state,
-                        waitsFor: target.replicas.filter { !services.liveness.isAlive($0) }))
-            }
-        }
-        return found
     }
 }

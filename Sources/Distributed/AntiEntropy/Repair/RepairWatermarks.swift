@@ -201,6 +201,8 @@ package final class RepairWatermarks: Sendable {
     struct Snapshot: Sendable {
         fileprivate let known: TokenTimeMap?
 
+        var isEmpty: Bool { known == nil }
+
         func watermark(tokens: ClosedRange<Token>, among ranges: TokenRanges) -> Int64 {
             guard let known else { return TokenTimeMap.never }
             if tokens.lowerBound == tokens.upperBound {

@@ -66,7 +66,7 @@ struct MetricSampler: Sendable {
         sample[.refusesClients] = await services.clientListener.isOpen || !isOwner ? 0 : 1
         sample[.memory] = memory.map { UInt64(clamping: $0().resident) }
         sample[.hints] = UInt64(clamping: await services.hints.backlog().reduce(0) { $0 + $1.byteCount })
-        sample[.repairCoverage] = repairCoverage(time)
+        sample[.repairCoverage] = await repairCoverage(time)
         sample[.pendingCompactions] = await failures.attempt(.compactionBacklog, services.log) {
             UInt64(clamping: try await services.engine.pendingCompactions().values.reduce(0, +))
         }
@@ -98,10 +98,10 @@ struct MetricSampler: Sendable {
         return interval.isEmpty ? nil : (interval.percentile(0.99) + 999) / 1_000
     }
 
-    private mutating func repairCoverage(_ time: any TimeSource) -> UInt64? {
+    private mutating func repairCoverage(_ time: any TimeSource) async -> UInt64? {
         let nowNanoseconds: UInt64 = time.monotonicNanoseconds
         if nowNanoseconds >= coverageDueNanoseconds {
-            repairedPermille = coverage.repairedPercent().flatMap { UInt64(exactly: ($0 * 10).rounded(.down)) }
+            repairedPermille = await coverage.repairedPercent().flatMap { UInt64(exactly: ($0 * 10).rounded(.down)) }
             let delayNanoseconds: UInt64 = (time.monotonicNanoseconds &- nowNanoseconds) &* Self.coverageDelayFactor
             let shortest: UInt64 = Self.coverageIntervalNanoseconds
             coverageDueNanoseconds = nowNanoseconds &+ min(max(shortest, delayNanoseconds), 20 * shortest)

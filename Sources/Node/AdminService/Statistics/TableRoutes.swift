@@ -128,11 +128,10 @@ final class TableRoutes: Sendable {
             }
             return sums
         }
-        let shares: [QualifiedTable: Double] = (try? coverage.repairedShares()) ?? [:]
+        let shares: [UUID: Double] = (try? await coverage.repairedShares()) ?? [:]
         return measurements.map { measurements in
             var combined: TableMeasurements = measurements
-            combined.repairedShare =
-                shares[QualifiedTable(keyspace: measurements.table.keyspace, table: measurements.table.name)]
+            combined.repairedShare = shares[measurements.table.id]
             combined.speculationCount = counts[measurements.table.id] ?? 0
             return combined
         }

@@ -78,7 +78,7 @@ struct NodeStatus: NodeReporting {
             residentByteCount: used?.resident, memoryByteCount: used?.machine,
             shardCount: services.host.loops.count, epoch: Int(clamping: metadata.epoch),
             releaseVersion: ServerVersions.release, tokens: (localMember?.tokens ?? []).map(\.value),
-            cache: try await cacheReport(services), percentRepaired: coverage.repairedPercent(),
+            cache: try await cacheReport(services), percentRepaired: await coverage.repairedPercent(),
             condition: services.condition.current.isHealthy ? nil : services.condition.current.description,
             certificates: certificates.expiries.map { expiry in
                 NodeReport.Certificate(port: expiry.port.rawValue, endDate: CivilDate.text(ofSeconds: expiry.seconds))

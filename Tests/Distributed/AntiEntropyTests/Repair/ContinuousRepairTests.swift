@@ -156,6 +156,25 @@ import Testing
         #expect(isEmpty)
     }
 
+    @Test func theVerifiedShareAgreesWithTheStatusOfTheRanges() throws {
+        let samples = try CoordinatedWorld(seed: 3).run { test in
+            let running = test.nodes.compactMap { $0?.verifyContinuously(window: .seconds(600)) }
+            let node = try #require(test.nodes[0])
+            var samples: [(found: Double, expected: Double)] = []
+            for step in 0..<3 {
+                if step == 1 { await test.pause(.seconds(600)) }
+                if step == 2 { node.missed.note(ReplicaWorld.table, node.token("a")) }
+                let verified = running[0].status().filter { $0.verifiedAtSeconds != nil && !$0.isMissed }
+                let shares = try await running[0].verifiedShares()
+                samples.append((shares[ReplicaWorld.table] ?? -1, verified.reduce(0) { $0 + $1.range.share }))
+            }
+            for repair in running { await repair.stop() }
+            return samples
+        }
+        #expect(samples.allSatisfy { abs($0.found - $0.expected) < 1e-9 })
+        #expect(samples[0].found == 0 && samples[1].found == 1 && samples[2].found < 1)
+    }
+
     @Test func choosingARangeAfterACrashDoesNotExamineEveryTable() throws {
         let counters: ContinuousRepair.Counters = try CoordinatedWorld(seed: 4).run { test in
             let node = try #require(test.nodes[0])
