@@ -52,16 +52,24 @@ extension ShardWriter {
             guard let taken else { throw error }
             counted = taken
         }
-        return WriteMemory.Charge(
+        return makeCharge(counted, isTimed: isTimed)
+    }
+
+    func makeCharge(_ counted: Int, isTimed: Bool) -> WriteMemory.Charge {
+        WriteMemory.Charge(
             byteCount: counted,
             deadline: isTimed && counted > 0 ? Deadline(configuration.timeouts.write / 4, host.time) : nil)
     }
 
     func release(_ charge: WriteMemory.Charge?, _ hasEnded: Bool = true) {
         guard let charge else { return }
-        let wasSlow: Bool = charge.deadline?.hasPassed(host.time) == true
-        if hasEnded { group.writeMemory.noteEnd(of: charge.byteCount, wasSlow: wasSlow, limit: writeMemoryLimit) }
+        if hasEnded { noteEnd(of: charge) }
         group.writeMemory.release(charge.byteCount)
+    }
+
+    func noteEnd(of charge: WriteMemory.Charge) {
+        let wasSlow: Bool = charge.deadline?.hasPassed(host.time) == true
+        group.writeMemory.noteEnd(of: charge.byteCount, wasSlow: wasSlow, limit: writeMemoryLimit)
     }
 
     func waitForWindow(_ byteCount: Int, _ deadline: Deadline) async throws(CQLError) {

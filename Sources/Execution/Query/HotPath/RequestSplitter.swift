@@ -10,16 +10,16 @@ import Storage
 package final class SplitWrite: Sendable {
     fileprivate let batch: SimpleBatch
     fileprivate let level: Consistency
-    /// Whether it goes through the batchlog. It then has a single part.
-    fileprivate let isLogged: Bool
+    /// Set if it goes through the batchlog. It then has a single part.
+    fileprivate let logged: LoggedBatchCharge?
     package let byteCount: Int
 
-    fileprivate init(_ batch: SimpleBatch, _ level: Consistency, isLogged: Bool) {
-        (self.batch, self.level, self.isLogged) = (batch, level, isLogged)
+    fileprivate init(_ batch: SimpleBatch, _ level: Consistency, logged: LoggedBatchCharge?) {
+        (self.batch, self.level, self.logged) = (batch, level, logged)
         self.byteCount = batch.workItems.reduce(0) { $0 + ($1.mutation?.count ?? 0) }
     }
 
-    package var partCount: Int { isLogged ? 1 : batch.workItems.count }
+    package var partCount: Int { logged != nil ? 1 : batch.workItems.count }
 
     /// The table of each partition.
     package var tables: [TableDefinition] { batch.workItems.map { $0.table.definition } }
@@ -156,7 +156,9 @@ package struct RequestSplitter {
         guard !batch.workItems.isEmpty, !executor.writer.writesToFeed(batch.workItems),
             (try? executor.writer.checkLiveReplicas(batch.workItems, level)) != nil
         else { return nil }
-        return SplitWrite(batch, level, isLogged: isLogged)
+        guard isLogged else { return SplitWrite(batch, level, logged: nil) }
+        guard let logged = LoggedBatchCharge(batch.workItems, executor.writer) else { return nil }
+        return SplitWrite(batch, level, logged: logged)
     }
 
     package func shard(ofPart part: Int, of write: SplitWrite) -> Int {
@@ -166,13 +168,11 @@ package struct RequestSplitter {
     /// Runs one part on its shard. Other parts may be applied, so it cannot fall back to the general path.
     package func write(part: Int, of write: SplitWrite, observer: any FastObserver, tag: UInt64) throws -> FastOutcome {
         var ticket: WriteTicket = WriteTicket(.client, schemaEpoch: write.batch.schemaEpoch)
-        if write.isLogged {
+        if let logged = write.logged {
             if executor.coordination.writes.mustWait { return .noRoom }
             let deadline: Deadline = Deadline(executor.configuration.timeouts.write, executor.time)
             return executor.startWriteTask(byteCount: write.byteCount, observer, tag) { [executor, ticket] in
-                let charge: WriteMemory.Charge = try await executor.writer.charge(
-                    WriteMemory.byteCount(of: write.batch.workItems), for: write.batch.workItems, timeout: nil)
-                defer { executor.writer.release(charge) }
+                defer { executor.writer.noteEnd(of: logged.charge) }
                 try await executor.writer.writeLogged(write.batch.workItems, write.level, ticket, deadline, nil)
             }
         }

@@ -167,6 +167,39 @@ import Testing
         }
     }
 
+    /// Small batches reach the limit on their number, and large ones fill the window of 8 MiB with 64 KiB each.
+    @Test(arguments: [(2, 1_024), (32, 128)])
+    func aLoggedBatchCountsBeforeItRuns(partitionCount: Int, expectedCount: Int) throws {
+        try Self.withTable { nodes, wire in
+            let insert = try await wire.prepare("INSERT INTO k.b (k, v) VALUES (?, ?)")
+            let statements = (0..<UInt8(partitionCount)).map {
+                BatchedStatement(.prepared(insert.statementID), values: [.bytes([0, 0, 0, $0]), .bytes([97])])
+            }
+            var writer = ByteWriter()
+            writer.writeBatch(.logged, statements: statements, options: QueryOptions(), version: .v4)
+            let body: [UInt8] = writer.array()
+            let group = try #require(nodes[0].running).services.group
+            // The second round shows that batches which never ran have returned their memory.
+            for _ in 0..<2 {
+                let count: Int = try await group.run(on: 0) { try Self.acceptedCount(ofBatch: body, on: $0) }
+                #expect(count == expectedCount)
+            }
+        }
+    }
+
+    private static func acceptedCount(ofBatch body: [UInt8], on executor: ShardExecutor) throws -> Int {
+        let request = try BatchRequest(decoding: body.span.bytes, version: .v4)
+        var writes: [SplitWrite] = []
+        while writes.count < 2_000 {
+            executor.beginTurn()
+            guard let write = body.withUnsafeBytes({ executor.splitter.splitBatch(request, $0, .v4, nil) }) else {
+                break
+            }
+            writes.append(write)
+        }
+        return writes.count
+    }
+
     @Test func aWriteThatGetsNoMemoryInTimeIsNeverApplied() throws {
         try Self.withTable { nodes, wire in
             let group = try #require(nodes[0].running).services.group
