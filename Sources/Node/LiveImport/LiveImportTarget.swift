@@ -180,16 +180,20 @@ package final class LiveImportTarget: ImportTarget {
             } catch let failure as CoordinationFailure {
                 failures = [CoordinationFailure?](repeating: failure, count: waiting.count)
             }
-            for case (let index, .unavailable(.one, _, alive: 0)?) in failures.enumerated() {
+            // Replicas may be restarting, so the import waits for them once.
+            let maySkip: Bool = attempt == LiveImportTarget.attemptCount || hasSkippedRows
+            for case (let index, .unavailable(.one, _, alive: 0)?) in failures.enumerated() where maySkip {
                 // This node is up, so it is no replica. Its own rows are still imported, as linking would do.
                 failures[index] = nil
                 shortfalls.withLock { _ = $0.insert(.skippedRows) }
             }
             guard let failure = failures.compactMap({ $0 }).first else { return }
             waiting = zip(waiting, failures).compactMap { $1 == nil ? nil : $0 }
-            if case .unavailable = failure, !needsQuorum, level == .quorum, attempt < LiveImportTarget.attemptCount {
+            if case .unavailable(_, let required, _) = failure, !needsQuorum, level == .quorum,
+                attempt < LiveImportTarget.attemptCount
+            {
                 level = .one
-                shortfalls.withLock { _ = $0.insert(.wroteAtOne) }
+                if required > 1 { shortfalls.withLock { _ = $0.insert(.wroteAtOne) } }
                 continue
             }
             try requireReachableQuorum(after: failure, isLastAttempt: attempt == LiveImportTarget.attemptCount)

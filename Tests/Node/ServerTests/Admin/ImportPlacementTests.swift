@@ -126,9 +126,25 @@ import Testing
             let report = try await restore(nodes)
             if hasOtherRows {
                 #expect(report.reason?.contains("outside this node's token ranges were not imported") == true)
+                #expect(report.reason?.contains("written at ONE") == false)
             } else {
                 #expect(report.reason == nil)
             }
+        }
+    }
+
+    @Test func anImportWaitsForASoleReplicaThatRestarts() throws {
+        try OperatedCluster.run(["a", "a"], replication: "1") { nodes in
+            try await backUpAndTruncate([0, 1], of: nodes)
+            try await nodes.query(
+                "CREATE MATERIALIZED VIEW k.w AS SELECT * FROM k.t WHERE id IS NOT NULL PRIMARY KEY (id)")
+            await nodes[1].stop()
+            try await nodes.cluster.waitUntilSeenDown([1])
+            let host: Host = nodes[0].machine.host
+            let work = LoopWork("import", on: host.loops[0], of: host) { try await restore(nodes).reason }
+            try await nodes.letTimePass(.milliseconds(500))
+            try await nodes[1].start()
+            #expect(try await work.value() == nil)
         }
     }
 
