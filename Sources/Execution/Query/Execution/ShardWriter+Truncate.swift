@@ -31,15 +31,16 @@ extension ShardWriter {
             throw CQLError.truncateError(message: "Error during truncate: \(ShardWriter.message(error))")
         }
         if done == nil {
-            throw CQLError.truncateError(
-                message:
-                    "Truncating \(table.name) timed out, and may have removed some rows. Repeat it, if necessary with USING TIMEOUT"
-            )
+            throw CQLError.truncateError(message: "Truncating \(table.name) timed out. \(ShardWriter.timeoutAdvice)")
         }
         return .void
     }
 
+    private static let timeoutAdvice: String =
+        "Some rows may have been removed. Repeat it, with USING TIMEOUT if the automatic snapshot needs longer"
+
     private static func message(_ error: any Error) -> String {
+        if case .timedOut? = error as? TruncationFailure { return "\(error). \(timeoutAdvice)" }
         if case .storage(let failure)? = error as? TruncationFailure { return StorageFailure.message(failure) }
         return StorageFailure.message(error)
     }

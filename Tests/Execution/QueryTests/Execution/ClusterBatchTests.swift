@@ -137,6 +137,7 @@ import Testing
         #expect(
             cluster.refusal("TRUNCATE t")
                 == .truncateError(
-                    message: "Error during truncate: Truncate timed out - received only 2 responses"))
+                    message: "Error during truncate: Truncate timed out - received only 2 responses. Some rows may "
+                        + "have been removed. Repeat it, with USING TIMEOUT if the automatic snapshot needs longer"))
     }
 }
