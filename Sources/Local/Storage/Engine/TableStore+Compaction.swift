@@ -169,7 +169,7 @@ extension TableStore {
         let now: Int64 = shard.maintenance.compactor.expirySeconds
         // The grace period of a table without a schema is unknown.
         if isOrphan { return .nothing(nowSeconds: now) }
-        let ignored: [UInt64] = fullyExpiredGenerations.union(inputs.map(\.generation)).sorted()
+        let ignored: Set<UInt64> = fullyExpiredGenerations.union(inputs.map(\.generation))
         let graceStart: Int64 = definition.options.graceStart(at: now)
         #if PLANTS
         if InjectedBug.isEnabled(.dropTombstone) {
