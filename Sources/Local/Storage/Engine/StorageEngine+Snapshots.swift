@@ -23,7 +23,7 @@ extension StorageEngine {
     }
 
     /// Takes the automatic snapshot before a drop or truncation, if enabled.
-    func snapshotBefore(_ event: String, _ id: UUID) async throws(StorageError) {
+    func snapshotBefore(_ event: String, _ id: UUID, isThrottled: Bool = true) async throws(StorageError) {
         guard options.isAutoSnapshotEnabled else { return }
         guard let definition = try await definition(of: id), definition.options.allowAutoSnapshot else { return }
         guard try await statistics(of: id).isAnythingStored else { return }
@@ -37,7 +37,8 @@ extension StorageEngine {
         let milliseconds: Int64 = host.time.wallMicroseconds / 1_000
         let folder: String = "\(snapshotsFolder)/\(event)-\(milliseconds)-\(definition.name)"
         do throws(StorageError) {
-            try await link(id, into: folder, ttlMilliseconds: options.autoSnapshotMilliseconds)
+            try await link(
+                id, into: folder, ttlMilliseconds: options.autoSnapshotMilliseconds, isThrottled: isThrottled)
         } catch {
             // A partial snapshot is useless and pins disk space. The next attempt creates its own directory.
             await removeSnapshot(folder)
@@ -156,7 +157,9 @@ extension StorageEngine {
         try await fromEachShard("find a table") { $0.table(id)?.definition }.compactMap(\.self).first
     }
 
-    private func link(_ id: UUID, into folder: String, ttlMilliseconds: Int64?) async throws(StorageError) {
+    private func link(_ id: UUID, into folder: String, ttlMilliseconds: Int64?, isThrottled: Bool = true)
+        async throws(StorageError)
+    {
         guard let definition = try await definition(of: id) else { return }
         let directory: String = "\(folder)/\(Snapshot.folderName(definition))"
         do throws(DiskError) {
@@ -164,11 +167,10 @@ extension StorageEngine {
         } catch {
             throw StorageError(error)
         }
-        let linksPerSecond: Int = snapshotThrottle / shards.count
+        let linksPerSecond: Int? = isThrottled && snapshotThrottle > 0 ? max(1, snapshotThrottle / shards.count) : nil
         try await onEachShard("snapshot a table") { (shard) throws(StorageError) in
             guard let table = shard.table(id) else { return }
-            try await shard.backups.linkFiles(
-                of: table, into: directory, linksPerSecond: self.snapshotThrottle == 0 ? nil : max(1, linksPerSecond))
+            try await shard.backups.linkFiles(of: table, into: directory, linksPerSecond: linksPerSecond)
         }
         let now: Int64 = host.time.wallMicroseconds / 1_000
         let manifest = SnapshotManifest(

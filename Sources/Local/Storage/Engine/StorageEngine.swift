@@ -22,6 +22,8 @@ public final class StorageEngine: Sendable {
     package let health: StorageHealth
     /// Tables whose final snapshot has been taken but whose drop has not finished.
     private let dropsInProgress = Mutex<Set<UUID>>([])
+    /// Tables whose last truncation has not succeeded.
+    private let unfinishedTruncations = Mutex<Set<UUID>>([])
     /// The maximum number of snapshot links created per second; 0 for no limit.
     private let linksPerSecond = Atomic<Int>(0)
     /// The origin recorded in the data directory.
@@ -140,11 +142,14 @@ public final class StorageEngine: Sendable {
         // The table may be dropped and created again with its ID while the snapshot is taken.
         let incarnations: [UInt64?] = try await fromEachShard("find a table") { $0.table(id)?.incarnation }
         await reserve.release()
-        try await snapshotBefore("truncated", id)
+        // A throttled snapshot that has outlasted one deadline would outlast that of every retry.
+        let isFirstAttempt: Bool = unfinishedTruncations.withLock { $0.insert(id).inserted }
+        try await snapshotBefore("truncated", id, isThrottled: isFirstAttempt)
         try await onEachShard("truncate a table") { (shard) throws(StorageError) in
             guard let table = shard.table(id), table.incarnation == incarnations[shard.index] else { return }
             try await shard.truncate(table, isDropped: false, by: deadline)
         }
+        unfinishedTruncations.withLock { _ = $0.remove(id) }
     }
 
     /// Returns the IDs of tables with data here but no schema, ascending. The caller must create or drop them.

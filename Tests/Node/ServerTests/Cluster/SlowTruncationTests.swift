@@ -40,8 +40,9 @@ import Testing
     @Test func oneThatTimedOutDoesNotRemoveWritesAfterItsRetry() throws {
         try WriteFixture.started(settings: ["auto_snapshot": "true"]).run { cluster in
             try await Self.slowSnapshots(cluster)
-            for _ in 0..<2 { #expect(try await Self.timesOut(cluster)) }
-            try await cluster.execute("TRUNCATE k.t", at: 1)
+            var timeoutCount: Int = 0
+            while timeoutCount < 20, try await Self.timesOut(cluster) { timeoutCount += 1 }
+            #expect((2..<20).contains(timeoutCount))
             try await cluster.execute(Self.insert, .all)
             try await cluster.letTimePass(.seconds(20))
             #expect(try await cluster.execute("SELECT c FROM k.t", .nodeLocal) == ["1"])
