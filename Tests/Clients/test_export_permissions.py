@@ -4,7 +4,7 @@ import os
 import subprocess
 
 import pytest
-from cassandra import Unauthorized
+from cassandra import InvalidRequest, Unauthorized
 
 import test_change_operations
 from martlet_node import binary
@@ -187,6 +187,44 @@ def test_a_new_table_does_not_unmask_the_keys_of_a_dropped_one(guarded, roles, i
         admin.execute(f"GRANT UNMASK ON KEYSPACE {name} TO {name}")
     assert "[1]" in {found.key for found in reader.execute("SELECT key FROM t_export_keys")}
     assert reader.execute(f"SELECT position FROM t_export_ranges {row}").one().position == within
+
+
+@pytest.mark.parametrize("end", ["DROP TABLE t", "ALTER TABLE t WITH cdc = false"])
+def test_a_position_stays_hidden_after_its_feed_has_ended(roles, end):
+    admin, reader, name = roles
+    admin.execute(MASK)
+    admin.execute(f"GRANT SELECT ON ALL KEYSPACES TO {name}")
+    # The masked tables of other tests would mask every scan.
+    for other in {mask.keyspace_name for mask in admin.execute("SELECT * FROM system_schema.column_masks")} - {name}:
+        admin.execute(f"GRANT UNMASK ON KEYSPACE {other} TO {name}")
+    row = f"WHERE keyspace_name = '{name}' AND table_name = 't' AND consumer = 'c'"
+    within = read(admin, "snapshot")[0][0].position
+    admin.execute(f"UPDATE {CONSUMERS} SET position = '{within}' {row}")
+    admin.execute(end)
+    assert within not in str(list(reader.execute(f"SELECT JSON * FROM {CONSUMERS}")))
+    with pytest.raises(Unauthorized, match="SELECT_MASKED"):
+        reader.execute(f"SELECT consumer FROM {CONSUMERS} WHERE position > '0' ALLOW FILTERING")
+
+    admin.execute("DROP TABLE IF EXISTS t")
+    admin.execute(test_change_operations.CREATE)
+    point = f"SELECT position FROM {CONSUMERS} {row}"
+    for select in point, reader.prepare(point), f"SELECT max(position) FROM {CONSUMERS} {row}":
+        assert reader.execute(select).one()[0] == "ended"
+    with pytest.raises(InvalidRequest, match="not from the current change feed"):
+        read(reader, "ended")
+    admin.execute(f"GRANT UNMASK ON {CONSUMERS} TO {name}")
+    assert reader.execute(point).one().position == within
+
+
+def test_a_consumer_resumes_a_snapshot_with_the_documented_grants(roles):
+    admin, reader, name = roles
+    admin.execute(f"GRANT SELECT, MODIFY ON {CONSUMERS} TO {name}")
+    row = f"WHERE keyspace_name = '{name}' AND table_name = 't' AND consumer = 'c'"
+    within = read(reader, "snapshot")[0][0].position
+    reader.execute(f"UPDATE {CONSUMERS} SET position = '{within}' {row}")
+    position, timestamp = reader.execute(f"SELECT position, writetime(position) FROM {CONSUMERS} {row}").one()
+    assert position == within and timestamp
+    read(reader, position)
 
 
 def test_dropping_a_table_warns_of_its_exported_keys(guarded, roles):

@@ -20,10 +20,15 @@ package enum CopiedKeys: Equatable, Sendable {
     /// Only a position within a snapshot contains a key. Readers without UNMASK depend on seeing all others.
     private static let positionMask = ScalarFunction("system.mask_position", [.text], returns: .text) {
         values, _ throws(CQLError) in
-        guard let digits = values[0], let bytes = Hexadecimal.bytes(of: digits),
-            (try? FeedPosition(bytes))?.snapshot != nil
-        else { return values[0] }
-        return Array(maskedPosition.utf8)
+        snapshotPosition(in: values[0]) == nil ? values[0] : Array(maskedPosition.utf8)
+    }
+
+    /// Returns nil unless the text is a position within a snapshot.
+    static func snapshotPosition(in text: [UInt8]?) -> FeedPosition? {
+        guard let text, let bytes = Hexadecimal.bytes(of: text), let position = try? FeedPosition(bytes) else {
+            return nil
+        }
+        return position.snapshot == nil ? nil : position
     }
 
     init?(in table: TableDefinition) {

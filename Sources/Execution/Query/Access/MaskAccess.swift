@@ -41,7 +41,12 @@ extension RequestContext {
         let access: MaskAccess = try maskAccess(on: plan.table, in: catalog) { () throws(CQLError) in
             plan.restrictions.namesPartitions ? try plan.restrictions.partitionKeys(plan.table, bindings) : nil
         }
-        if access == .clear { return plan }
+        let ended = EndedFeedMask(on: plan.table, self, in: catalog)
+        // A scan also reaches the positions of tables that have no feed, which `access` does not cover.
+        if let ended, !plan.restrictions.namesPartitions {
+            try check(plan.restrictedMasks, of: plan.table, ended.access)
+        }
+        if access == .clear { return ended?.applied(to: plan) ?? plan }
         try check(plan.restrictedMasks, of: plan.table, access)
         return plan.masked ?? plan
     }
@@ -51,7 +56,8 @@ extension RequestContext {
     /// - Throws: `unauthorized` if the outcome of a condition would reveal a masked value.
     func visible(_ work: PartitionWork, in catalog: Catalog) throws(CQLError) -> PartitionWork {
         let access: MaskAccess = try maskAccess(on: work.table, in: catalog) { [work.key] }
-        if access == .clear { return work }
+        let ended = EndedFeedMask(on: work.table, self, in: catalog)
+        if access == .clear, ended == nil { return work }
         let computed: [CompiledColumn] = work.steps.flatMap { step in
             (step.plan.staticChanges + step.plan.regularChanges).filter(\.isComputed).map(\.column)
         }
@@ -69,7 +75,8 @@ extension RequestContext {
         }
         try check(masked, of: work.table, access)
         var maskedWork: PartitionWork = work
-        maskedWork.showsMasks = true
+        maskedWork.showsMasks = access != .clear
+        maskedWork.endedFeedMask = ended
         return maskedWork
     }
 

@@ -43,6 +43,10 @@ package final class ChangesPlan: Sendable {
         metadata = ResultMetadata(columns: selected.map { table.specification(named: $0.name, type: $0.column.type) })
     }
 
+    func startsInEndedFeed(_ bindings: Bindings) throws(CQLError) -> Bool {
+        try position?.evaluate(bindings).bytes?.elementsEqual(EndedFeedMask.replacement.utf8) == true
+    }
+
     /// The request for the first page. Its limit is that of the whole statement.
     func request(_ bindings: Bindings) throws(CQLError) -> FeedRequest {
         var request: FeedRequest = FeedRequest()

@@ -25,6 +25,7 @@ struct ChangesRun {
 
     func run(_ bindings: Bindings) async throws -> QueryResult {
         guard executor.replica.changes?.log(of: plan.table.definition.id) != nil else { throw missingFeedError }
+        if try plan.startsInEndedFeed(bindings) { throw clientError(.otherFeed) }
         var request: FeedRequest = try plan.request(bindings)
         if let state = context.pagingState { try resume(&request, from: state) }
         if case .time(let time) = request.start { try checkFeedExisted(at: time) }

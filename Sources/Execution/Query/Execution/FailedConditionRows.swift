@@ -75,7 +75,8 @@ struct FailedConditionRows {
             let isHidden: Bool =
                 column.kind == .static
                 ? !shownStatics.contains(ObjectIdentifier(column)) : column.kind == .regular && !showsRegulars
-            let value: [UInt8]? = isHidden ? nil : try position.array(column)
+            var value: [UInt8]? = isHidden ? nil : try position.array(column)
+            if let ended = work.endedFeedMask, column.mask != nil { value = ended.applied(to: value) }
             values.append(work.showsMasks ? try column.masked(value, work.steps[0].bindings) : value)
         }
         return values

@@ -23,6 +23,8 @@ struct PartitionWork: Sendable {
     var mutation: [UInt8]?
     /// Whether values are masked in the result of a failed condition.
     var showsMasks = false
+    /// Applies to consumer positions in the result of a failed condition.
+    var endedFeedMask: EndedFeedMask?
     /// The number of statements that the hot path has encoded in `mutation`.
     var encodedStatementCount: Int = 1
 

@@ -98,7 +98,8 @@ final class TransactionRun: @unchecked Sendable {
             if columns.isEmpty { continue }
             // A position with appended text would no longer be recognized, and so lose its mask.
             let access: MaskAccess = try context.maskAccess(on: write.plan.table, in: executor.catalog) { nil }
-            uses.append((write.plan.table, columns, access))
+            let ended = EndedFeedMask(on: write.plan.table, context, in: executor.catalog)
+            uses.append((write.plan.table, columns, ended?.access ?? access))
         }
         for (table, columns, access) in uses where !columns.isEmpty && access != .clear {
             throw context.needsUnmask(toUse: columns[0], of: table)
