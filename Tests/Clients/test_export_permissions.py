@@ -118,9 +118,10 @@ def test_a_filter_does_not_reveal_a_masked_position(roles):
     within = read(admin, "snapshot")[0][0].position
     admin.execute(f"UPDATE {CONSUMERS} SET position = '{within}' {row}")
     select = f"SELECT position FROM {CONSUMERS} {row} AND position > '{within[:-1]}' ALLOW FILTERING"
-    with pytest.raises(Unauthorized, match="SELECT_MASKED"):
-        reader.execute(select)
-    admin.execute(f"GRANT SELECT_MASKED ON t TO {name}")
+    for table in CONSUMERS, "t":
+        with pytest.raises(Unauthorized, match="SELECT_MASKED"):
+            reader.execute(select)
+        admin.execute(f"GRANT SELECT_MASKED ON {table} TO {name}")
     assert reader.execute(select).one().position == "masked"
 
 
@@ -212,6 +213,10 @@ def test_a_position_stays_hidden_after_its_feed_has_ended(roles, end):
         assert reader.execute(select).one()[0] == "ended"
     with pytest.raises(InvalidRequest, match="not from the current change feed"):
         read(reader, "ended")
+    admin.execute(f"GRANT MODIFY ON {CONSUMERS} TO {name}")
+    for probe in f"{point} AND position > '0' ALLOW FILTERING", f"DELETE FROM {CONSUMERS} {row} IF position > '0'":
+        with pytest.raises(Unauthorized, match="SELECT_MASKED"):
+            reader.execute(probe)
     admin.execute(f"GRANT UNMASK ON {CONSUMERS} TO {name}")
     assert reader.execute(point).one().position == within
 

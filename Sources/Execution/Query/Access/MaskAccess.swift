@@ -42,12 +42,8 @@ extension RequestContext {
             plan.restrictions.namesPartitions ? try plan.restrictions.partitionKeys(plan.table, bindings) : nil
         }
         let ended = EndedFeedMask(on: plan.table, self, in: catalog)
-        // A scan also reaches the positions of tables that have no feed, which `access` does not cover.
-        if let ended, !plan.restrictions.namesPartitions {
-            try check(plan.restrictedMasks, of: plan.table, ended.access)
-        }
+        try check(plan.restrictedMasks, of: plan.table, max(access, ended?.access ?? .clear))
         if access == .clear { return ended?.applied(to: plan) ?? plan }
-        try check(plan.restrictedMasks, of: plan.table, access)
         return plan.masked ?? plan
     }
 
@@ -73,7 +69,7 @@ extension RequestContext {
         let masked: [CompiledColumn] = work.table.columns.filter { column in
             column.mask != nil && compared.contains { $0 === column }
         }
-        try check(masked, of: work.table, access)
+        try check(masked, of: work.table, max(access, ended?.access ?? .clear))
         var maskedWork: PartitionWork = work
         maskedWork.showsMasks = access != .clear
         maskedWork.endedFeedMask = ended
@@ -103,7 +99,10 @@ extension ColumnCondition {
     /// Any consumer may replace its position on the condition that it is unchanged. Unlike a range, that condition
     /// cannot narrow down the key in a position.
     fileprivate var canRevealMaskedValue: Bool {
-        if case .compare(.equal, _) = check { column.definition.mask != nil } else { true }
+        switch check {
+        case .compare(.equal, _), .compare(.notEqual, _), .isIn: column.definition.mask != nil
+        default: true
+        }
     }
 }
 
