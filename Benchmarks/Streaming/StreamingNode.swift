@@ -70,7 +70,7 @@ final class StreamingNode: Sendable {
         settings.entireSSTableByteCount = entireSSTableByteCount
         StreamSource(
             engine: engine, host: host, messenger: messages, settings: settings, appliedEpoch: { 0 },
-            truncate: { _ in }
+            truncate: { _, _ in }
         ).register()
     }
 
