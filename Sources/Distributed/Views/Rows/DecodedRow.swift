@@ -31,7 +31,10 @@ struct DecodedRow: Equatable, Sendable {
         cells.reduce(max(marker?.timestamp ?? .min, deletion.timestamp)) { max($0, $1.timestamp) }
     }
 
-    func cell(of column: UInt16) -> DecodedCell? { cells.first { $0.column == column } }
+    func cell(of column: UInt16) -> DecodedCell? {
+        for index in cells.indices where cells[index].column == column { return cells[index] }
+        return nil
+    }
 
     /// Adds cells whose names the row does not have yet.
     mutating func insert(_ others: [DecodedCell]) {

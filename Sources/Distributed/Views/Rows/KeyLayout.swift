@@ -71,17 +71,19 @@ struct KeyLayout: Sendable {
     ///
     /// - Parameter exact: the positions whose bytes are kept too, if the clustering key would change them.
     func writtenCells(
-        of values: [[UInt8]], exact: [Int], if isAllowed: @escaping () -> Bool, timestamp: (_ position: Int) -> Int64
+        of values: [[UInt8]], exact: [Int], if isAllowed: () -> Bool, timestamp: (_ position: Int) -> Int64
     ) -> [DecodedCell] {
-        func isKept(_ index: Int) -> Bool {
-            if encodings[index].hasDecimals { return true }
-            return exact.contains(index) && !survivesEncoding(values[index], at: index) && isAllowed()
+        var cells: [DecodedCell] = []
+        for index in partitionCount..<columns.count
+        where encodings[index].hasDecimals
+            || exact.contains(index) && !survivesEncoding(values[index], at: index) && isAllowed()
+        {
+            cells.append(
+                DecodedCell(
+                    column: HiddenColumn.writtenValues, path: writtenName(index).path, timestamp: timestamp(index),
+                    value: values[index][...]))
         }
-        return (partitionCount..<columns.count).filter(isKept).map { index in
-            DecodedCell(
-                column: HiddenColumn.writtenValues, path: writtenName(index).path, timestamp: timestamp(index),
-                value: values[index][...])
-        }
+        return cells
     }
 
     /// Returns a clustering value as originally written, if the row stores it.

@@ -74,6 +74,7 @@ final class ViewProjection: Sendable {
 
     /// Returns the view row that a base row implies, including tombstones and expired cells; nil if it has no view key.
     func project(_ row: DecodedRow, at key: RowKey) throws(DecodingError) -> ViewRow? {
+        if row.isEmpty { return nil }
         var row: DecodedRow = row
         for old in readdedColumns { row.cells.removeAll { $0.column == old.id && $0.timestamp <= old.droppedAt } }
         let keyCell: DecodedCell? = definition.keyColumnID.flatMap(row.cell)
@@ -96,7 +97,7 @@ final class ViewProjection: Sendable {
                 result.cells.append(ViewProjection.liveness(of: cell, path: path[...]))
             }
         }
-        for cell in row.cells where isSelected(cell) { result.cells.append(cell) }
+        for index in row.cells.indices where isSelected(row.cells[index]) { result.cells.append(row.cells[index]) }
         // A row that has only tombstones may not know the scale of its key.
         if result.hasValues {
             result.insert(
@@ -146,6 +147,7 @@ final class ViewProjection: Sendable {
     /// Whether a row got its key by a later expiry at an equal timestamp, or by another scale of a decimal. If it had that
     /// key before, the tombstone from then shadows the update.
     func mayBeShadowed(from old: DecodedRow, to new: DecodedRow) -> Bool {
+        if old.isEmpty { return false }
         for case let source? in sources.prefix(view.partitionKey.count) {
             guard let before = baseLayout.writtenValue(at: source, in: old) else { continue }
             if let after = baseLayout.writtenValue(at: source, in: new), after != before { return true }

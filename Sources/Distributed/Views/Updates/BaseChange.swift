@@ -46,7 +46,8 @@ struct BaseChange: Sendable {
     /// Reads the rows that the mutation names.
     func writtenRows(in table: TableStore, _ memory: OldRowMemory) async throws -> [Transition] {
         if rows.isEmpty { return [] }
-        let clusterings: [[UInt8]] = rows.keys.sorted { ByteOrder.precedes($0, $1) }
+        var clusterings: [[UInt8]] = Array(rows.keys)
+        if clusterings.count > 1 { clusterings.sort { ByteOrder.precedes($0, $1) } }
         let scan: RowScan = RowScan(table, partition: partition, slices: clusterings.map(ClusteringSlice.row))
         var stored: RowScan.Row? = try await scan.next()
         var transitions: [Transition] = []
@@ -55,7 +56,7 @@ struct BaseChange: Sendable {
             if let row = stored, row.key.clustering == clustering {
                 try await memory.add(byteCount: BaseChange.decodedByteCount(of: row.body))
                 transitions.append(try transition(of: row))
-                stored = try await scan.next()
+                if transitions.count < clusterings.count { stored = try await scan.next() }
             } else {
                 let key: RowKey = RowKey(partition: partition, clustering: clustering)
                 transitions.append(

@@ -3,7 +3,7 @@ import Primitives
 /// The view updates of one shard that are not delivered yet.
 struct ViewBacklog {
     /// Each kind has its own limit, because a large deletion can stay for minutes.
-    enum Kind: Sendable {
+    enum Kind: Int, Sendable {
         case write, sweep
     }
 
@@ -25,7 +25,8 @@ struct ViewBacklog {
     private let capacity: Int
     /// The backlog's entries, by sequence number.
     private(set) var entries: [Int64: Entry] = [:]
-    private var byteCounts: [Kind: Int] = [:]
+    /// Indexed by kind.
+    private var byteCounts = InlineArray<2, Int>(repeating: 0)
     private(set) var nextSequence: Int64 = 0
 
     init(capacity: Int) { self.capacity = max(2 * ViewBacklog.sweepByteCount, min(capacity, ViewBacklog.byteLimit)) }
@@ -33,19 +34,19 @@ struct ViewBacklog {
     /// Everything before this sequence number is delivered or hinted.
     var firstUndeliveredSequence: Int64 { entries.keys.min() ?? nextSequence }
 
-    func isFull(for kind: Kind) -> Bool { byteCounts[kind, default: 0] >= capacity }
+    func isFull(for kind: Kind) -> Bool { byteCounts[kind.rawValue] >= capacity }
 
     /// Counts the updates that a write is about to derive, or subtracts them if `byteCount` is negative.
-    mutating func reserve(byteCount: Int) { byteCounts[.write, default: 0] += byteCount }
+    mutating func reserve(byteCount: Int) { byteCounts[Kind.write.rawValue] += byteCount }
 
     mutating func add(_ entry: Entry) -> Int64 {
         entries[nextSequence] = entry
-        byteCounts[entry.kind, default: 0] += entry.byteCount
+        byteCounts[entry.kind.rawValue] += entry.byteCount
         nextSequence += 1
         return nextSequence - 1
     }
 
     mutating func remove(_ sequence: Int64) {
-        if let entry = entries.removeValue(forKey: sequence) { byteCounts[entry.kind, default: 0] -= entry.byteCount }
+        if let entry = entries.removeValue(forKey: sequence) { byteCounts[entry.kind.rawValue] -= entry.byteCount }
     }
 }

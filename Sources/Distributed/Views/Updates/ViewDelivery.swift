@@ -110,7 +110,7 @@ final class ViewDelivery: @unchecked Sendable {
     }
 
     private func resumeWriters(_ kind: ViewBacklog.Kind) {
-        if backlog.isFull(for: kind) { return }
+        if waiters.isEmpty || backlog.isFull(for: kind) { return }
         for waiter in waiters.removeValue(forKey: kind) ?? [] { waiter.finish(true) }
     }
 
