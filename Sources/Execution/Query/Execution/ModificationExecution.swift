@@ -106,7 +106,8 @@ package struct ModificationExecution {
 
     /// The full clustering keys that the statement names.
     package func clusteringKeys() throws(CQLError) -> [[UInt8]] {
-        try plan.restrictions.slices(plan.table, bindings, limitsLength: true).map(\.start)
+        if plan.table.clustering.isEmpty { return [[]] }
+        return try plan.restrictions.slices(plan.table, bindings, limitsLength: true).map(\.start)
     }
 
     /// Adds the statement's changes to one partition. A read-before-write plan needs the stored `statics` and `row`.

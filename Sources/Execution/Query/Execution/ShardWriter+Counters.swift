@@ -80,23 +80,38 @@ extension ShardWriter {
     private func updateCounters(
         _ work: PartitionWork, _ level: Consistency, _ deadline: Deadline, _ trace: RequestTrace?
     ) async throws {
-        guard store.table(work.table.definition.id) != nil else {
-            throw CQLError.invalid(message: "table \(work.table.name) does not exist")
-        }
         let before: StoredPartition =
             work.table.hasChangeImages ? try await counters(of: work, level, deadline, trace) : StoredPartition()
-        let deltas: [UInt8] = try work.encoded(after: before)
+        let plan: ReplicaPlan = try placements.replicaPlan(of: work.table, work.token)
+        try await add(try work.encoded(after: before), to: work.table, plan, level, deadline, trace)
+    }
+
+    /// Applies the deltas that the hot path has encoded for a partition of this shard.
+    func writeCounters(
+        encoded deltas: [UInt8], to table: CompiledTable, _ token: Token, _ level: Consistency, _ deadline: Deadline
+    ) async throws {
+        let plan: ReplicaPlan = try placements.replicaPlan(of: table, token)
+        try checkLiveReplicas(of: plan, level)
+        try await add(deltas, to: table, plan, level, deadline, nil)
+    }
+
+    private func add(
+        _ deltas: [UInt8], to table: CompiledTable, _ plan: ReplicaPlan, _ level: Consistency, _ deadline: Deadline,
+        _ trace: RequestTrace?
+    ) async throws {
+        guard store.table(table.definition.id) != nil else {
+            throw CQLError.invalid(message: "table \(table.name) does not exist")
+        }
         if deltas.isEmpty { return }
         let limit: Int = store.log.mutationLimit
         guard deltas.count <= limit else { throw StorageError.tooLarge(byteCount: deltas.count, limit: limit) }
-        let plan: ReplicaPlan = try placements.replicaPlan(of: work.table, work.token)
         if deadline.forbidsStart(host.time) {
             throw CQLError.writeTimeout(.counter, level, received: 0, required: plan.writeRule(level).needed)
         }
         do {
             try await coordination.counters.write(
                 deltas, plan, level, timeoutMilliseconds: max(1, deadline.remainingMilliseconds(host.time)),
-                incarnation: work.table.definition.incarnation, trace: trace)
+                incarnation: table.definition.incarnation, trace: trace)
         } catch { throw coordination.view.translated(error) }
     }
 }

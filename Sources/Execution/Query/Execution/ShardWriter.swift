@@ -245,12 +245,16 @@ final class ShardWriter: @unchecked Sendable {
     /// Throws UNAVAILABLE, before anything is written, if any partition has too few live replicas.
     func checkLiveReplicas(_ workItems: [PartitionWork], _ level: Consistency) throws {
         guard level != .any else { return }
-        for work in workItems {
-            let plan: ReplicaPlan = try placements.replicaPlan(of: work.table, work.token)
-            let alive: UInt64 = plan.writable(coordination.view.liveness)
-            guard let shortage = plan.writeRule(level).shortage(alive: alive) else { continue }
-            throw CQLError.unavailable(level, required: shortage.required, alive: shortage.alive)
+        for index in workItems.indices {
+            try checkLiveReplicas(of: placements.replicaPlan(of: workItems[index].table, workItems[index].token), level)
         }
+    }
+
+    func checkLiveReplicas(of plan: ReplicaPlan, _ level: Consistency) throws {
+        guard level != .any,
+            let shortage = plan.writeRule(level).shortage(alive: plan.writable(coordination.view.liveness))
+        else { return }
+        throw CQLError.unavailable(level, required: shortage.required, alive: shortage.alive)
     }
 
     /// Writes this shard's partitions, and waits until the writes may be acknowledged.

@@ -123,11 +123,6 @@ package struct RequestSplitter {
     package func splitBatch(
         _ request: BatchRequest, _ body: UnsafeRawBufferPointer, _ version: ProtocolVersion, _ login: Login?
     ) -> SplitWrite? {
-        var context: RequestContext = RequestContext()
-        context.login = login
-        if request.parameters.timestamp != QueryParameters.noTimestamp {
-            context.timestamp = request.parameters.timestamp
-        }
         guard !executor.hasGuardrails, request.statementCount <= RequestSplitter.partLimit,
             request.type != .logged || executor.admitsLargeWrite,
             executor.batchSplits.isWorthTrying()
@@ -136,7 +131,12 @@ package struct RequestSplitter {
         }
         executor.turnStepCount &+= 2 * request.statementCount
         let kind: BatchStatement.Kind = request.type == .logged ? .logged : .unlogged
-        guard let batch = executor.simpleBatch(request, body, version, context), case let count = batch.workItems.count,
+        let timestamp: Int64 = request.parameters.timestamp
+        guard
+            let batch = SimpleBatch.encoding(
+                request, body, version, clientTimestamp: timestamp == QueryParameters.noTimestamp ? nil : timestamp,
+                login, listsStatements: false, on: executor),
+            case let count = batch.workItems.count,
             let write = split(batch, request.parameters.consistency, isLogged: kind == .logged && count > 1),
             count == 1
                 || BatchWarnings.isWithinLimits(
@@ -176,9 +176,10 @@ package struct RequestSplitter {
                 try await executor.writer.writeLogged(write.batch.workItems, write.level, ticket, deadline, nil)
             }
         }
-        let work: PartitionWork = write.batch.workItems[part]
-        let plan: ReplicaPlan = try executor.placements.replicaPlan(of: work.table, work.token)
-        if let table = executor.store.table(work.table.definition.id), let mutation = work.mutation {
+        let compiled: CompiledTable = write.batch.workItems[part].table
+        let plan: ReplicaPlan = try executor.placements.replicaPlan(of: compiled, write.batch.workItems[part].token)
+        if let table = executor.store.table(compiled.definition.id), let mutation = write.batch.workItems[part].mutation
+        {
             guard plan.isLocalOnly else {
                 if executor.coordination.writes.mustWait(byteCount: mutation.count, plan, write.level) {
                     return .noRoom
@@ -197,7 +198,7 @@ package struct RequestSplitter {
             }
         }
         return executor.continueInTask(
-            work, write.level, write.kind, schemaEpoch: write.batch.schemaEpoch, observer, tag)
+            write.batch.workItems[part], write.level, write.kind, schemaEpoch: write.batch.schemaEpoch, observer, tag)
     }
 }
 

@@ -14,14 +14,14 @@ extension ShardExecutor {
     ) -> FastOutcome {
         // The general path keeps writes to a table with a change feed from overlapping a truncation.
         if statement.store.writeStages.contains(.feed) { return .notFast }
-        let work: PartitionWork = PartitionWork(
-            table: statement.table, key: buffers.key.array(), token: token, mutation: buffers.mutation.array())
+        let mutation: [UInt8] = buffers.mutation.array()
         guard statement.isCounter else {
+            let work = PartitionWork(table: statement.table, key: buffers.key.array(), token: token, mutation: mutation)
             return continueInTask(work, level, .simple, schemaEpoch: catalog.epoch, observer, tag)
         }
         let deadline: Deadline = Deadline(configuration.timeouts.counterWrite, time)
-        return startWriteTask(byteCount: buffers.mutation.count, observer, tag) { [writer] in
-            try await writer.writeCounters([work], level, deadline, nil)
+        return startWriteTask(byteCount: mutation.count, observer, tag) { [writer, table = statement.table] in
+            try await writer.writeCounters(encoded: mutation, to: table, token, level, deadline)
         }
     }
 

@@ -10,20 +10,67 @@ import Storage
 package struct SimpleBatch: Sendable {
     package fileprivate(set) var statements: [PreparedStatement] = []
     fileprivate(set) var workItems: [PartitionWork] = []
-    /// Indexes into `workItems`, by a hash of table and token. The first partition, usually the only one, is omitted.
+    /// Indexes into `workItems`, by a hash of table and token. The first partitions are in `firstHashes` instead.
     private var workIndexes: [UInt64: Int] = [:]
-    private var firstHash: UInt64?
+    private var firstHashes = SIMD4<UInt64>()
     /// The indexes of the mutations that have more than rows, to which no row can be appended.
     private var closedIndexes: Set<Int> = []
     let schemaEpoch: UInt64
     private let statementCount: Int
 
     private static let reservedByteLimit: Int = 16 << 10
+    private static let reservedPartitionLimit: Int = 12
 
     init(statementCount: Int, schemaEpoch: UInt64) {
         self.schemaEpoch = schemaEpoch
         self.statementCount = statementCount
-        statements.reserveCapacity(statementCount)
+    }
+
+    /// Returns nil if a statement is not simple, or on any error.
+    ///
+    /// - Parameter listsStatements: whether to fill `statements`, which only the general path needs.
+    static func encoding(
+        _ request: BatchRequest, _ body: UnsafeRawBufferPointer, _ version: ProtocolVersion, clientTimestamp: Int64?,
+        _ login: Login?, listsStatements: Bool, on executor: ShardExecutor
+    ) -> SimpleBatch? {
+        var statementRequest = FastRequest(request.parameters, body: body, version: version)
+        guard statementRequest.isSupported, request.type != .counter, !request.parameters.hasNames,
+            login?.needsGeneralPath(isRead: false) != true
+        else { return nil }
+        let timestamp: Int64 = clientTimestamp ?? executor.nextTimestamp()
+        if clientTimestamp == nil, executor.dataClock.needsSlowPath { return nil }
+        var batch = SimpleBatch(statementCount: request.statementCount, schemaEpoch: executor.catalog.epoch)
+        if listsStatements { batch.statements.reserveCapacity(request.statementCount) }
+        // All statements together have one limit on their work, which the general path enforces.
+        let stepLimit: Int = executor.turnStepCount + 4 * ReadCursor.stepsPerYield
+        var cursor: BatchCursor = request.statements(version: version)
+        let bytes = unsafe RawSpan(_unsafeBytes: body)
+        var last: (id: StatementID, statement: FastStatement)?
+        while let entry = cursor.next(in: bytes) {
+            guard entry.isPrepared, let id = StatementID(bytes.bytes(of: entry.queryOrID)) else { return nil }
+            if last?.id != id {
+                guard let next = executor.fastStatement(id), !next.isRead, !next.isCounter,
+                    login?.permits(next.prepared) ?? true
+                else {
+                    return nil
+                }
+                last = (id, next)
+            }
+            guard let statement = last?.statement else { return nil }
+            statementRequest.body = UnsafeRawBufferPointer(rebasing: body[entry.valuesOffset..<cursor.offset])
+            (statementRequest.parameters.valuesOffset, statementRequest.parameters.valueCount) = (0, entry.valueCount)
+            guard executor.turnStepCount < stepLimit,
+                !statement.computesValues || executor.bind(&statementRequest, statement)
+            else {
+                return nil
+            }
+            if executor.hasGuardrails, executor.mayViolateGuardrails(statement, statementRequest, login) { return nil }
+            guard let token = try? executor.encodeWrite(statement, statementRequest, timestamp: timestamp),
+                batch.add(executor.buffers, statement, token)
+            else { return nil }
+            if listsStatements { batch.statements.append(statement.prepared) }
+        }
+        return batch
     }
 
     /// Adds one statement's mutation. Returns false if it cannot be merged with its partition's existing mutation.
@@ -32,12 +79,17 @@ package struct SimpleBatch: Sendable {
         let isOneRow: Bool = statement.copiesOneRow || statement.write?.isOneRow == true
         let mutation: UnsafeRawBufferPointer = buffers.mutation.unsafeBytes
         let hash: UInt64 = token.ordinal ^ table.definition.id.low ^ table.definition.id.high
-        guard let workIndex = hash == firstHash ? 0 : workIndexes[hash] else {
+        guard let workIndex = workIndex(of: hash) else {
             var bytes: [UInt8] = []
             if workItems.isEmpty {
-                firstHash = hash
                 bytes.reserveCapacity(min(mutation.count * statementCount, SimpleBatch.reservedByteLimit))
+            } else if workItems.count == 1 {
+                workItems.reserveCapacity(min(statementCount, SimpleBatch.reservedPartitionLimit))
+            }
+            if workItems.count < firstHashes.scalarCount {
+                firstHashes[workItems.count] = hash
             } else {
+                if workIndexes.isEmpty { workIndexes.reserveCapacity(SimpleBatch.reservedPartitionLimit) }
                 workIndexes[hash] = workItems.count
             }
             bytes.append(contentsOf: mutation)
@@ -48,6 +100,11 @@ package struct SimpleBatch: Sendable {
         guard isOneRow, !closedIndexes.contains(workIndex) else { return false }
         workItems[workIndex].encodedStatementCount += 1
         return workItems[workIndex].mutation?.joinRow(mutation, keyByteCount: buffers.key.count) ?? false
+    }
+
+    private func workIndex(of hash: UInt64) -> Int? {
+        for index in 0..<min(workItems.count, firstHashes.scalarCount) where firstHashes[index] == hash { return index }
+        return workIndexes[hash]
     }
 
     /// Whether there is no memory for the view updates. The batch must then take the general path, which returns the
@@ -84,41 +141,9 @@ extension ShardExecutor {
     package func simpleBatch(
         _ request: BatchRequest, _ body: UnsafeRawBufferPointer, _ version: ProtocolVersion, _ context: RequestContext
     ) -> SimpleBatch? {
-        var statementRequest = FastRequest(request.parameters, body: body, version: version)
-        guard statementRequest.isSupported, request.type != .counter, !request.parameters.hasNames,
-            context.login?.needsGeneralPath(isRead: false) != true
-        else { return nil }
-        let timestamp: Int64 = context.timestamp ?? nextTimestamp()
-        if context.timestamp == nil, dataClock.needsSlowPath { return nil }
-        var batch = SimpleBatch(statementCount: request.statementCount, schemaEpoch: catalog.epoch)
-        // All statements together have one limit on their work, which the general path enforces.
-        let stepLimit: Int = turnStepCount + 4 * ReadCursor.stepsPerYield
-        var cursor: BatchCursor = request.statements(version: version)
-        let bytes = unsafe RawSpan(_unsafeBytes: body)
-        var last: (id: StatementID, statement: FastStatement)?
-        while let entry = cursor.next(in: bytes) {
-            guard entry.isPrepared, let id = StatementID(bytes.bytes(of: entry.queryOrID)) else { return nil }
-            if last?.id != id {
-                guard let next = fastStatement(id), !next.isRead, !next.isCounter,
-                    context.login?.permits(next.prepared) ?? true
-                else {
-                    return nil
-                }
-                last = (id, next)
-            }
-            guard let statement = last?.statement else { return nil }
-            statementRequest.body = UnsafeRawBufferPointer(rebasing: body[entry.valuesOffset..<cursor.offset])
-            (statementRequest.parameters.valuesOffset, statementRequest.parameters.valueCount) = (0, entry.valueCount)
-            guard turnStepCount < stepLimit, !statement.computesValues || bind(&statementRequest, statement) else {
-                return nil
-            }
-            if hasGuardrails, mayViolateGuardrails(statement, statementRequest, context.login) { return nil }
-            guard let token = try? encodeWrite(statement, statementRequest, timestamp: timestamp),
-                batch.add(buffers, statement, token)
-            else { return nil }
-            batch.statements.append(statement.prepared)
-        }
-        return batch.mustWaitForMemory(of: writer) ? nil : batch
+        let batch: SimpleBatch? = SimpleBatch.encoding(
+            request, body, version, clientTimestamp: context.timestamp, context.login, listsStatements: true, on: self)
+        return batch?.mustWaitForMemory(of: writer) == true ? nil : batch
     }
 
     package func write(
