@@ -21,8 +21,8 @@ package final class WriteMemory: Sendable {
 
     private let window: Atomic<Int> = Atomic(4 * minimumWindow)
     private let used: Atomic<Int> = Atomic(0)
-    /// The number of batches that have a `LoggedBatchCharge`.
-    let loggedBatchCount = Atomic<Int>(0)
+    /// The number of batches that have a `SplitWriteCharge`.
+    let splitWriteCount = Atomic<Int>(0)
 
     static func byteCount(of workItems: [PartitionWork]) -> Int {
         workItems.reduce(viewByteCount(of: workItems) + decodedByteCount(of: workItems)) { total, work in

@@ -10,16 +10,18 @@ import Storage
 package final class SplitWrite: Sendable {
     fileprivate let batch: SimpleBatch
     fileprivate let level: Consistency
-    /// Set if it goes through the batchlog. It then has a single part.
-    fileprivate let logged: LoggedBatchCharge?
+    /// Whether it goes through the batchlog. It then has a single part.
+    fileprivate let isLogged: Bool
+    /// Set if its parts need tasks.
+    fileprivate let memory: SplitWriteCharge?
     package let byteCount: Int
 
-    fileprivate init(_ batch: SimpleBatch, _ level: Consistency, logged: LoggedBatchCharge?) {
-        (self.batch, self.level, self.logged) = (batch, level, logged)
+    fileprivate init(_ batch: SimpleBatch, _ level: Consistency, isLogged: Bool, memory: SplitWriteCharge?) {
+        (self.batch, self.level, self.isLogged, self.memory) = (batch, level, isLogged, memory)
         self.byteCount = batch.workItems.reduce(0) { $0 + ($1.mutation?.count ?? 0) }
     }
 
-    package var partCount: Int { logged != nil ? 1 : batch.workItems.count }
+    package var partCount: Int { isLogged ? 1 : batch.workItems.count }
 
     /// The table of each partition.
     package var tables: [TableDefinition] { batch.workItems.map { $0.table.definition } }
@@ -151,14 +153,15 @@ package struct RequestSplitter {
     }
 
     private func split(_ batch: SimpleBatch, _ level: Consistency, isLogged: Bool) -> SplitWrite? {
-        // Parts are not charged to `WriteMemory`.
-        if !isLogged, WriteMemory.viewByteCount(of: batch.workItems) > 32 << 10 { return nil }
+        let viewByteCount: Int = WriteMemory.viewByteCount(of: batch.workItems)
+        // Parts do not adjust the window of `WriteMemory`.
+        if !isLogged, viewByteCount > 32 << 10 { return nil }
         guard !batch.workItems.isEmpty, !executor.writer.writesToFeed(batch.workItems),
             (try? executor.writer.checkLiveReplicas(batch.workItems, level)) != nil
         else { return nil }
-        guard isLogged else { return SplitWrite(batch, level, logged: nil) }
-        guard let logged = LoggedBatchCharge(batch.workItems, executor.writer) else { return nil }
-        return SplitWrite(batch, level, logged: logged)
+        guard isLogged || viewByteCount > 0 else { return SplitWrite(batch, level, isLogged: false, memory: nil) }
+        guard let memory = SplitWriteCharge(batch.workItems, executor.writer) else { return nil }
+        return SplitWrite(batch, level, isLogged: isLogged, memory: memory)
     }
 
     package func shard(ofPart part: Int, of write: SplitWrite) -> Int {
@@ -168,11 +171,11 @@ package struct RequestSplitter {
     /// Runs one part on its shard. Other parts may be applied, so it cannot fall back to the general path.
     package func write(part: Int, of write: SplitWrite, observer: any FastObserver, tag: UInt64) throws -> FastOutcome {
         var ticket: WriteTicket = WriteTicket(.client, schemaEpoch: write.batch.schemaEpoch)
-        if let logged = write.logged {
+        if write.isLogged, let memory = write.memory {
             if executor.coordination.writes.mustWait { return .noRoom }
             let deadline: Deadline = Deadline(executor.configuration.timeouts.write, executor.time)
             return executor.startWriteTask(byteCount: write.byteCount, observer, tag) { [executor, ticket] in
-                defer { executor.writer.noteEnd(of: logged.charge) }
+                defer { executor.writer.noteEnd(of: memory.charge) }
                 try await executor.writer.writeLogged(write.batch.workItems, write.level, ticket, deadline, nil)
             }
         }

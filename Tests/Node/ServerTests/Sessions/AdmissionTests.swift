@@ -187,6 +187,25 @@ import Testing
         }
     }
 
+    /// Four rows with one view count 40 KiB, so 205 batches fill the window.
+    @Test func anUnloggedBatchWithViewUpdatesCountsBeforeItRuns() throws {
+        try Self.withTable { nodes, wire in
+            _ = try await wire.query(
+                "CREATE MATERIALIZED VIEW k.bv AS SELECT * FROM k.b WHERE k IS NOT NULL AND v IS NOT NULL PRIMARY KEY (v, k)"
+            )
+            let insert = try await wire.prepare("INSERT INTO k.b (k, v) VALUES (?, ?)")
+            let statements = (0..<UInt8(4)).map {
+                BatchedStatement(.prepared(insert.statementID), values: [.bytes([0, 0, 0, $0]), .bytes([97])])
+            }
+            var writer = ByteWriter()
+            writer.writeBatch(.unlogged, statements: statements, options: QueryOptions(), version: .v4)
+            let body: [UInt8] = writer.array()
+            let group = try #require(nodes[0].running).services.group
+            let count: Int = try await group.run(on: 0) { try Self.acceptedCount(ofBatch: body, on: $0) }
+            #expect(count == 205)
+        }
+    }
+
     private static func acceptedCount(ofBatch body: [UInt8], on executor: ShardExecutor) throws -> Int {
         let request = try BatchRequest(decoding: body.span.bytes, version: .v4)
         var writes: [SplitWrite] = []
