@@ -1,5 +1,6 @@
 """Programs that log in: the shell, the load generator, cqlsh and the Python driver."""
 
+import contextlib
 import os
 import pathlib
 import subprocess
@@ -59,10 +60,13 @@ def test_a_wrong_password_is_said_without_it(locked):
 
 def test_password_hashing_yields_to_a_busy_shard_but_is_not_starved(locked):
     martlet(locked, "cql", "-u", "cassandra", "-p", "gue55", "-e", WHO, status=1)
-    threads = pathlib.Path(f"/proc/{locked.process.pid}/task").iterdir()
-    (hashing,) = [int(thread.name) for thread in threads if (thread / "comm").read_text() == "martlet-patient\n"]
+    niceness = {}
+    for thread in pathlib.Path(f"/proc/{locked.process.pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # Idle worker threads exit.
+            niceness[(thread / "comm").read_text().strip()] = os.getpriority(os.PRIO_PROCESS, int(thread.name))
+    shard = next(value for name, value in niceness.items() if name.startswith("NIO-ELT"))
     # Each step of niceness divides a thread's weight by 1.25, so five steps leave it a quarter of a shared core.
-    assert os.getpriority(os.PRIO_PROCESS, hashing) == min(19, os.getpriority(os.PRIO_PROCESS, locked.process.pid) + 5)
+    assert niceness["martlet-patient"] == min(19, shard + 5)
 
 
 def test_the_load_generator_logs_in(locked):
