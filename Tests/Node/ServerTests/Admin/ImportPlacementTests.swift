@@ -143,7 +143,7 @@ import Testing
             let host: Host = nodes[0].machine.host
             let work = LoopWork("import", on: host.loops[0], of: host) { try await restore(nodes).reason }
             try await nodes.letTimePass(.milliseconds(500))
-            try await nodes[1].start()
+            try await nodes[1].restart()
             #expect(try await work.value() == nil)
         }
     }
