@@ -29,10 +29,16 @@ extension ShardWriter {
         _ workItems: [PartitionWork], _ level: Consistency, _ deadline: Deadline, _ trace: RequestTrace?
     ) async throws -> [PartitionWrite] {
         var writes: [PartitionWrite] = []
-        for work in workItems where !work.needsRead {
-            try add(work.encoded(after: StoredPartition()), of: work, to: &writes)
+        writes.reserveCapacity(workItems.count)
+        var reading: [PartitionWork] = []
+        let nothing = StoredPartition()
+        for work in workItems {
+            if work.needsRead {
+                reading.append(work)
+            } else {
+                try add(work.encoded(after: nothing), of: work, to: &writes)
+            }
         }
-        let reading: [PartitionWork] = workItems.filter(\.needsRead)
         guard !reading.isEmpty else { return writes }
         let read: [[PartitionWrite]] = try await group.run(byShard(reading), from: index) { executor, workItems in
             try await executor.writer.encodedAfterReading(workItems, level, deadline, trace)

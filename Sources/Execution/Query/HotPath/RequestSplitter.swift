@@ -153,9 +153,9 @@ package struct RequestSplitter {
     }
 
     private func split(_ batch: SimpleBatch, _ level: Consistency, isLogged: Bool) -> SplitWrite? {
-        let viewByteCount: Int = WriteMemory.viewByteCount(of: batch.workItems)
+        let viewByteCount: Int = isLogged ? 0 : WriteMemory.viewByteCount(of: batch.workItems)
         // Parts do not adjust the window of `WriteMemory`.
-        if !isLogged, viewByteCount > 32 << 10 { return nil }
+        if viewByteCount > 32 << 10 { return nil }
         guard !batch.workItems.isEmpty, !executor.writer.writesToFeed(batch.workItems),
             (try? executor.writer.checkLiveReplicas(batch.workItems, level)) != nil
         else { return nil }
