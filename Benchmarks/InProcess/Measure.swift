@@ -26,7 +26,9 @@ enum Measure {
             exit(64)
         }
         if order.nodeCount > 1 { simulate(order) }
-        let system = OperatingSystem(loopCount: order.shardCount, diskThreadCount: 4)
+        // Callgrind is about a hundred times slower than the CPU. With time slices of the usual length, the number of polls
+        // for each request would depend on the machine.
+        let system = OperatingSystem(loopCount: order.shardCount, diskThreadCount: 4, longestSlice: .milliseconds(100))
         let host: Host = system.host
         let end = UnsafeMutablePointer<sem_t>.allocate(capacity: 1)
         sem_init(end, 0, 0)

@@ -24,16 +24,18 @@ package final class OperatingSystem: Sendable {
     ///   - passwords: the password hasher. Without it, password authentication is unavailable.
     ///   - ring: the queue for reads of single blocks. Without it, they use the disk threads.
     ///   - objects: creates the S3 service. Without it, backups can go only to directories.
+    ///   - longestSlice: how long a loop runs jobs before it polls its sockets.
     package init(
         loopCount: Int, diskThreadCount: Int? = nil, securing: (any ChannelSecuring)? = nil,
         passwords: (any PasswordHashing)? = nil, ring: (any ReadRing.Type)? = nil,
-        objects: ((any TimeSource, any Entropy) -> any ObjectService)? = nil
+        objects: ((any TimeSource, any Entropy) -> any ObjectService)? = nil,
+        longestSlice: Duration = .milliseconds(1)
     ) {
         let diskThreadCount: Int = diskThreadCount ?? 12 + 6 * loopCount
         require(loopCount > 0 && diskThreadCount > 0, "a host has at least one loop and one disk thread")
         let group = MultiThreadedEventLoopGroup(numberOfThreads: loopCount)
         let loops: [SystemLoop] = group.makeIterator().enumerated().map { index, eventLoop in
-            SystemLoop(index: index, eventLoop: eventLoop, ring: ring)
+            SystemLoop(index: index, eventLoop: eventLoop, ring: ring, longestSlice: longestSlice)
         }
         self.group = group
         self.threads = BlockingThreadPool(limit: diskThreadCount)

@@ -22,11 +22,12 @@ final class LoopQueue: @unchecked Sendable {
         var isScheduled = false
     }
 
-    /// The bounds on the length of a time slice. A job that takes longer is not interrupted.
-    private static let timeSliceNanoseconds: ClosedRange<UInt64> = 25_000...1_000_000
+    private static let shortestSliceNanoseconds: UInt64 = 25_000
     /// How long after the last read from any connection the loop expects more input.
     private static let clientActivityNanoseconds: UInt64 = 100_000_000
 
+    /// The bounds on the length of a time slice. A job that takes longer is not interrupted.
+    private let bounds: ClosedRange<UInt64>
     private let eventLoop: any EventLoop
     private let wakeup: LoopWakeup
     private let stallDetector: StallDetector
@@ -36,7 +37,8 @@ final class LoopQueue: @unchecked Sendable {
     /// When a connection last delivered input, by the coarse clock.
     var lastReadNanoseconds: UInt64 = 0
 
-    init(eventLoop: any EventLoop, stallDetector: StallDetector) {
+    init(eventLoop: any EventLoop, stallDetector: StallDetector, longestSlice: Duration) {
+        self.bounds = LoopQueue.shortestSliceNanoseconds...UInt64(longestSlice.wholeNanoseconds)
         self.eventLoop = eventLoop
         self.stallDetector = stallDetector
         self.wakeup = LoopWakeup(eventLoop: eventLoop)
@@ -58,7 +60,6 @@ final class LoopQueue: @unchecked Sendable {
     private func runTimeSlice(after previousEnd: UInt64? = nil) {
         let time = SystemTime()
         var jobStart: UInt64 = time.monotonicNanoseconds
-        let bounds: ClosedRange<UInt64> = LoopQueue.timeSliceNanoseconds
         let hasRecentInput: Bool = jobStart &- lastReadNanoseconds < LoopQueue.clientActivityNanoseconds
         let socketNanoseconds: UInt64 = hasRecentInput ? jobStart &- (previousEnd ?? jobStart) : .max
         let end: UInt64 = jobStart &+ min(max(socketNanoseconds, bounds.lowerBound), bounds.upperBound)

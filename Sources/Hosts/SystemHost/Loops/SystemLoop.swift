@@ -14,11 +14,11 @@ final class SystemLoop: Loop {
     /// One for each work name. They live as long as the loop, because tasks hold unowned references to them.
     private let executors = Mutex<[UInt: LoopExecutor]>([:])
 
-    init(index: Int, eventLoop: any EventLoop, ring: (any ReadRing.Type)?) {
+    init(index: Int, eventLoop: any EventLoop, ring: (any ReadRing.Type)?, longestSlice: Duration) {
         self.reader = ring.map { RingReader($0, on: eventLoop) }
         self.index = index
         self.eventLoop = eventLoop
-        let queue = LoopQueue(eventLoop: eventLoop, stallDetector: stallDetector)
+        let queue = LoopQueue(eventLoop: eventLoop, stallDetector: stallDetector, longestSlice: longestSlice)
         self.queue = queue
         self.timers = LoopTimers(eventLoop: eventLoop, stallDetector: stallDetector)
         self.executor = LoopExecutor("task", queue)
