@@ -72,6 +72,7 @@ package enum InjectedBug: String, CaseIterable, Sendable {
     case rankingTrustsIndex = "ranking-trusts-index"
     case replicasIntersectAlone = "replicas-intersect-alone"
     case startAfterDeadline = "start-after-deadline"
+    case indexExpiresEarly = "index-expires-early"
 
     /// The enabled bug. Set only by the simulator, on its single thread, before a simulation starts.
     package nonisolated(unsafe) static var active: InjectedBug?
@@ -151,6 +152,7 @@ package enum InjectedBug: String, CaseIterable, Sendable {
         case .commitAtArrivalTime: "a transaction evaluates now() and TTLs at the time of its arrival"
         case .backupTearsGroups: "backups do not record transactions and logged batches as a whole"
         case .startAfterDeadline: "a statement that has timed out in a queue is still executed"
+        case .indexExpiresEarly: "an index entry expires with any cell of its row"
         case .copyIsNewWrite: "a driver's second copy of a serial write gets a new timestamp"
         }
     }

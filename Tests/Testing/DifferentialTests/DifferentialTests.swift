@@ -64,7 +64,10 @@ import Testing
     #if PLANTS
     @Test(
         .enabled(if: isAlone && runsLongTests),
-        arguments: [InjectedBug.losePostingLists, .rankingSkipsTooMuch, .rankingTrustsIndex, .replicasIntersectAlone])
+        arguments: [
+            InjectedBug.losePostingLists, .rankingSkipsTooMuch, .rankingTrustsIndex, .replicasIntersectAlone,
+            .indexExpiresEarly,
+        ])
     func everyPlantedBugOfSearchesIsFound(plant: InjectedBug) throws {
         defer { InjectedBug.active = nil }
         for seed: UInt64 in 1...50 {

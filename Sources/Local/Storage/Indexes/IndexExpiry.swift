@@ -1,4 +1,5 @@
 import DataModel
+import Environment
 import Primitives
 
 /// The time from which a search skips an index entry, because the cell that it was made from has expired.
@@ -54,6 +55,11 @@ extension IndexTarget {
         let indexed: UInt16? = column
         var latest: Int64 = indexed == nil ? reader.marker?.expiresSeconds ?? .min : .min
         while let cell = try reader.next() {
+            #if PLANTS
+            if InjectedBug.isEnabled(.indexExpiresEarly), !cell.isTombstone, cell.seconds != .max {
+                return IndexExpiry(seconds: cell.seconds)
+            }
+            #endif
             if !cell.isTombstone, indexed == nil || cell.column == indexed { latest = max(latest, cell.seconds) }
         }
         return IndexExpiry(seconds: latest)

@@ -45,6 +45,22 @@ import Testing
         }
     }
 
+    /// The entries that sort first have all expired, so a search that read their rows would warn.
+    @Test(arguments: [1, 3]) func theLatestRowsAreFoundWithoutReadingExpiredOnes(nodes: Int) throws {
+        let cluster = try cluster(nodes)
+        for row in 0..<1_000 {
+            try cluster.run(
+                "INSERT INTO t (k, c, a) VALUES (\(row % 2), \(row), \(row)) USING TTL \(row < 20 ? 0 : 60)", .all)
+            if row == 500 { try cluster.flush() }
+        }
+        try cluster.world.run(for: .seconds(61))
+        for (clause, expected) in [("", ["19", "18", "17"]), ("WHERE k = 0", ["18", "16", "14"])] {
+            let text = "SELECT a FROM t \(clause) ORDER BY a DESC LIMIT 3"
+            #expect(try cluster.rows(text) == expected)
+            #expect(try cluster.run(text).warnings == [], "\(clause)")
+        }
+    }
+
     @Test func expiredVectorsDoNotHideTheLiveOnesBehindThem() throws {
         let cluster = try ClusterUnderTest(
             nodes: 1, shards: 1, replication: ClusterUnderTest.simple(1), formats: .newest,
