@@ -21,8 +21,12 @@ package final class WriteMemory: Sendable {
 
     private let window: Atomic<Int> = Atomic(4 * minimumWindow)
     private let used: Atomic<Int> = Atomic(0)
-    /// The number of batches that have a `SplitWriteCharge`.
-    let splitWriteCount = Atomic<Int>(0)
+
+    /// A small write to one partition counts nothing, because the limit on tasks bounds those.
+    static func countedByteCount(of workItems: [PartitionWork]) -> Int {
+        let byteCount: Int = byteCount(of: workItems)
+        return workItems.count == 1 && byteCount <= 10 << 10 ? 0 : byteCount
+    }
 
     static func byteCount(of workItems: [PartitionWork]) -> Int {
         workItems.reduce(viewByteCount(of: workItems) + decodedByteCount(of: workItems)) { total, work in
@@ -50,8 +54,7 @@ package final class WriteMemory: Sendable {
 
     /// Returns what it has counted, which the caller must `release`.
     func take(_ byteCount: Int, limit: Int) throws(CQLError) -> Int {
-        // The limit on tasks bounds the small ones.
-        guard byteCount > 10 << 10 else { return 0 }
+        guard byteCount > 0 else { return 0 }
         if used.add(byteCount, ordering: .relaxed).oldValue < 2 * limit { return byteCount }
         release(byteCount)
         throw .overloaded(

@@ -167,8 +167,8 @@ import Testing
         }
     }
 
-    /// Small batches reach the limit on their number, and large ones fill the window of 8 MiB with 64 KiB each.
-    @Test(arguments: [(2, 1_024), (32, 128)])
+    /// Each partition counts 2 KiB toward the window of 8 MiB.
+    @Test(arguments: [(2, 2_048), (5, 820), (32, 128)])
     func aLoggedBatchCountsBeforeItRuns(partitionCount: Int, expectedCount: Int) throws {
         try Self.withTable { nodes, wire in
             let insert = try await wire.prepare("INSERT INTO k.b (k, v) VALUES (?, ?)")
@@ -209,7 +209,7 @@ import Testing
     private static func acceptedCount(ofBatch body: [UInt8], on executor: ShardExecutor) throws -> Int {
         let request = try BatchRequest(decoding: body.span.bytes, version: .v4)
         var writes: [SplitWrite] = []
-        while writes.count < 2_000 {
+        while writes.count < 3_000 {
             executor.beginTurn()
             guard let write = body.withUnsafeBytes({ executor.splitter.splitBatch(request, $0, .v4, nil) }) else {
                 break

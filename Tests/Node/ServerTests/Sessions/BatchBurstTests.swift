@@ -1,0 +1,109 @@
+import CQL
+import Environment
+import NodeCore
+import NodeRuntime
+import Primitives
+import SimulatedHost
+import TestSupport
+import Testing
+
+@testable import Query
+@testable import Simulation
+@testable import Storage
+
+/// Random bursts of small batches arrive while the disk is slow. The number that start must not depend on the number of shards.
+@Suite struct BatchBurstTests {
+    private struct Burst: CustomStringConvertible {
+        static let connectionCount = 32
+        static let batchCount = 150
+
+        let shardCount: Int
+        let partitionCount: Int
+        let type: BatchType
+        let hasView: Bool
+        let isPrepared: Bool
+
+        init(seed: UInt64) {
+            var random = SeededGenerator(seed: seed)
+            shardCount = [32, 16, 1, 4][Int(seed % 4)]
+            partitionCount = 2 + Int(random.next(upperBound: UInt64(4)))
+            type = seed % 3 == 2 ? .unlogged : .logged
+            isPrepared = seed % 5 != 1
+            // Other unlogged batches need no tasks, and do not count.
+            hasView = type == .unlogged || random.next(upperBound: UInt64(3)) == 0
+        }
+
+        var description: String {
+            "\(shardCount) shards, \(partitionCount) partitions, \(type), view: \(hasView), prepared: \(isPrepared)"
+        }
+
+        /// The window of 8 MiB has room for 4,096 partitions, and each shard may start a few batches beyond it. A logged batch
+        /// begins with one write to the batchlog.
+        var startedWriteLimit: Int {
+            (4_096 / partitionCount + 5 * shardCount) * (type == .logged ? 1 : partitionCount)
+        }
+
+        func statements(from first: Int, _ insert: PreparedResult) -> [BatchedStatement] {
+            (first..<first + partitionCount).map { key in
+                let bytes: [UInt8] = withUnsafeBytes(of: Int32(key).bigEndian) { Array($0) }
+                return isPrepared
+                    ? BatchedStatement(.prepared(insert.statementID), values: [.bytes(bytes), .bytes(bytes)])
+                    : BatchedStatement(.text("INSERT INTO k.t (id, v) VALUES (\(key), \(key))"))
+            }
+        }
+    }
+
+    @Test(arguments: seeds(3, long: 12, from: 0)) func aBurstWaitsAndThenSucceeds(seed: UInt64) throws {
+        let burst = Burst(seed: seed)
+        let settings = ["memory_budget": "1GiB"]
+        try OperatedCluster.run(["a"], replication: "1", settings: settings, shardCount: burst.shardCount) { nodes in
+            if burst.hasView {
+                try await nodes.query(
+                    "CREATE MATERIALIZED VIEW k.v AS SELECT * FROM k.t WHERE id IS NOT NULL AND v IS NOT NULL "
+                        + "PRIMARY KEY (v, id)")
+            }
+            var wires: [WireClient] = []
+            for _ in 0..<Burst.connectionCount { wires.append(try await nodes.cluster.clients.start(on: nodes[0])) }
+            let insert = try await wires[0].prepare("INSERT INTO k.t (id, v) VALUES (?, ?)")
+            let group = try #require(nodes[0].running).services.group
+            let before = try await Self.writeCount(group)
+            let disk = nodes[0].machine.disk
+            let latency = disk.faults.latency
+            disk.faults.latency = SimulatedLatency(minimum: .milliseconds(200), maximum: .milliseconds(200))
+            for (number, wire) in wires.enumerated() { Self.send(burst, insert, number: number, over: wire) }
+            try await nodes.letTimePass(.milliseconds(150))
+            let started = try await Self.writeCount(group) - before
+            #expect((1...burst.startedWriteLimit).contains(started), "\(burst)")
+            disk.faults.latency = latency
+            for wire in wires {
+                let errors = try await wire.next(Burst.batchCount).compactMap(\.error)
+                #expect(errors.first == nil, "\(burst)")
+            }
+            #expect(try await nodes.count(.one) == Burst.connectionCount * Burst.batchCount * burst.partitionCount)
+            try await nodes.letTimePass(.seconds(1))
+            #expect(group.writeMemory.isBelow(1), "\(burst)")
+        }
+    }
+
+    private static func send(_ burst: Burst, _ insert: PreparedResult, number: Int, over wire: WireClient) {
+        let bytes = wire.messages { write in
+            for stream in 0..<Burst.batchCount {
+                let statements = burst.statements(
+                    from: (number * Burst.batchCount + stream) * burst.partitionCount, insert)
+                write(.batch, Int16(stream), []) {
+                    $0.writeBatch(burst.type, statements: statements, options: QueryOptions(), version: wire.version)
+                }
+            }
+        }
+        wire.send(bytes)
+    }
+
+    /// The writes that all tables have applied, the batchlog included.
+    private static func writeCount(_ group: ShardGroup) async throws -> Int {
+        var count = 0
+        for shard in group.executors.indices {
+            count += try await group.run(on: shard) { $0.store.tables.values.reduce(0) { $0 + $1.counters.writeCount } }
+        }
+        return count
+    }
+}
