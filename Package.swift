@@ -12,6 +12,7 @@ let security: [Target.Dependency] = [
     .product(name: "NIOTLS", package: "swift-nio"),
 ]
 let foundation: [Target.Dependency] = ["Environment", "DataModel", "Primitives"]
+let storageParts: [Target.Dependency] = ["Indexes", "Tables", "CommitLog", "TextAnalysis"]
 let arguments: Target.Dependency = .product(name: "ArgumentParser", package: "swift-argument-parser")
 let logging: Target.Dependency = .product(name: "Logging", package: "swift-log")
 let histogram: Target.Dependency = .product(name: "Histogram", package: "hdrhistogram-swift")
@@ -72,7 +73,7 @@ let omitsTLS: Bool = Context.environment["MARTLET_WITHOUT_TLS"] != nil
 /// The folders of Sources and Tests, which are the rows of the diagram in docs/ARCHITECTURE.md, and what each holds.
 let groups: [String: [String]] = [
     "Foundation": ["Primitives", "Environment", "DataModel", "YAML"],
-    "Local": ["CQL", "Storage", "Cluster", "CassandraFiles"],
+    "Local": ["CQL", "TextAnalysis", "CommitLog", "Tables", "Indexes", "Storage", "Cluster", "CassandraFiles"],
     "Distributed": ["Coordination", "AntiEntropy", "RingChanges", "Views", "ChangeFeeds"],
     "Execution": ["JavaRegex", "JavaInterpreter", "Query", "Definitions", "SSTableTools"],
     "Node": [
@@ -150,9 +151,16 @@ let layers: [Target] = [
     layer("DataModel", imports: ["Primitives", "CVectors"]),
     // Local.
     layer("CQL", imports: ["DataModel", "Primitives", "CLZ4"]),
-    layer(
-        "Storage",
-        imports: ["Environment", "DataModel", "Primitives", "CLZ4", "CZstd", "CPrefetch", "CUTF8Proc", "CStemmer"]),
+    // Turns texts into terms.
+    layer("TextAnalysis", imports: ["DataModel", "CPrefetch", "CUTF8Proc", "CStemmer"]),
+    // The write-ahead log, with encryption and the small files that all of storage uses.
+    layer("CommitLog", imports: foundation),
+    // Blocks, SSTables, memtables and the cursors that merge them.
+    layer("Tables", imports: ["CommitLog", "CLZ4", "CZstd", "CPrefetch"] + foundation),
+    // Term, vector and full-text indexes.
+    layer("Indexes", imports: ["Tables", "CommitLog", "TextAnalysis"] + foundation),
+    // The engine: shards, flushes, compaction, ranges and streams. It exports the four targets above.
+    layer("Storage", imports: storageParts + foundation),
     layer("Cluster", imports: ["Environment", "DataModel", "Primitives", "CLZ4"]),
     // Reads Apache Cassandra's SSTables.
     layer("CassandraFiles", imports: ["Environment", "DataModel", "Primitives", "CLZ4", "CZstd", "CZlib"]),
@@ -335,7 +343,7 @@ let testTargets: [Target] = [
         ]),
     tests("DataModelTests", imports: ["DataModel", "Primitives", "CVectors"]),
     tests("CQLTests", imports: ["CQL", "DataModel", "Primitives"]),
-    tests("StorageTests", imports: ["TestSupport", "Storage", "SimulatedHost"] + foundation),
+    tests("StorageTests", imports: ["TestSupport", "Storage", "SimulatedHost"] + storageParts + foundation),
     tests(
         "CassandraFilesTests",
         imports: [
@@ -356,13 +364,13 @@ let testTargets: [Target] = [
         "AntiEntropyTests",
         imports: [
             "TestSupport", "CoordinationTests", "RingChanges", "AntiEntropy", "Coordination", "Cluster", "Storage",
-            "SimulatedHost",
+            "CommitLog", "SimulatedHost",
         ] + foundation),
     tests("JavaInterpreterTests", imports: ["JavaInterpreter", "DataModel", "Primitives"], excluding: ["Resources"]),
     tests(
         "QueryTests",
         imports: ["TestSupport", "Definitions", "Query", "CQL", "Coordination", "Cluster", "Storage", "SimulatedHost"]
-            + foundation),
+            + storageParts + foundation),
     tests("DriverTests", imports: ["Driver", "CQL", "SimulatedHost"] + foundation),
     tests(
         "ShellTests", imports: ["ShellConsole", "DriverTests", "Shell", "Driver", "CQL", "SimulatedHost"] + foundation),
@@ -381,7 +389,7 @@ let testTargets: [Target] = [
             "NodeRuntime", "LiveImport", "NodeMetrics", "Archiving", "Coordination", "NodeCore", "AdminService",
             "AdminProtocol", "Backup", "Views", "Simulation", "SimulatedHost", "Driver", "NativeTransport", "Query",
             "CQL", "RingChanges", "AntiEntropy", "Cluster", "Storage", "Environment", "DataModel", "Primitives",
-            "TestSupport", logging,
+            "Indexes", "Tables", "TestSupport", logging,
         ]),
     tests("EndToEndTests", imports: ["Server", "NodeCore", "SystemHost", "Driver", "CQL", "Storage"] + foundation),
     tests(

@@ -3,7 +3,7 @@
 # most of the time.
 
 # Modules that finish in this order, each with the percentage of a clean build's wall time that has passed by then.
-milestones=(DataModel:16 Storage:39 Coordination:60 ChangeFeeds:70 Query:87 NodeCore:96 martlet:100)
+milestones=(DataModel:16 Tables:26 Storage:39 Coordination:60 ChangeFeeds:70 Query:87 NodeCore:96 martlet:100)
 
 # count_milestones FOLDER: prints the number of the last milestone that has object files.
 count_milestones() {

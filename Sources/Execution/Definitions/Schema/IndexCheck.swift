@@ -68,7 +68,7 @@ struct IndexCheck {
             }
         }
         // A restriction of a clustering column selects rows by their keys, so the options would have no effect.
-        if column.kind == .clustering, Storage.TextAnalysis(index) != nil {
+        if column.kind == .clustering, TermAnalysis(index) != nil {
             let optionText: [String] = IndexCheck.textOptions.compactMap { name in
                 index.options[name].map { "'\(name)': '\($0)'" }
             }
@@ -137,7 +137,7 @@ struct IndexCheck {
         }
         if let name = index.options["analyzer_class"] {
             try checkAnalyzer(name)
-        } else if isText, Storage.TextAnalysis(index) != nil {
+        } else if isText, TermAnalysis(index) != nil {
             try checkAnalyzer(IndexCheck.analyzerPackage + "StandardAnalyzer")
         }
         if let memory = index.options["max_compaction_flush_memory_in_mb"], Int64(memory) == nil {

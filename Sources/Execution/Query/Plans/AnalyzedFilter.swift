@@ -6,7 +6,7 @@ import Storage
 /// A filter on text that an index analyzes. The statement's values are analyzed once, not once per row.
 struct AnalyzedFilter: Sendable {
     /// The already analyzed values of one row, for reuse by further filters on the same columns.
-    typealias RowWords = [(column: CompiledColumn, analysis: TextAnalysis, words: [[UInt8]])]
+    typealias RowWords = [(column: CompiledColumn, analysis: TermAnalysis, words: [[UInt8]])]
 
     private let filter: Filter
     private var query: TextQuery?
@@ -68,7 +68,7 @@ struct AnalyzedFilter: Sendable {
         }
     }
 
-    private func words(of value: [UInt8], _ analysis: TextAnalysis, _ cache: inout RowWords) -> [[UInt8]] {
+    private func words(of value: [UInt8], _ analysis: TermAnalysis, _ cache: inout RowWords) -> [[UInt8]] {
         if let cached = cache.first(where: { $0.column === filter.column && $0.analysis == analysis }) {
             return cached.words
         }
@@ -77,7 +77,7 @@ struct AnalyzedFilter: Sendable {
         return words
     }
 
-    private func contains(_ value: [UInt8], _ analysis: TextAnalysis, inKeys: Bool) throws(CQLError) -> Bool {
+    private func contains(_ value: [UInt8], _ analysis: TermAnalysis, inKeys: Bool) throws(CQLError) -> Bool {
         let isMap: Bool = filter.column.type.kind == .map
         do throws(DecodingError) {
             var reader = try CollectionReader(value.span.bytes, isMap: isMap)

@@ -49,7 +49,7 @@ package final class CompiledIndex: Sendable {
     }
 
     /// Returns the text analysis that applies to a filter, or nil if the text is compared verbatim.
-    func analysis(for condition: Filter) -> TextAnalysis? {
+    func analysis(for condition: Filter) -> TermAnalysis? {
         guard condition.column === column, !definition.isFullText, let analysis = target.analysis else { return nil }
         switch (condition.check, definition.part) {
         case (.compare(.equal, _), .whole), (.compare(.notEqual, _), .whole), (.isIn, .whole), (.isNotIn, .whole):

@@ -24,7 +24,7 @@ package struct Filter: Sendable {
     package var column: CompiledColumn
     package var check: Check
     /// The text analysis of the index that serves this filter. The filter compares the analyzed text.
-    package var analysis: Storage.TextAnalysis?
+    package var analysis: TermAnalysis?
     /// Whether a range compares IPv4 addresses in their IPv6 form, as a storage-attached index does.
     var comparesAsIPv6: Bool = false
     /// Whether the filter is part of an OR, so that a matching row can fail it.

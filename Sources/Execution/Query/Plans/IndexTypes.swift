@@ -2,5 +2,3 @@ internal import Storage
 
 /// Hides the deprecated type of the same name in DataModel.
 typealias IndexTarget = Storage.IndexTarget
-/// Hides the deprecated type of the same name in DataModel.
-typealias TextAnalysis = Storage.TextAnalysis

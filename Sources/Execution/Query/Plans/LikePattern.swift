@@ -32,7 +32,7 @@ struct LikePattern: Equatable {
     }
 
     /// Returns the words that the analysis produces from the text, or the text itself if there is no analysis.
-    func words(_ analysis: TextAnalysis?) throws(CQLError) -> [[UInt8]] {
+    func words(_ analysis: TermAnalysis?) throws(CQLError) -> [[UInt8]] {
         let words: [[UInt8]] = analysis?.words(of: Array(text)) ?? [Array(text)]
         guard words.count <= LikePattern.maximumWordCount else {
             throw .invalid(

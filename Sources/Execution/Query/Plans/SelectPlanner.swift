@@ -330,7 +330,7 @@ package struct SelectPlanner {
 
 extension CompiledTable {
     /// Returns the text analysis for a filter: that of the first index, by name, that serves it and analyzes text.
-    fileprivate func analysis(for filter: Filter) -> TextAnalysis? {
+    fileprivate func analysis(for filter: Filter) -> TermAnalysis? {
         let serving: [CompiledIndex] = indexes.filter { $0.definition.family != .plain && $0.serves(filter) }
         return (serving.isEmpty ? indexes : serving).lazy.compactMap { $0.analysis(for: filter) }.first
     }

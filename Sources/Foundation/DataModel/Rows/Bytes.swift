@@ -1,5 +1,14 @@
 /// Compares byte strings like memcmp. All keys are ordered this way.
 public enum ByteOrder {
+    /// The first eight bytes as a big-endian integer, padded with zeros. Prefixes sort like their strings.
+    @inlinable @inline(__always)
+    public static func prefix(_ bytes: UnsafeRawBufferPointer) -> UInt64 {
+        if bytes.count >= 8 { return UInt64(bigEndian: unsafe bytes.loadUnaligned(as: UInt64.self)) }
+        var prefix: UInt64 = 0
+        for index in 0..<bytes.count { prefix |= UInt64(unsafe bytes[index]) << UInt64(56 &- index &* 8) }
+        return prefix
+    }
+
     /// Returns a negative number, zero or a positive number, like memcmp. A prefix sorts before the longer string.
     ///
     /// Hot: several times per lookup. Compares eight bytes at a time.

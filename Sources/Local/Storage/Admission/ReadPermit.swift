@@ -239,11 +239,9 @@ package final class ReadPermit: Sendable {
     private var currentLoop: any Loop { scheduler.host.loops.first(where: \.isCurrent) ?? scheduler.host.loops[0] }
 }
 
-extension Loop {
-    /// Suspends a task of this loop. Cancellation does not shorten the pause.
-    func pause(nanoseconds: UInt64) async {
-        let awaited: Awaited<Void> = Awaited()
-        _ = schedule(after: .nanoseconds(nanoseconds)) { awaited.finish(()) }
-        await awaited.wait()
+extension ReadCursor {
+    /// Like `load`, for a read that yields through its permit.
+    package func load(_ permit: ReadPermit?) async throws(StorageError) {
+        if let permit, !needsDisk, !waitsForTombstoneScan { await permit.yield() } else { try await load() }
     }
 }

@@ -30,6 +30,8 @@ struct LiveSSTable: Sendable {
     var isShared: Bool { table.restriction != nil && table.toleratedCorruption == nil }
     var hasHiddenRows: Bool { !entry.discarded.isEmpty && table.tokens != nil }
 
+    var indexed: IndexedSSTable { IndexedSSTable(generation: generation, table: table, tokens: entry.tokens) }
+
     /// Returns the same SSTable, recording that none of its data reached this node before `seconds`.
     func withFirstWrite(at seconds: Int64) -> LiveSSTable {
         var entry: ShardManifest.File = entry

@@ -83,7 +83,8 @@ struct ShardLoss {
     ///
     /// - Throws: if startup is going to reject this commit log, because the correct one may end later.
     private func endOfLog() async throws(StorageError) -> LogPosition {
-        try await OrphanedLog(options, host: host).requireOwnLog()
+        try await OrphanedLog(options.commitLogDirectory, dataDirectory: options.dataDirectory, host: host)
+            .requireOwnLog()
         var lenientOptions: CommitLogOptions = options.commitLog
         lenientOptions.failurePolicy = .ignore
         // If this file is unreadable, the replay reports it.

@@ -16,7 +16,7 @@ public import Primitives
 public final class ShardStore: @unchecked Sendable {
     public let index: Int
     package let loop: any Loop
-    let host: Host
+    package let host: Host
     /// The host's time source, cached because each access through `host` would retain an object that all shards share.
     let time: any TimeSource
     let options: StorageOptions
@@ -60,10 +60,10 @@ public final class ShardStore: @unchecked Sendable {
     package var hashThrottle: ByteThrottle { rates.hashes }
     let rates: BackgroundRates
     /// This shard's memory for compaction and index builds.
-    var backgroundByteCount: Int { options.backgroundByteCount / slices.count }
+    package var backgroundByteCount: Int { options.backgroundByteCount / slices.count }
     /// Set by the anchor itself.
     weak var anchor: ShardAnchor?
-    private(set) var isClosed = false
+    package private(set) var isClosed = false
     /// Receives background failures that no request would report.
     let health: StorageHealth
 
@@ -230,7 +230,9 @@ public final class ShardStore: @unchecked Sendable {
         let isMeasured: Bool =
             sampler != nil || writes.contains { TableMeters.weight(of: $0.table.counters.writeCount &+ 1) != 0 }
         let start: UInt64 = isMeasured ? host.time.monotonicNanoseconds : 0
-        let position: LogPosition = try log.append(group: writes, byteCount: byteCount)
+        var group = ByteWriter(capacity: byteCount + 4 * writes.count)
+        for (mutation, table) in writes where table.isLogged { MutationGroup.append(mutation.span.bytes, to: &group) }
+        let position: LogPosition = group.isEmpty ? .start : try log.append(group: group.span)
         // Defer the flush check: a flush in between would mark the record as flushed before all of it is in memtables.
         var addedByteCount = 0
         defer { memoryGrew(by: addedByteCount) }

@@ -98,7 +98,7 @@ extension StorageEngine {
         _ options: StorageOptions, _ host: Host, _ tables: [TableDefinition], _ origin: DataOrigin?,
         _ logLoss: @escaping @Sendable (UUID) -> LogLoss, _ health: StorageHealth
     ) async throws(StorageError) -> OpenedFolders {
-        let orphans = OrphanedLog(options, host: host)
+        let orphans = OrphanedLog(options.commitLogDirectory, dataDirectory: options.dataDirectory, host: host)
         var message: String?
         var folders = ShardFolders(disk: host.disk, dataDirectory: options.dataDirectory, health: health)
         folders.manifestFormat = options.manifestFormat
@@ -185,7 +185,8 @@ extension StorageEngine {
         try await recovery.flush()
         let shards: [ShardStore] = recovery.shards
         let log: CommitLog = try await CommitLog.open(
-            logOptions, host: host, replayed: outcome, flushed: recovery.lastFlushed, location: location, health: health
+            logOptions, host: host, replayed: outcome, flushed: recovery.lastFlushed, location: location,
+            observer: health
         ) { dirty in
             for entry in dirty {
                 let shard: ShardStore = shards[entry.shard]

@@ -178,6 +178,12 @@ package final class StorageHealth: Sendable {
     }
 }
 
+extension StorageHealth: CommitLogObserver {
+    package func logRejectsWrites(_ reason: StorageError?) { setWriteRejection(.log, reason) }
+
+    package func logFailed(_ error: StorageError, isFinal: Bool) { report(.logFailed(error, isFinal: isFinal)) }
+}
+
 /// The report of a corrupt or missing SSTable, or of a shard's other incomplete ranges of a table.
 package struct QuarantinedSSTable: Sendable, Equatable {
     package var path: String

@@ -2,15 +2,7 @@ package import Primitives
 
 /// The startup options of a storage engine. Configuration keys are given in parentheses.
 public struct StorageOptions: Sendable, Hashable {
-    /// When a write may be acknowledged (`commitlog_sync`).
-    public enum Sync: Sendable, Hashable {
-        /// Once its commit log record is durable. Pending records are written together.
-        case batch
-        /// Like `batch`, but records accumulate for a time window first (`commitlog_sync_group_window`).
-        case group(windowMilliseconds: Int)
-        /// Immediately. The commit log is synced at this interval (`commitlog_sync_period`).
-        case periodic(milliseconds: Int)
-    }
+    public typealias Sync = CommitLogOptions.Sync
 
     /// The directory for everything except the commit log (`data_file_directories`).
     public var dataDirectory: String

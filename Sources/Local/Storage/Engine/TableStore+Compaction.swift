@@ -79,7 +79,8 @@ extension TableStore {
             let members: [LiveSSTable] = files.filter { group.contains($0.generation) }
             if members.count == group.count { return (.compact, members) }
         }
-        return textIndexes.contains { $0.duplicates.needsCheck(at: files, $0) } ? (.findDuplicateTexts, files) : nil
+        let described: [IndexedSSTable] = files.map(\.indexed)
+        return textIndexes.contains { $0.duplicates.needsCheck(at: described, $0) } ? (.findDuplicateTexts, files) : nil
     }
 
     private func candidate(_ file: LiveSSTable) -> CompactionCandidate {

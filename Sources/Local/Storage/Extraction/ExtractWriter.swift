@@ -88,7 +88,7 @@ final class ExtractWriter {
     func drain() async throws(StorageError) {
         let (bytes, offset): ([UInt8], Int) = output.removePending()
         do throws(DiskError) {
-            if file == nil { file = try await disk.open(path + SSTableName.temporarySuffix, .create) }
+            if file == nil { file = try await disk.open(path + FileSuffix.temporary, .create) }
             try await file?.write(bytes, at: offset)
         } catch { throw StorageError(error) }
     }
@@ -102,7 +102,7 @@ final class ExtractWriter {
         do throws(DiskError) {
             try await file?.sync()
             await file?.close()
-            try await disk.rename(path + SSTableName.temporarySuffix, to: path)
+            try await disk.rename(path + FileSuffix.temporary, to: path)
             try await disk.syncDirectory(directory)
         } catch { throw StorageError(error) }
         return SSTableDescription(path: path, byteCount: output.offset, statistics: statistics)
@@ -112,7 +112,7 @@ final class ExtractWriter {
         guard let file else { return }
         await file.close()
         // At most one name exists, and the next start removes a leftover.
-        for name in [path + SSTableName.temporarySuffix, path] { try? await disk.remove(name) }
+        for name in [path + FileSuffix.temporary, path] { try? await disk.remove(name) }
     }
 
     private func writeTail(_ statistics: SSTableStatistics, _ dictionary: [UInt8]?) {

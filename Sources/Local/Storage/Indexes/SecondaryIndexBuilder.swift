@@ -40,7 +40,7 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
                     // Vector and full-text indexes are always built by reading the SSTable.
                     if index.target.hasTermEntries, let entries = memtable?.index(index.id) {
                         indexFile = try await writer.write(entries)
-                    } else if let old = index.files(worthMerging: inputs, into: file),
+                    } else if let old = index.files(worthMerging: inputs.map(\.indexed), into: file.indexed),
                         let merged = try? await writer.merge(old)
                     {
                         indexFile = merged

@@ -2,7 +2,7 @@ import DataModel
 import Environment
 import Primitives
 
-extension TableStore {
+extension TableStore: IndexedTable {
     /// Updates the indexes to match the current table definition.
     func updateIndexes() {
         let defined: [ColumnIndex] = definition.indexes
@@ -10,7 +10,7 @@ extension TableStore {
         let previous: [TableIndex] = indexes
         indexes = defined.map { column in
             // A new field can change the version of the terms, and with it the ID. The index is then rebuilt.
-            let target: IndexTarget = IndexTarget(column.index, on: column.column, of: definition)
+            let target = Indexes.IndexTarget(column.index, on: column.column, of: definition)
             guard let index = previous.first(where: { $0.id == target.id }) else {
                 if let reason = target.analyzerFailure {
                     shard.health.report(.analyzerUnusable(table: displayName, index: column.index.name, reason: reason))
@@ -21,7 +21,7 @@ extension TableStore {
             index.target = target
             return index
         }
-        memtable?.indexes.updateTargets(of: indexes)
+        memtable?.updateIndexTargets(of: indexes)
         for index in previous where !indexes.contains(where: { $0 === index }) {
             shard.directory.retire(index.remove(Array(index.files.keys)))
         }
@@ -33,7 +33,7 @@ extension TableStore {
 
     /// Returns a snapshot of an index's entries, with cursors over the rows that are not indexed yet. It omits
     /// the files of SSTables that have no live data at `nowSeconds`.
-    func indexView(_ index: TableIndex, _ read: ReadCommand, at nowSeconds: Int64 = .min) -> IndexView {
+    package func indexView(_ index: TableIndex, _ read: ReadCommand, at nowSeconds: Int64 = .min) -> IndexView {
         IndexView(
             runs: memtables.flatMap { $0.index(index.id)?.runs ?? [] },
             vectors: memtables.compactMap { $0.index(index.id)?.vectors },
@@ -109,18 +109,4 @@ extension TableStore {
         shard.directory.retire(index.remove([corruptFile.key]), isReplaced: true)
         shard.maintenance.indexBuilder.requestIndexing(self)
     }
-}
-
-/// A snapshot of the sources of a search. SSTables are added, removed and indexed while a search runs, so listing the
-/// sources one at a time would miss rows that move between them.
-struct IndexView {
-    let runs: [IndexRun]
-    let vectors: [VectorBatch]
-    let texts: [MemorySegment]
-    let files: [(generation: UInt64, entries: SSTable, tokens: ClosedRange<Token>)]
-    let rows: [any SourceCursor]
-    /// The files may also have entries of other stripes.
-    let stripe: TokenStripe
-    /// The generations of the shared index files whose statistics another shard reports.
-    let borrowed: [UInt64]
 }

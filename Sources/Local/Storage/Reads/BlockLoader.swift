@@ -1,14 +1,5 @@
 import Environment
 
-/// A block or a part of a Bloom filter that a read did not find in memory.
-struct MissingBlock {
-    let file: UInt64
-    let location: BlockLocation
-    let isFilter: Bool
-    /// Whether it is known to be missing from the page cache too.
-    let wasProbed: Bool
-}
-
 /// Loads missing blocks into a shard's cache, for reads that have no task and then try again.
 ///
 /// `Sendable` is unchecked because it is confined to the shard's event loop.

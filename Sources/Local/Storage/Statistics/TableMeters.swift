@@ -38,7 +38,7 @@ public struct TableMeters: Sendable, Hashable {
 }
 
 /// Measures one cursor read. It is confined to the shard's event loop.
-final class ReadMeter {
+final class ReadMeter: ReadObserver {
     private let table: TableStore
     private let startNanoseconds: UInt64
     private let isRange: Bool
@@ -52,7 +52,6 @@ final class ReadMeter {
         self.startNanoseconds = table.shard.time.monotonicNanoseconds
     }
 
-    /// Reports that the read passed many dead rows, ending with this one, so nearby rows may be dead too.
     func reportDeadRows(_ token: Token, _ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer) {
         let scanOrigin = DeadRows.ScanOrigin(token: token, key: [UInt8](key), clustering: [UInt8](clustering))
         if table.dead.enqueueScan(scanOrigin) { table.searchDeadRows() }
@@ -62,9 +61,6 @@ final class ReadMeter {
         if isRange { table.counters.rangeCount &-= 1 } else { table.counters.readCount &-= 1 }
     }
 
-    /// Records a finished or aborted read.
-    ///
-    /// - Parameter absent: the number of SSTables that did not contain the partition of a single-partition read.
     func end(sources: Int, absent: Int, rows: Int, tombstones: Int) {
         if isDone { return }
         isDone = true

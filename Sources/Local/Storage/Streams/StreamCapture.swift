@@ -255,12 +255,3 @@ extension StorageEngine {
         return StreamCapture(id, ranges, parts, host: host)
     }
 }
-
-extension SSTable {
-    /// Reads raw bytes of the file.
-    package func readBytes(_ count: Int, at offset: Int) async throws(StorageError) -> [UInt8] {
-        do throws(DiskError) {
-            return try await file.read(count, at: offset)
-        } catch { throw StorageError(error) }
-    }
-}

@@ -5,6 +5,7 @@ import Primitives
 import SimulatedHost
 
 @testable import AntiEntropy
+@testable import CommitLog
 @testable import Coordination
 @testable import CoordinationTests
 @testable import Storage

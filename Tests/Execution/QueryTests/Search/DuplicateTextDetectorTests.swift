@@ -3,8 +3,10 @@ import Environment
 import SimulatedHost
 import Testing
 
+@testable import Indexes
 @testable import Query
 @testable import Storage
+@testable import Tables
 
 @Suite struct DuplicateTextDetectorTests {
     private static let disabled = "{'class': 'SizeTieredCompactionStrategy', 'enabled': false}"
@@ -71,7 +73,7 @@ import Testing
             try await table.findDuplicateTexts(among: table.sstables)
             let index = table.indexes[0]
             #expect(index.duplicates.groups.map(\.count) == [3])
-            return index.duplicates.needsCheck(at: table.sstables.dropLast(), index)
+            return index.duplicates.needsCheck(at: table.sstables.dropLast().map(\.indexed), index)
         }
         #expect(wantsLook)
     }

@@ -7,8 +7,11 @@ import SimulatedHost
 import TestSupport
 import Testing
 
+@testable import Indexes
 @testable import Query
 @testable import Storage
+@testable import Tables
+@testable import TextAnalysis
 
 /// Searches whose index is incomplete, corrupt or unusable, or that run out of time.
 @Suite struct SearchFailureTests {

@@ -2,6 +2,7 @@ import DataModel
 import Primitives
 
 @testable import Storage
+@testable import Tables
 
 /// Live files as strategies see them.
 enum CompactionFiles {

@@ -4,7 +4,9 @@ import Primitives
 import SimulatedHost
 import Testing
 
+@testable import CommitLog
 @testable import Storage
+@testable import Tables
 
 @Suite struct CompactionRunTests {
     /// What a read of several tables sees of a partition, put together the plain way.

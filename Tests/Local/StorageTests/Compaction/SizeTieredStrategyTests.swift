@@ -2,6 +2,7 @@ import DataModel
 import Testing
 
 @testable import Storage
+@testable import Tables
 
 @Suite struct SizeTieredStrategyTests {
     private static let cases: [(sizes: [Int], picked: [[UInt64]])] = [

@@ -6,6 +6,7 @@ import TestSupport
 import Testing
 
 @testable import Storage
+@testable import Tables
 
 /// Random writes, deletions, expiry, flushes and merges, while dead rows are searched and passed over: a read finds what the
 /// model says, and comparisons see what they would see without.

@@ -4,7 +4,9 @@ import Primitives
 import SimulatedHost
 import Testing
 
+@testable import CommitLog
 @testable import Storage
+@testable import Tables
 
 /// Reads pass over rows that are known to be dead, and nobody can tell by what they find.
 @Suite struct DeadRowTests {

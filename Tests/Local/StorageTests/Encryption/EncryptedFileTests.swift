@@ -3,7 +3,9 @@ import Primitives
 import SimulatedHost
 import Testing
 
+@testable import CommitLog
 @testable import Storage
+@testable import Tables
 
 struct EncryptedFileTests {
     private static func ring(_ digit: String, _ host: Host) throws -> KeyRing {

@@ -6,7 +6,9 @@ import Synchronization
 import TestSupport
 import Testing
 
+@testable import CommitLog
 @testable import Storage
+@testable import Tables
 
 /// Merges that run by themselves, and large ones that are done in pieces.
 @Suite struct BackgroundCompactionTests {

@@ -4,6 +4,7 @@ import Primitives
 import SimulatedHost
 import Testing
 
+@testable import CommitLog
 @testable import Storage
 
 /// The reader that goes through all files within a stated time.

@@ -4,7 +4,9 @@ import Primitives
 import SimulatedHost
 import Testing
 
+@testable import CommitLog
 @testable import Storage
+@testable import Tables
 
 /// Compactions of a table that is larger than the free disk space.
 @Suite struct CompactionSpaceTests {
@@ -196,7 +198,7 @@ import Testing
     @Test func aCompactionThatFailsAtAnyStepOfAPieceLeavesNoTemporaryFile() throws {
         try onNearlyFullDisk { _, table, disk in
             var failureCount = 0
-            (disk.faults.failingPathPart, disk.faults.failsAsFull) = (SSTableName.temporarySuffix, true)
+            (disk.faults.failingPathPart, disk.faults.failsAsFull) = (FileSuffix.temporary, true)
             for step in 0..<30 {
                 disk.faults.failingOperation = disk.operationCount + step
                 do {
@@ -204,7 +206,7 @@ import Testing
                 } catch {
                     failureCount += 1
                 }
-                #expect(!disk.files().contains { $0.hasSuffix(".sst" + SSTableName.temporarySuffix) })
+                #expect(!disk.files().contains { $0.hasSuffix(".sst" + FileSuffix.temporary) })
                 // Creating, writing, syncing and renaming have failed by now.
                 if failureCount == 6 { break }
             }

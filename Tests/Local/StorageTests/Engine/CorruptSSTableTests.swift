@@ -5,7 +5,9 @@ import SimulatedHost
 import TestSupport
 import Testing
 
+@testable import CommitLog
 @testable import Storage
+@testable import Tables
 
 /// Files with bytes that nobody wrote: the rest is served, merged and kept, and what is lost is never taken for absent.
 @Suite struct CorruptSSTableTests {

@@ -4,6 +4,7 @@ import Primitives
 import SimulatedHost
 import Testing
 
+@testable import CommitLog
 @testable import Storage
 
 /// A commit log with bytes that nobody wrote, or that the disk cannot read.

@@ -3,7 +3,10 @@ import Environment
 import Primitives
 import SimulatedHost
 
+@testable import CommitLog
+@testable import Indexes
 @testable import Storage
+@testable import Tables
 
 /// One random history of an engine over several lives of its process, each ended by a clean stop, a kill, or a loss of
 /// power at a random disk operation; after each the engine is compared with a model.

@@ -3,7 +3,9 @@ import Environment
 import Primitives
 import SimulatedHost
 
+@testable import CommitLog
 @testable import Storage
+@testable import Tables
 
 /// What a simulated run found wrong, with how to come back to it.
 struct EngineMismatch: Error, CustomStringConvertible {

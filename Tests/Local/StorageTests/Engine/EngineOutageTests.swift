@@ -6,7 +6,9 @@ import Synchronization
 import TestSupport
 import Testing
 
+@testable import CommitLog
 @testable import Storage
+@testable import Tables
 
 /// What an engine does when its disk fails or is full, and whom it tells.
 @Suite struct EngineOutageTests {

@@ -5,7 +5,9 @@ import SimulatedHost
 import TestSupport
 import Testing
 
+@testable import CommitLog
 @testable import Storage
+@testable import Tables
 
 /// Engines on a simulated machine, one behaviour each.
 @Suite struct EngineTests {

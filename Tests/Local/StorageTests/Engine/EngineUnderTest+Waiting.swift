@@ -3,6 +3,7 @@ import TestSupport
 import Testing
 
 @testable import Storage
+@testable import Tables
 
 extension EngineUnderTest: Pausing {
     func pause(_ duration: Duration) async throws {

@@ -5,7 +5,9 @@ import SimulatedHost
 import TestSupport
 import Testing
 
+@testable import CommitLog
 @testable import Storage
+@testable import Tables
 
 /// Expired SSTables whose timestamps overlap. Each window has one write that is older than the end of the previous one.
 @Suite struct ExpiredWindowTests {

@@ -4,7 +4,9 @@ import Primitives
 import SimulatedHost
 import Testing
 
+@testable import CommitLog
 @testable import Storage
+@testable import Tables
 
 /// Tables that are dropped, and created again with the same id.
 @Suite struct IncarnationTests {

@@ -5,7 +5,9 @@ import SimulatedHost
 import Synchronization
 import Testing
 
+@testable import CommitLog
 @testable import Storage
+@testable import Tables
 
 /// What operators do with tables and files.
 @Suite struct MaintenanceTests {

@@ -4,6 +4,7 @@ import Primitives
 import SimulatedHost
 import Testing
 
+@testable import CommitLog
 @testable import Storage
 
 @Suite struct ManifestTests {

@@ -2,6 +2,7 @@ import Environment
 import SimulatedHost
 import Testing
 
+@testable import CommitLog
 @testable import Storage
 
 /// A commit log that is not where it was when the node ended.

@@ -4,6 +4,7 @@ import Primitives
 import SimulatedHost
 import Testing
 
+@testable import CommitLog
 @testable import Storage
 
 /// Mutations of two tables in one record of the commit log.

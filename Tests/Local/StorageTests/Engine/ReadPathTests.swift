@@ -5,7 +5,9 @@ import SimulatedHost
 import TestSupport
 import Testing
 
+@testable import CommitLog
 @testable import Storage
+@testable import Tables
 
 @Suite struct ReadPathTests {
     private static func open(_ host: Host) async throws -> EngineUnderTest {

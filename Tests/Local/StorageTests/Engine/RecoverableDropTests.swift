@@ -4,7 +4,9 @@ import Primitives
 import SimulatedHost
 import Testing
 
+@testable import CommitLog
 @testable import Storage
+@testable import Tables
 
 /// Rows that the node removes although no user deleted them.
 @Suite struct RecoverableDropTests {

@@ -2,6 +2,7 @@ import Environment
 import SimulatedHost
 import Testing
 
+@testable import CommitLog
 @testable import Storage
 
 /// Memory and time for reads, and the rates of background work.

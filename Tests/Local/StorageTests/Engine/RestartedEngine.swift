@@ -3,7 +3,9 @@ import Environment
 import Primitives
 import SimulatedHost
 
+@testable import CommitLog
 @testable import Storage
+@testable import Tables
 
 /// An engine of one shard that a test opens several times, and whose disk it changes in between.
 struct RestartedEngine {

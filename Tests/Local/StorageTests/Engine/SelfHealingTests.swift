@@ -5,6 +5,7 @@ import SimulatedHost
 import Testing
 
 @testable import Storage
+@testable import Tables
 
 /// Which rows of healthy SSTables survive when a lost one is replaced from other replicas.
 @Suite struct SelfHealingTests {

@@ -5,6 +5,7 @@ import SimulatedHost
 import Testing
 
 @testable import Storage
+@testable import Tables
 
 @Suite struct StoredRangeStateTests {
     private static func regain(_ test: EngineUnderTest, epoch: UInt64) async throws {

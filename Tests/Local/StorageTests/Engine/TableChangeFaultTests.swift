@@ -4,6 +4,7 @@ import Primitives
 import SimulatedHost
 import Testing
 
+@testable import CommitLog
 @testable import Storage
 
 /// Tables come and go while the disk fails at each operation in turn: what is tried again ends as if nothing had happened.

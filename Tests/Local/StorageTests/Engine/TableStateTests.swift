@@ -2,6 +2,7 @@ import DataModel
 import Testing
 
 @testable import Storage
+@testable import Tables
 
 @Suite struct TableStateTests {
     @Test func compactionIsBlockedUntilTheLastBarrierIsRemoved() {

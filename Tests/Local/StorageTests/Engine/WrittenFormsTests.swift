@@ -4,7 +4,10 @@ import Primitives
 import SimulatedHost
 import Testing
 
+@testable import CommitLog
+@testable import Indexes
 @testable import Storage
+@testable import Tables
 
 /// Files do not change by accident: the release before has to read them when a node goes back to it.
 ///

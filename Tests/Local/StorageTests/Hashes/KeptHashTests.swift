@@ -5,6 +5,7 @@ import SimulatedHost
 import TestSupport
 import Testing
 
+@testable import CommitLog
 @testable import Storage
 
 /// What is known of leaves outlives flushes, compactions, restarts and crashes, and is never wrong.

@@ -5,6 +5,7 @@ import SimulatedHost
 import TestSupport
 import Testing
 
+@testable import CommitLog
 @testable import Storage
 
 /// Hashes of what a table's files hold.

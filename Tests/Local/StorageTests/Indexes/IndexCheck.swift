@@ -2,7 +2,9 @@ import DataModel
 import Environment
 import Primitives
 
+@testable import Indexes
 @testable import Storage
+@testable import Tables
 
 extension EngineUnderTest {
     /// Holds every index of a table against its rows: whatever a row has is to be found.

@@ -2,7 +2,9 @@ import DataModel
 import Primitives
 import Testing
 
+@testable import Indexes
 @testable import Storage
+@testable import Tables
 
 /// What an index has in memory, beside a sorted list of the same.
 @Suite struct IndexRunTests {

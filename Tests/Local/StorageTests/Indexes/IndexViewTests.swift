@@ -4,7 +4,10 @@ import Primitives
 import SimulatedHost
 import Testing
 
+@testable import CommitLog
+@testable import Indexes
 @testable import Storage
+@testable import Tables
 
 /// What a search sees while files of an index come and go.
 @Suite struct IndexViewTests {

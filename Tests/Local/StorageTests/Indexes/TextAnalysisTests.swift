@@ -4,7 +4,10 @@ import Primitives
 import SimulatedHost
 import Testing
 
+@testable import CommitLog
+@testable import Indexes
 @testable import Storage
+@testable import TextAnalysis
 
 /// The words that indexes make of text, and what happens to files that have other words.
 @Suite struct TextAnalysisTests {
@@ -13,7 +16,7 @@ import Testing
     /// The words, separated by bars.
     private func words(_ text: String, _ options: [String: String], className: String = "sai") throws -> [UInt8] {
         let analysis = try #require(
-            TextAnalysis(IndexDefinition(name: "i", id: 7, className: className, options: options)))
+            TermAnalysis(IndexDefinition(name: "i", id: 7, className: className, options: options)))
         return Array(analysis.words(of: [UInt8](text.utf8)).joined(separator: [UInt8(ascii: "|")]))
     }
 

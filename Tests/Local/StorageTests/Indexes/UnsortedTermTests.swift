@@ -2,6 +2,7 @@ import DataModel
 import Primitives
 import Testing
 
+@testable import Indexes
 @testable import Storage
 
 /// Release 1.0 stored frozen sets in the order in which clients sent them.

@@ -2,6 +2,7 @@ import DataModel
 import Primitives
 import Testing
 
+@testable import Indexes
 @testable import Storage
 
 /// Vectors as files of indexes have them, beside the vectors themselves.

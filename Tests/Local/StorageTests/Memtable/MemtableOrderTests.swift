@@ -3,6 +3,7 @@ import Primitives
 import Testing
 
 @testable import Storage
+@testable import Tables
 
 /// Trees of several levels, which take thousands of partitions.
 @Suite struct MemtableOrderTests {

@@ -3,6 +3,7 @@ import Primitives
 import Testing
 
 @testable import Storage
+@testable import Tables
 
 @Suite struct PartitionShortcutTests {
     private func key(_ number: Int) -> [UInt8] { withUnsafeBytes(of: number.bigEndian) { Array($0) } }

@@ -5,6 +5,7 @@ import SimulatedHost
 import Testing
 
 @testable import Storage
+@testable import Tables
 
 /// Scans that take partitions of one row by the batch, from block to block.
 @Suite struct BatchScanTests {

@@ -4,6 +4,7 @@ import SimulatedHost
 import Testing
 
 @testable import Storage
+@testable import Tables
 
 /// Blocks that are found one after the other, without an index.
 @Suite struct BlockScannerTests {

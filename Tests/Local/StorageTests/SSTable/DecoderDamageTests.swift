@@ -5,6 +5,7 @@ import SimulatedHost
 import Testing
 
 @testable import Storage
+@testable import Tables
 
 /// What stands behind a right checksum is not trusted either: decoders refuse what makes no sense, or return something.
 @Suite struct DecoderDamageTests {

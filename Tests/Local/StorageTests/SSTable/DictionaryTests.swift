@@ -5,6 +5,7 @@ import SimulatedHost
 import Testing
 
 @testable import Storage
+@testable import Tables
 
 /// Dictionaries that files of tables with zstd get while they are written.
 @Suite struct DictionaryTests {

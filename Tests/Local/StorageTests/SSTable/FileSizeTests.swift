@@ -5,6 +5,7 @@ import SimulatedHost
 import Testing
 
 @testable import Storage
+@testable import Tables
 
 /// What files cost on the disk, at their opening and in memory.
 @Suite struct FileSizeTests {

@@ -5,6 +5,7 @@ import SimulatedHost
 import Testing
 
 @testable import Storage
+@testable import Tables
 
 /// A file as releases up to formats 2 write it: with blocks that are not packed, two trees, a filter that is one part.
 @Suite struct FirstFormTests {

@@ -3,6 +3,7 @@ import Primitives
 import Testing
 
 @testable import Storage
+@testable import Tables
 
 @Suite struct PackedBlockTests {
     /// A few partitions with everything that they can have.

@@ -4,7 +4,9 @@ import Primitives
 import SimulatedHost
 import Testing
 
+@testable import CommitLog
 @testable import Storage
+@testable import Tables
 
 /// Reads of ranges that begin and end with keys, of tables whose rows have no clustering key.
 @Suite struct RangeStartTests {

@@ -5,6 +5,7 @@ import SimulatedHost
 import Testing
 
 @testable import Storage
+@testable import Tables
 
 @Suite struct SSTableDamageTests {
     @Test(arguments: 0..<6)

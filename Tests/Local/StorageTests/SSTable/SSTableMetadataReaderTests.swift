@@ -3,6 +3,7 @@ import Primitives
 import Testing
 
 @testable import Storage
+@testable import Tables
 
 @Suite struct SSTableMetadataReaderTests {
     @Test(arguments: [0.5, 0.1, 0.01, 0.001])

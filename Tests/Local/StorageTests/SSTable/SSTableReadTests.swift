@@ -5,6 +5,7 @@ import SimulatedHost
 import Testing
 
 @testable import Storage
+@testable import Tables
 
 @Suite struct SSTableReadTests {
     private static let compressions: [BlockCompression] = [.none, .lz4, .zstd(level: 3)]

@@ -5,6 +5,7 @@ import SimulatedHost
 import Testing
 
 @testable import Storage
+@testable import Tables
 
 /// Files whose footer, root or index is damaged, opened by their blocks alone.
 @Suite struct SalvageTests {

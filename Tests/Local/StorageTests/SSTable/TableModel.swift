@@ -4,6 +4,7 @@ import Primitives
 import SimulatedHost
 
 @testable import Storage
+@testable import Tables
 
 struct ModelRow: Equatable, Sendable {
     var clustering: [UInt8]

@@ -3,6 +3,7 @@ import Primitives
 import Testing
 
 @testable import Storage
+@testable import TextAnalysis
 
 @Suite struct AnalyzerTests {
     private func terms(_ text: String, _ analyzer: String, isForQueries: Bool = false) throws -> String {

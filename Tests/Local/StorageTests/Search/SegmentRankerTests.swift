@@ -2,7 +2,9 @@ import DataModel
 import Primitives
 import Testing
 
+@testable import Indexes
 @testable import Storage
+@testable import TextAnalysis
 
 /// Skipping blocks and terms gives what scoring every document gives.
 @Suite struct SegmentRankerTests {

@@ -7,6 +7,7 @@ import TestSupport
 import Testing
 
 @testable import Storage
+@testable import Tables
 
 /// Extractions, and the conversion between layouts of shards.
 @Suite struct BlockCopyTests {

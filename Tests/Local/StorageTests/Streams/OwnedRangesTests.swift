@@ -5,6 +5,7 @@ import SimulatedHost
 import Testing
 
 @testable import Storage
+@testable import Tables
 
 /// What happens to partitions that a node is not to keep.
 @Suite struct OwnedRangesTests {

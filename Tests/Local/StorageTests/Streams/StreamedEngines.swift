@@ -3,7 +3,9 @@ import Environment
 import Primitives
 import SimulatedHost
 
+@testable import CommitLog
 @testable import Storage
+@testable import Tables
 
 /// Two engines on one machine, and rows and files that go from one to the other as a stream brings them, without
 /// messages in between.

@@ -12,6 +12,7 @@ import Testing
 @testable import Backup
 @testable import NodeCore
 @testable import Storage
+@testable import Tables
 
 /// A cluster that backs up and restores. Its table `k.t` has every kind of cell and tombstone.
 struct RestoringCluster: Sendable {

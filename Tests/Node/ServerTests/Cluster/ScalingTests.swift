@@ -8,8 +8,10 @@ import SimulatedHost
 import Simulation
 import Testing
 
+@testable import Indexes
 @testable import NodeCore
 @testable import Storage
+@testable import Tables
 
 /// Plans of several changes, and what moves with the blocks of SSTables.
 @Suite struct ScalingTests {

@@ -8,9 +8,11 @@ import Simulation
 import Testing
 
 @testable import AntiEntropy
+@testable import Indexes
 @testable import NodeCore
 @testable import RingChanges
 @testable import Storage
+@testable import Tables
 
 /// Waits for the states of a cluster that tests build on.
 extension SimulatedCluster {

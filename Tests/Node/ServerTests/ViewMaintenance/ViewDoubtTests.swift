@@ -12,6 +12,7 @@ import Testing
 import Views
 
 @testable import Storage
+@testable import Tables
 
 /// Checks cover what is in doubt, and nothing else.
 @Suite struct ViewDoubtTests {

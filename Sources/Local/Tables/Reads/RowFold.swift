@@ -1,0 +1,79 @@
+package import CommitLog
+package import DataModel
+import Primitives
+
+/// Merges the versions of one row incrementally, and applies a tombstone that covers them all.
+///
+/// Hot: used for every row that is in several sources or under a tombstone. It alternates between two buffers, so it
+/// does not allocate once warm. A single version without a tombstone is passed through without copying.
+package struct RowFold: ~Copyable {
+    private var first = ByteWriter.unallocated()
+    private var second = ByteWriter.unallocated()
+    private var isFirstNext = true
+    private var shadow: Deletion = .none
+    private var isShadowApplied = false
+    private var current = UnsafeRawBufferPointer(start: nil, count: 0)
+
+    package init() {}
+
+    /// Starts a new row.
+    package mutating func begin(shadow: Deletion) {
+        self.shadow = shadow
+        isShadowApplied = false
+        current = UnsafeRawBufferPointer(start: nil, count: 0)
+    }
+
+    /// Merges another version, unless it is empty. Its memory must stay valid until the fold ends.
+    package mutating func add(_ version: UnsafeRawBufferPointer) throws(StorageError) {
+        if version.isEmpty { return }
+        if current.isEmpty {
+            current = version
+            isShadowApplied = shadow.isNone
+            return
+        }
+        let left = unsafe RawSpan(_unsafeBytes: current)
+        let right = unsafe RawSpan(_unsafeBytes: version)
+        do throws(DecodingError) {
+            if isFirstNext {
+                first.removeAll()
+                _ = try RowMerge.merge(left, right, shadow: shadow, to: &first)
+            } else {
+                second.removeAll()
+                _ = try RowMerge.merge(left, right, shadow: shadow, to: &second)
+            }
+        } catch {
+            throw .decoding(error)
+        }
+        swapBuffers()
+    }
+
+    /// Returns the surviving data, which may be empty. Valid until the next fold, and only while the versions are.
+    package mutating func finish() throws(StorageError) -> UnsafeRawBufferPointer {
+        if current.isEmpty || isShadowApplied { return current }
+        let row = unsafe RawSpan(_unsafeBytes: current)
+        do throws(DecodingError) {
+            if isFirstNext {
+                first.removeAll()
+                _ = try RowMerge.apply(shadow, to: row, writer: &first)
+            } else {
+                second.removeAll()
+                _ = try RowMerge.apply(shadow, to: row, writer: &second)
+            }
+        } catch {
+            throw .decoding(error)
+        }
+        swapBuffers()
+        return current
+    }
+
+    /// Makes the buffer just written the current version. The next merge writes to the other buffer.
+    private mutating func swapBuffers() {
+        if isFirstNext {
+            current = first.withUnsafeBytes { $0 }
+        } else {
+            current = second.withUnsafeBytes { $0 }
+        }
+        isFirstNext.toggle()
+        isShadowApplied = true
+    }
+}

@@ -1,0 +1,47 @@
+package import CommitLog
+package import DataModel
+internal import Primitives
+
+extension SSTable {
+    /// Estimates how many of the SSTable's bytes belong to `tokens`, from the block offsets in the index.
+    package func byteCount(in tokens: ClosedRange<Token>, _ cache: BlockCache) async throws(StorageError) -> Int {
+        let (first, last): (Token, Token) = (statistics.firstToken, statistics.lastToken)
+        if tokens.contains(first), tokens.contains(last) { return byteCount }
+        if tokens.upperBound < first || tokens.lowerBound > last { return 0 }
+        var fetcher: BlockFetcher = BlockFetcher(self, cache: cache, isScan: false)
+        do throws(StorageError) {
+            let start: Int = try await offset(before: tokens.lowerBound.ordinal, &fetcher)
+            let end: Int = try await offset(after: tokens.upperBound, &fetcher)
+            let dataByteCount: Int = try await offset(after: .maximum, &fetcher)
+            return dataByteCount > 0
+                ? Int(Double(byteCount) * min(1, Double(max(0, end - start)) / Double(dataByteCount))) : byteCount
+        } catch .damaged {
+            // The corruption is reported or skipped when the rows are read.
+            return byteCount
+        }
+    }
+
+    package func byteCount(in ranges: TokenRanges, _ cache: BlockCache) async throws(StorageError) -> Int {
+        var sum: Int = 0
+        for run in ranges.runs { sum += try await byteCount(in: run, cache) }
+        return min(sum, byteCount)
+    }
+
+    private func offset(after token: Token, _ fetcher: inout BlockFetcher) async throws(StorageError) -> Int {
+        try await offset(before: token == .maximum ? .max : token.ordinal + 1, &fetcher)
+    }
+
+    /// Returns the end offset of the data blocks that start with a smaller ordinal.
+    private func offset(before ordinal: UInt64, _ fetcher: inout BlockFetcher) async throws(StorageError) -> Int {
+        var indexCursor: BlockIndexCursor = BlockIndexCursor(rows)
+        let start: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
+        while true {
+            switch try indexCursor.seek(ordinal, start, start, &fetcher) {
+            case .blocked: try await fetcher.load()
+            case .end: return 0
+            case .moved(let block):
+                return block.offset + (indexCursor.ordinal ?? 0 < ordinal ? block.storedByteCount : 0)
+            }
+        }
+    }
+}
