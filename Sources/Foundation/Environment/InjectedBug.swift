@@ -73,6 +73,9 @@ package enum InjectedBug: String, CaseIterable, Sendable {
     case replicasIntersectAlone = "replicas-intersect-alone"
     case startAfterDeadline = "start-after-deadline"
     case indexExpiresEarly = "index-expires-early"
+    case idleIgnoresCost = "idle-ignores-cost"
+    case keepGarbage = "keep-garbage"
+    case chainOverlappingSSTables = "chain-overlapping-sstables"
 
     /// The enabled bug. Set only by the simulator, on its single thread, before a simulation starts.
     package nonisolated(unsafe) static var active: InjectedBug?
@@ -153,6 +156,9 @@ package enum InjectedBug: String, CaseIterable, Sendable {
         case .backupTearsGroups: "backups do not record transactions and logged batches as a whole"
         case .startAfterDeadline: "a statement that has timed out in a queue is still executed"
         case .indexExpiresEarly: "an index entry expires with any cell of its row"
+        case .idleIgnoresCost: "an idle shard compacts its smallest SSTables, whatever that costs"
+        case .keepGarbage: "overwritten and deleted data never starts a compaction"
+        case .chainOverlappingSSTables: "a read takes SSTables one after another although their rows overlap"
         case .copyIsNewWrite: "a driver's second copy of a serial write gets a new timestamp"
         }
     }

@@ -48,6 +48,7 @@ package enum MetricsTables {
         ("martlet_table_sstables", "SSTables.", { $0.sstableCount }),
         ("martlet_table_read_depth", "Maximum number of SSTables that overlap at one token.", { $0.readDepth }),
         ("martlet_table_disk_bytes", "SSTable size on disk.", { $0.diskByteCount }),
+        ("martlet_table_reclaimable_bytes", "Estimated space that compaction can free.", { $0.reclaimableByteCount }),
         ("martlet_table_uncompressed_bytes", "SSTable data size before compression.", { $0.rawByteCount }),
         ("martlet_table_memtable_bytes", "Memtable data not yet flushed.", { $0.memtableByteCount }),
         ("martlet_table_partitions", "Estimated number of partitions.", { $0.estimatedPartitionCount }),

@@ -41,6 +41,31 @@ package struct CompactionCandidate: Sendable, Equatable {
     /// The size scaled to the shard's entire token range. Strategies compare SSTables by density: one that covers a
     /// quarter of the tokens is equivalent to one four times its size that covers them all.
     package var density: Double { Double(byteCount) / coverage }
+
+    static func isSparser(_ left: CompactionCandidate, _ right: CompactionCandidate) -> Bool {
+        (left.density, left.generation) < (right.density, right.generation)
+    }
+
+    /// Whether everything in the SSTable is purgeable, as far as its age is concerned.
+    func isFullyExpired(_ context: CompactionContext) -> Bool {
+        statistics.isFullyExpired(before: graceStart ?? context.grace.start(at: context.nowSeconds))
+    }
+}
+
+extension [CompactionCandidate] {
+    var byteCount: Int { reduce(0) { $0 + $1.byteCount } }
+
+    /// Returns the fully expired SSTables that shadow no unexpired data in these. Each can be dropped without the others.
+    func droppable(_ context: CompactionContext) -> [CompactionCandidate] {
+        let expired: [CompactionCandidate] = filter { $0.isFullyExpired(context) }
+        if expired.isEmpty { return [] }
+        let others: [CompactionCandidate] = filter { !$0.isFullyExpired(context) }
+        return expired.filter { (file: CompactionCandidate) in
+            !others.contains {
+                $0.tokens.overlaps(file.tokens) && $0.statistics.minTimestamp <= file.statistics.maxTimestamp
+            }
+        }
+    }
 }
 
 extension SSTableStatistics {
@@ -64,6 +89,10 @@ package struct CompactionPlan: Sendable, Equatable {
         case window
         /// There is no other work, and reads have to consult many SSTables.
         case quiet
+        /// The SSTables may hold much garbage. They are sampled, and not compacted.
+        case survey
+        /// A survey has found much garbage in the SSTables.
+        case garbage
     }
 
     /// Ascending.
@@ -76,7 +105,7 @@ package struct CompactionPlan: Sendable, Equatable {
     package init(_ files: [CompactionCandidate], _ reason: Reason) {
         self.generations = files.map(\.generation).sorted()
         self.reason = reason
-        self.byteCount = files.reduce(0) { $0 + $1.byteCount }
+        self.byteCount = files.byteCount
         self.depth = OverlapSet.depth(files.map(\.tokens))
     }
 }

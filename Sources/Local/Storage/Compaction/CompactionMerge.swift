@@ -85,10 +85,21 @@ final class CompactionMerge {
     private(set) var row = UnsafeRawBufferPointer(start: nil, count: 0)
     private var fullDeletion: Deletion = .none
 
-    init(_ cursors: [any SourceCursor], purge: CompactionPurge) {
+    /// The size of the keys and rows that the merge has consumed.
+    private(set) var inputByteCount: Int = 0
+    private let inputByteLimit: Int
+
+    /// - Parameter inputByteLimit: once this much is consumed, a row that is dropped ends its partition.
+    init(_ cursors: [any SourceCursor], purge: CompactionPurge, inputByteLimit: Int = .max) {
+        self.inputByteLimit = inputByteLimit
         self.sources = cursors.map { MergeSource($0) }
         self.purge = purge
     }
+
+    var hasReachedLimit: Bool { inputByteCount >= inputByteLimit }
+
+    /// Whether the partition has something to keep even without rows.
+    var hasHead: Bool { !partitionDeletion.isNone || !ranges.isEmpty || !staticRow.isEmpty }
 
     private func countPartition() {
         while partitionsBySourceCount.count < members.count { partitionsBySourceCount.append(0) }
@@ -115,6 +126,7 @@ final class CompactionMerge {
                 continue
             }
             key = members[0].cursor.key
+            inputByteCount &+= key.count &* members.count
             for member in members { member.row = .needsAdvance }
             try mergeHead()
             return .ready
@@ -181,7 +193,7 @@ final class CompactionMerge {
             $0.deletion.timestamp > fullDeletion.timestamp && !isPurgeable($0.deletion)
         }
         fold.begin(shadow: fullDeletion)
-        for member in members { try fold.add(member.cursor.staticRow) }
+        for member in members { try consume(member.cursor.staticRow) }
         staticRow = [UInt8](try purgedRow(try fold.finish()))
     }
 
@@ -211,13 +223,21 @@ final class CompactionMerge {
             for member in members where member.row == .ready { joinRow(member) }
             guard let first = rowSources.first else { return .end }
             var shadow: Deletion = fullDeletion
-            if !allRanges.isEmpty { shadow = shadow.merged(with: allRanges.covering(first.cursor.clustering)) }
+            let clustering: UnsafeRawBufferPointer = first.cursor.clustering
+            inputByteCount &+= clustering.count &* rowSources.count
+            if !allRanges.isEmpty { shadow = shadow.merged(with: allRanges.covering(clustering)) }
             fold.begin(shadow: shadow)
-            for member in rowSources { try fold.add(member.cursor.row) }
+            for member in rowSources { try consume(member.cursor.row) }
             row = try purgedRow(try fold.finish())
             if !row.isEmpty { return .ready }
             droppedRowCount += 1
+            if hasReachedLimit { return .end }
         }
+    }
+
+    private func consume(_ version: UnsafeRawBufferPointer) throws(StorageError) {
+        inputByteCount &+= version.count
+        try fold.add(version)
     }
 
     private func joinRow(_ member: MergeSource) {

@@ -65,9 +65,7 @@ package struct CompactionOptions: Sendable, Equatable {
     ) -> [CompactionCandidate] {
         var picks: [(ratio: Double, file: CompactionCandidate)] = []
         let graceStart: Int64 = context.grace.start(at: context.nowSeconds)
-        let unexpired: [CompactionCandidate] = all.filter {
-            !$0.statistics.isFullyExpired(before: $0.graceStart ?? graceStart)
-        }
+        let unexpired: [CompactionCandidate] = all.filter { !$0.isFullyExpired(context) }
         for file in files where file.statistics.tombstoneCount > 0 {
             guard file.createdSeconds &+ minimumAgeSeconds <= context.nowSeconds else { continue }
             let ratio: Double = file.statistics.droppableTombstoneRatio(before: file.graceStart ?? graceStart)

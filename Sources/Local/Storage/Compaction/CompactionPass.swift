@@ -140,7 +140,7 @@ package final class CompactionPass {
 
     private func copyPartition(to writer: SSTableWriter) async throws(StorageError) {
         var isOpen = false
-        if hasHead {
+        if merge.hasHead {
             try open(writer)
             isOpen = true
         }
@@ -165,9 +165,6 @@ package final class CompactionPass {
         rowsUntilYield -= 4
         if rowsUntilYield <= 0 { try await yieldAndThrottle(writer) }
     }
-
-    /// Whether a partition has something to keep even without rows.
-    private var hasHead: Bool { !merge.partitionDeletion.isNone || !merge.ranges.isEmpty || !merge.staticRow.isEmpty }
 
     private func open(_ writer: SSTableWriter) throws(StorageError) {
         writer.beginPartition(token: merge.token, key: merge.key, deletion: merge.partitionDeletion)

@@ -7,16 +7,12 @@ import Primitives
 ///
 /// `Sendable` is unchecked because it is used only on the shard's event loop.
 package final class CompactionScheduler: @unchecked Sendable {
-    /// The maximum number of concurrent compactions of at least each size.
-    private static let slotLimits: [(byteCount: Int, count: Int)] = [
-        (0, 4), (16 << 20, 3), (256 << 20, 2), (4 << 30, 1),
-    ]
     /// The maximum number of concurrent automatic compactions per shard.
-    package static var concurrencyLimit: Int { slotLimits[0].count }
+    package static var concurrencyLimit: Int { CompactionSlots.limits[0].count }
     /// The interval for rechecking tables without flushes: tombstones become droppable, and disk space may free up.
-    private static var recheckInterval: Duration { .seconds(60) }
+    static var recheckInterval: Duration { .seconds(60) }
     /// The time without flushes after which the shard compacts more than the write load requires.
-    private static var idleDelay: Duration { .seconds(10) }
+    static var idleDelay: Duration { .seconds(10) }
 
     private unowned let shard: ShardStore
     private(set) var compactionQueue: [TableStore] = []
@@ -24,6 +20,8 @@ package final class CompactionScheduler: @unchecked Sendable {
     private var recheckTimer: (any LoopTimer)?
     /// Whether nothing has been flushed for a while.
     private(set) var isQuiet = false
+    /// The share of each table that may be garbage. It falls as the disk fills.
+    private(set) var garbageLimit: Double = GarbagePolicy.largestLimit
     private var idleTimer: (any LoopTimer)?
     private var reportTimer: (any LoopTimer)?
 
@@ -76,11 +74,22 @@ package final class CompactionScheduler: @unchecked Sendable {
         }
     }
 
+    /// Adapts `garbageLimit` to the free disk space. If it changes notably, all tables are checked again.
+    func noteFreeSpace(_ freeByteCount: Int) {
+        let limit: Double = GarbagePolicy.limit(freeByteCount: freeByteCount, usedByteCount: shard.nodeByteCount)
+        guard abs(limit - garbageLimit) > garbageLimit / 16 || limit > garbageLimit else { return }
+        garbageLimit = limit
+        for table in shard.tableIDs.compactMap(shard.table) {
+            table.compaction.invalidateRequests()
+            requestCompaction(table)
+        }
+    }
+
     /// Starts as many compactions as there are free slots.
     func startCompactions() {
         while !shard.isClosed, let request = nextRequest() {
             let id: UUID = shard.maintenance.compactor.makeTaskID()
-            request.table.compaction.claim(request.generations)
+            request.table.compaction.claim(request.generations, settled: request.settledGenerations)
             runningCompactions[id] = BackgroundCompaction(
                 byteCount: request.byteCount,
                 work: shard.host.background.run("compact", on: shard.loop) { [self, shard] in
@@ -89,7 +98,8 @@ package final class CompactionScheduler: @unchecked Sendable {
                     request.table.compactionLock.unlockShared()
                     runningCompactions[id] = nil
                     // The output may enable another compaction. A postponed one waits for the next trigger.
-                    if request.table.compaction.failure == nil { requestCompaction(request.table) }
+                    if request.table.compaction.failure == nil || request.kind == .survey && request.table.compaction.hasSurveyed(request.generations) {
+ requestCompaction(request.table) }
                     startCompactions()
                     withExtendedLifetime(shard) {}
                 })
@@ -119,32 +129,18 @@ package final class CompactionScheduler: @unchecked Sendable {
         }
     }
 
-    /// Whether another compaction of this size may start.
-    private func hasFreeSlot(for byteCount: Int) -> Bool {
-        // A compaction has about 2 MiB of buffers. A small one always gets a slot beside a large one.
-        let affordableCount: Int = max(3, shard.backgroundByteCount >> 21)
-        if byteCount >= 16 << 20,
-            runningCompactions.values.count(where: { $0.byteCount >= 16 << 20 }) >= affordableCount - 1
-        {
-            return false
-        }
-        return runningCompactions.count < affordableCount
-            && CompactionScheduler.slotLimits.allSatisfy { limit in
-                byteCount < limit.byteCount
-                    || runningCompactions.values.count { $0.byteCount >= limit.byteCount } < limit.count
-            }
-    }
-
     /// Returns the smallest compaction that a queued table needs and that has a free slot. That table stays queued,
     /// because it may need more. Tables that need nothing are dequeued.
     private func nextRequest() -> CompactionRequest? {
-        guard hasFreeSlot(for: 0) else { return nil }
+        let slots = CompactionSlots(
+            running: runningCompactions.values.map(\.byteCount), backgroundByteCount: shard.backgroundByteCount)
+        guard slots.admits(0) else { return nil }
         var best: CompactionRequest?
         compactionQueue.removeAll { table in
             guard table.compaction.isAutoCompactionEnabled else { return true }
             guard !table.compaction.isBlocked, table.compactionLock.isOpen else { return false }
             let requests: [CompactionRequest] = table.compactionRequests
-            if let request = requests.first(where: { hasFreeSlot(for: $0.byteCount) }),
+            if let request = requests.first(where: { slots.admits($0.byteCount) }),
                 best.map({ request.byteCount < $0.byteCount }) ?? true
             {
                 best = request
@@ -171,9 +167,13 @@ package final class CompactionScheduler: @unchecked Sendable {
             switch request.kind {
             case .drop: try await shard.maintenance.compactor.drop(table.sstables(generations), of: table)
             case .rewrite: try await shard.maintenance.compactor.compact(generations, of: table, .scrub)
-            case .compact:
+            case .compact, .compactWhileIdle, .removeGarbage:
+                if request.kind == .compactWhileIdle { table.compaction.addIdleCredit(-request.byteCount) }
                 try await shard.maintenance.compactor.compact(
                     generations, of: table, .compaction, yieldsToLockWaiters: true, isAutomatic: true)
+            case .survey:
+                // It says nothing about the last failure of a compaction.
+                return try await table.surveyGarbage(in: table.sstables(generations))
             case .clean: try await shard.clean(table.sstables(generations), of: table)
             case .findDuplicateTexts: try await table.findDuplicateTexts(among: table.sstables(generations))
             }
@@ -186,6 +186,8 @@ package final class CompactionScheduler: @unchecked Sendable {
                 return shard.maintenance.corruption.recordCorruption(of: path, in: table, error)
             }
             guard !shard.isClosed else { return }
+            // Otherwise the request would come first again, and keep its inputs from smaller compactions.
+            if request.kind == .removeGarbage { table.compaction.garbage?.isPostponed = true }
             table.compaction.recordFailure(error)
             compactionQueue.removeAll { $0 === table }
             shard.health.report(.compactionFailed(table: table.displayName, error))
@@ -245,14 +247,34 @@ struct CompactionRequest {
         case rewrite
         /// The strategy has selected the SSTables for compaction.
         case compact
+        /// The strategy has selected the SSTables because the shard is idle.
+        case compactWhileIdle
+        /// The SSTables may hold much garbage; see `GarbagePolicy`.
+        case survey
+        /// A survey has found much garbage in the SSTables.
+        case removeGarbage
         /// The SSTable may contain partitions that the node does not own.
         case clean
         /// The SSTables may contain copies of the same texts; see `DuplicateTextDetector`.
         case findDuplicateTexts
+
+        init(_ reason: CompactionPlan.Reason) {
+            switch reason {
+            case .similarSizes, .tombstones, .window: self = .compact
+            case .quiet: self = .compactWhileIdle
+            case .survey: self = .survey
+            case .garbage: self = .removeGarbage
+            }
+        }
+
+        /// Whether it only reads a sample of its SSTables.
+        var isInspection: Bool { self == .survey || self == .findDuplicateTexts }
     }
 
     let table: TableStore
     let kind: Kind
     let generations: [UInt64]
     let byteCount: Int
+    /// Those of the SSTables that the strategy itself would leave alone. They are no backlog that should slow writes.
+    var settledGenerations: [UInt64] = []
 }

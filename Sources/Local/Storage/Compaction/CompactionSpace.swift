@@ -33,15 +33,17 @@ struct CompactionSpace {
         func makeCompaction(_ files: [LiveSSTable]) -> IncrementalCompaction {
             IncrementalCompaction(files, sizes: sizes, pieceByteLimit: limit, of: table, in: shard)
         }
-        let needed: Int = makeCompaction(inputs).neededByteCount
+        let whole: IncrementalCompaction = try await allowingForGarbage(makeCompaction(inputs))
+        let needed: Int = whole.neededByteCount
         func choose(free: Int, besides lent: Int) throws(StorageError) -> IncrementalCompaction {
             let availableByteCount: Int = SpaceQueue.usable(of: free) + lent
+            if needed <= availableByteCount { return whole }
             var chosen: [LiveSSTable] = inputs.sorted { ($0.byteCount, $0.generation) < ($1.byteCount, $1.generation) }
             while chosen.count > 1, makeCompaction(chosen).neededByteCount > availableByteCount {
                 chosen.removeLast()
             }
             let depth: Int = mustOverlap ? OverlapSet.depth(chosen.map(\.entry.tokens)) : chosen.count
-            guard needed <= availableByteCount || depth > 1 else { throw outOfSpaceError(needed: needed, free: free) }
+            guard depth > 1 else { throw outOfSpaceError(needed: needed, free: free) }
             return makeCompaction(inputs.filter { file in chosen.contains { $0.generation == file.generation } })
         }
         let free: Int = try await freeByteCount(needing: needed)
@@ -51,6 +53,21 @@ struct CompactionSpace {
         guard try await waitForTurn(of: hoped, yields: yields) else { return nil }
         let left: Int = try await freeByteCount(needing: hoped.neededByteCount)
         return hoped.neededByteCount <= SpaceQueue.usable(of: left) ? hoped : try choose(free: left, besides: 0)
+    }
+
+    /// Measures how much smaller the output will be, if the compaction would otherwise take most of the free space. Each piece is
+    /// still checked at its full size before it is written.
+    private func allowingForGarbage(_ compaction: IncrementalCompaction) async throws(StorageError) -> IncrementalCompaction {
+        guard compaction.isInPieces, compaction.neededByteCount > Self.smallByteCount,
+            try await compaction.neededByteCount > freeByteCount() / 2
+        else { return compaction }
+        var measured: IncrementalCompaction = compaction
+        do {
+            measured.keptShare = min(1, try await 1.05 - GarbageSurvey(compaction.inputs, of: table).garbageShare())
+        } catch .damaged {
+            // The corruption is reported or skipped when the rows are read.
+        }
+        return measured
     }
 
     private func waitForTurn(of compaction: IncrementalCompaction, yields: Bool) async throws(StorageError) -> Bool {

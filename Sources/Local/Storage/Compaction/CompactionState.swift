@@ -14,6 +14,14 @@ struct CompactionState {
     private(set) var held: Set<UInt64> = []
     /// The error that kept the last compaction from starting or finishing, or nil if it succeeded.
     private(set) var failure: StorageError?
+    /// The result of the last survey.
+    var garbage: GarbageEstimate? {
+        didSet { invalidateRequests() }
+    }
+    /// The claimed SSTables that are compacted only to remove garbage.
+    private(set) var settled: Set<UInt64> = []
+    /// See `CompactionContext.idleCreditByteCount`.
+    private(set) var idleCreditByteCount: Int = 0
     private var barrierCount = 0
 
     /// Whether a barrier prevents compactions from starting.
@@ -24,19 +32,28 @@ struct CompactionState {
 
     mutating func invalidateRequests() { cachedRequests = nil }
 
+    mutating func addIdleCredit(_ byteCount: Int) {
+        idleCreditByteCount += byteCount
+        invalidateRequests()
+    }
+
+    func hasSurveyed(_ generations: [UInt64]) -> Bool { garbage?.generations == generations.sorted() }
+
     mutating func setStrategy(_ strategy: any CompactionStrategy) {
         self.strategy = strategy
         invalidateRequests()
     }
 
     /// Prevents SSTables from being selected for another compaction.
-    mutating func claim(_ generations: [UInt64]) {
+    mutating func claim(_ generations: [UInt64], settled: [UInt64] = []) {
+        self.settled.formUnion(settled)
         claimed.formUnion(generations)
         invalidateRequests()
     }
 
     mutating func unclaim(_ generations: [UInt64]) {
         claimed.subtract(generations)
+        settled.subtract(generations)
         invalidateRequests()
     }
 

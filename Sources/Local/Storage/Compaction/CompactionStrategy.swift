@@ -2,6 +2,9 @@ package import DataModel
 
 /// The context that a strategy receives in addition to the SSTables.
 package struct CompactionContext: Sendable, Equatable {
+    /// Smaller flushes count as this size. Further levels would save little, and cost a file each.
+    static let smallestFlushByteCount: Int = 64 << 10
+
     /// Seconds since 1970.
     package var nowSeconds: Int64 = 0
     package var grace: GracePeriod = GracePeriod(seconds: 0)
@@ -11,6 +14,12 @@ package struct CompactionContext: Sendable, Equatable {
     package var shardCount: Int = 1
     /// Whether the shard has not flushed for a while. Compactions then do not compete with writes.
     package var isQuiet: Bool = false
+    /// The bytes that compactions of an idle shard may still write. Each byte that enters the table earns one.
+    package var idleCreditByteCount: Int = .max
+    /// The share of a table's bytes that may be garbage.
+    package var garbageLimit: Double = GarbagePolicy.largestLimit
+    /// The result of the table's last survey.
+    package var garbage: GarbageEstimate?
 
     package init() {}
 }
@@ -22,6 +31,10 @@ package struct CompactionContext: Sendable, Equatable {
 /// SSTables.
 package protocol CompactionStrategy: Sendable {
     var common: CompactionOptions { get }
+
+    /// The most overlapping SSTables that one compaction may merge to remove garbage, or nil if SSTables that the strategy
+    /// keeps apart must stay apart.
+    var mergeDepthLimit: Int? { get }
 
     /// Returns the compactions that are worthwhile now, the most useful first. No SSTable is in two plans.
     ///

@@ -30,6 +30,7 @@ package struct LeveledStrategy: CompactionStrategy, Equatable {
     }
 
     package var common: CompactionOptions { unified.common }
+    package var mergeDepthLimit: Int? { unified.mergeDepthLimit }
 
     package func plans(_ files: [CompactionCandidate], _ context: CompactionContext) -> [CompactionPlan] {
         unified.plans(files, context)

@@ -20,6 +20,8 @@ package struct SizeTieredStrategy: CompactionStrategy, Equatable {
 
     package init() {}
 
+    package var mergeDepthLimit: Int? { maximumThreshold }
+
     /// Reads the remaining options. A strategy that wraps this one reads its own options first.
     init(_ common: CompactionOptions, reading reader: inout OptionReader, for owner: CompactionClass) {
         self.common = common
@@ -81,7 +83,7 @@ package struct SizeTieredStrategy: CompactionStrategy, Equatable {
         var plans: [CompactionPlan] = []
         for bucket in buckets(files) where bucket.count >= minimumThreshold {
             for set in OverlapSet.sets(bucket) where set.depth >= minimumThreshold {
-                let smallest: [CompactionCandidate] = set.files.sorted(by: SizeTieredStrategy.isSmaller)
+                let smallest: [CompactionCandidate] = set.files.sorted(by: CompactionCandidate.isSparser)
                 plans.append(CompactionPlan(Array(smallest.prefix(maximumThreshold)), .similarSizes))
             }
         }
@@ -91,13 +93,9 @@ package struct SizeTieredStrategy: CompactionStrategy, Equatable {
         }
     }
 
-    private static func isSmaller(_ left: CompactionCandidate, _ right: CompactionCandidate) -> Bool {
-        (left.density, left.generation) < (right.density, right.generation)
-    }
-
     /// Groups the SSTables by size. Both the buckets and their contents are in ascending order.
     func buckets(_ candidates: [CompactionCandidate]) -> [[CompactionCandidate]] {
-        let sorted: [CompactionCandidate] = candidates.sorted(by: SizeTieredStrategy.isSmaller)
+        let sorted: [CompactionCandidate] = candidates.sorted(by: CompactionCandidate.isSparser)
         var buckets: [(average: Double, files: [CompactionCandidate])] = []
         for candidate in sorted {
             let size: Double = candidate.density

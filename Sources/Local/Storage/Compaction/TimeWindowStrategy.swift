@@ -6,6 +6,7 @@ internal import DataModel
 /// timestamp. The newest window is size-tiered, and each past window is compacted into one SSTable.
 package struct TimeWindowStrategy: CompactionStrategy, Equatable {
     package var common: CompactionOptions { sizes.common }
+    package var mergeDepthLimit: Int? { nil }
     /// The strategy for the newest window.
     package var sizes: SizeTieredStrategy
     package var windowSeconds: Int64 = 86_400

@@ -1,4 +1,5 @@
 internal import DataModel
+internal import Environment
 
 /// Compacts the SSTables of a level once enough of them overlap. Levels are defined by density, so one rule serves
 /// write-heavy, read-heavy and mixed tables.
@@ -7,7 +8,7 @@ internal import DataModel
 /// times as dense as the one below, starting at the flush size. `Tf` waits for *f* overlapping SSTables: each row is
 /// written about once per level, and a read consults up to *f* − 1 SSTables per level. `Lf` compacts as soon as two
 /// overlap: a read consults one SSTable per level, and rows are written up to *f* times per level. `N` is where both
-/// coincide. While the shard is idle, the smallest SSTables are compacted across levels until reads consult only a few.
+/// coincide. While the shard is idle, small SSTables of similar size are compacted across levels, so that reads consult fewer.
 /// Output is split into equal token ranges, so that large tables are compacted in parts.
 package struct UnifiedStrategy: CompactionStrategy, Equatable {
     /// The compaction parameters of one level.
@@ -34,6 +35,8 @@ package struct UnifiedStrategy: CompactionStrategy, Equatable {
     package static let quietDepth = 5
 
     package init() {}
+
+    package var mergeDepthLimit: Int? { maximumInputCount >= 2 ? maximumInputCount : .max }
 
     /// Returns the parameters of a 0-based level.
     private func scaling(of level: Int) -> Scaling { scalings[min(level, scalings.count - 1)] }
@@ -62,21 +65,32 @@ package struct UnifiedStrategy: CompactionStrategy, Equatable {
                 plans.append(CompactionPlan(limited(set.files), .similarSizes))
             }
         }
-        if plans.isEmpty, context.isQuiet, let plan = quietPlan(files) { plans = [plan] }
+        if plans.isEmpty, context.isQuiet, let plan = quietPlan(files, context) { plans = [plan] }
         // Deepest overlap first, because it hurts reads most. Ties go to the smallest compaction.
         plans.sort { ($1.depth, $0.byteCount, $0.generations[0]) < ($0.depth, $1.byteCount, $1.generations[0]) }
         return plans + common.tombstonePlans(files, excluding: plans, context)
     }
 
-    /// Picks enough of the smallest overlapping SSTables to reduce the overlap to `quietDepth`.
-    private func quietPlan(_ files: [CompactionCandidate]) -> CompactionPlan? {
-        let overlapping: [CompactionCandidate] = OverlapSet.deepest(files)
-        let excess: Int = overlapping.count - UnifiedStrategy.quietDepth
-        guard excess > 0 else { return nil }
-        let smallest: [CompactionCandidate] = overlapping.sorted {
-            ($0.density, $0.generation) < ($1.density, $1.generation)
+    /// Picks the smallest overlapping SSTables, as many as reduce the overlap toward `quietDepth` at a fair price.
+    ///
+    /// A large SSTable is not rewritten to absorb a much smaller one. The credit bounds the total, whatever the pace of writes.
+    private func quietPlan(_ files: [CompactionCandidate], _ context: CompactionContext) -> CompactionPlan? {
+        let overlapping: [CompactionCandidate] = OverlapSet.deepest(files).sorted(by: CompactionCandidate.isSparser)
+        var chosen: [CompactionCandidate] = limited(
+            Array(overlapping.prefix(max(0, overlapping.count - UnifiedStrategy.quietDepth + 1)))
+        ).sorted(by: CompactionCandidate.isSparser)
+        #if PLANTS
+        if InjectedBug.isEnabled(.idleIgnoresCost) { return chosen.count > 1 ? CompactionPlan(chosen, .quiet) : nil }
+        #endif
+        while chosen.count > 1, let largest = chosen.last {
+            if largest.density <= 2 * chosen.dropLast().reduce(0, { $0 + $1.density }),
+                chosen.byteCount <= context.idleCreditByteCount
+            {
+                return CompactionPlan(chosen, .quiet)
+            }
+            chosen.removeLast()
         }
-        return CompactionPlan(limited(Array(smallest.prefix(excess + 1))), .quiet)
+        return nil
     }
 
     /// Applies `maximumInputCount`, preferring the lowest generations because they hold the oldest data.

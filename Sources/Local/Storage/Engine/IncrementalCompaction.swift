@@ -43,6 +43,8 @@ struct IncrementalCompaction {
     private let sharedByteCount: Int
     /// The size of the inputs with their index files, relative to their size without.
     private let indexFactor: Double
+    /// The share of the inputs that finished pieces are expected to keep.
+    var keptShare: Double = 1
 
     /// - Parameter sizes: the live bytes of each input, by generation. An earlier compaction may have consumed a part.
     /// - Parameter pieceByteLimit: overrides larger pieces of the strategy.
@@ -153,7 +155,7 @@ struct IncrementalCompaction {
         var (peak, used): (Int, Int) = (0, 0)
         for piece in pieces where doneEnd.map({ piece.end > $0 }) ?? true {
             peak = max(peak, used + piece.byteCount)
-            used += piece.byteCount - piece.freedByteCount
+            used += Int(Double(piece.byteCount) * keptShare) - piece.freedByteCount
         }
         return withIndexes(peak)
     }

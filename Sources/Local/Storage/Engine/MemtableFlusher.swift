@@ -130,6 +130,7 @@ final class MemtableFlusher: @unchecked Sendable {
         if shard.index == 0 { await SpaceReserve(in: shard.options.dataDirectory, disk: shard.host.disk).fill() }
         do throws(DiskError) {
             let free: Int = try await shard.host.disk.freeByteCount(shard.directory.folder)
+            shard.maintenance.scheduler.noteFreeSpace(free)
             guard free < shard.options.memtableByteCount else { return }
             shard.health.report(.spaceIsLow(path: shard.directory.folder, freeByteCount: free))
             await shard.backups.reclaimDiskSpace()

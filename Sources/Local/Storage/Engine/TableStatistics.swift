@@ -33,6 +33,8 @@ public struct TableStatistics: Sendable, Equatable {
     public var filterFalsePositiveCount: Int = 0
     public var flushedByteCount: Int = 0
     public var compactedByteCount: Int = 0
+    /// An estimate of the space that a compaction of all SSTables would free.
+    package var reclaimableByteCount: Int = 0
     public var droppableTombstoneCount: Int = 0
     public var isFlushPending: Bool = false
     public var isCompacting: Bool = false
@@ -48,6 +50,11 @@ public struct TableStatistics: Sendable, Equatable {
     public var droppedFileCount: Int = 0
 
     public init() {}
+
+    /// The bytes that compactions have written since startup for each byte that was flushed; 0 before the first flush.
+    package var writeAmplification: Double {
+        flushedByteCount > 0 ? Double(compactedByteCount) / Double(flushedByteCount) : 0
+    }
 
     /// Adds the statistics of another shard.
     public mutating func add(_ other: TableStatistics) {
@@ -75,6 +82,7 @@ public struct TableStatistics: Sendable, Equatable {
         filterFalsePositiveCount += other.filterFalsePositiveCount
         flushedByteCount += other.flushedByteCount
         compactedByteCount += other.compactedByteCount
+        reclaimableByteCount += other.reclaimableByteCount
         droppableTombstoneCount += other.droppableTombstoneCount
         isFlushPending = isFlushPending || other.isFlushPending
         isCompacting = isCompacting || other.isCompacting

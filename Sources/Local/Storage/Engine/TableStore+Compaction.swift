@@ -16,7 +16,7 @@ extension TableStore {
 
     /// Whether a compaction may become worthwhile without any writes.
     var changesWithTime: Bool {
-        compaction.failure != nil || hasHiddenRows || sstables.contains { $0.table.statistics.tombstoneCount > 0 }
+        compaction.failure != nil || compaction.garbage?.isPostponed == true || hasHiddenRows || sstables.contains { $0.table.statistics.tombstoneCount > 0 }
     }
 
     var compactionContext: CompactionContext {
@@ -25,7 +25,12 @@ extension TableStore {
         context.grace = GracePeriod(seconds: Int64(definition.options.gcGraceSeconds))
         context.shardCount = shard.slices.count
         context.isQuiet = shard.maintenance.scheduler.isQuiet
-        if let mean = counters.meanFlushByteCount { context.flushByteCount = max(context.flushByteCount, mean) }
+        context.idleCreditByteCount = compaction.idleCreditByteCount
+        context.garbageLimit = shard.maintenance.scheduler.garbageLimit
+        context.garbage = compaction.garbage
+        if let mean = counters.meanFlushByteCount {
+            context.flushByteCount = max(CompactionContext.smallestFlushByteCount, mean)
+        }
         return context
     }
 
@@ -37,7 +42,7 @@ extension TableStore {
         // Shards rewrite the files that they share together (`StripeConversion`).
         let unclaimed: [LiveSSTable] = idle.filter { !$0.isShared }
         func addRequest(_ kind: CompactionRequest.Kind, _ files: [LiveSSTable]) {
-            let byteCount: Int = kind == .findDuplicateTexts ? 0 : files.reduce(0) { $0 + $1.byteCount }
+            let byteCount: Int = kind.isInspection ? 0 : files.reduce(0) { $0 + $1.byteCount }
             requests.append(
                 CompactionRequest(table: self, kind: kind, generations: files.map(\.generation), byteCount: byteCount))
         }
@@ -58,8 +63,12 @@ extension TableStore {
             let rest: [LiveSSTable] = unclaimed.filter { file in
                 file.table.toleratedCorruption == nil && !expired.contains { $0.generation == file.generation }
             }
-            for plan in compaction.strategy.plans(rest.map { candidate($0) }, compactionContext) {
-                addRequest(.compact, rest.filter { plan.generations.contains($0.generation) })
+            let (candidates, context): ([CompactionCandidate], CompactionContext) = (rest.map(candidate), compactionContext)
+            for plan in GarbagePolicy(strategy: compaction.strategy, context: context).plans(candidates) {
+                addRequest(CompactionRequest.Kind(plan.reason), rest.filter { plan.generations.contains($0.generation) })
+                guard plan.reason == .survey || plan.reason == .garbage else { continue }
+                let due: Set<UInt64> = Set(compaction.strategy.plans(candidates, context).flatMap(\.generations))
+                requests[requests.count - 1].settledGenerations = plan.generations.filter { !due.contains($0) }
             }
             if requests.isEmpty, let (kind, files) = duplicateTextRequest(among: rest) { addRequest(kind, files) }
         }
@@ -83,9 +92,11 @@ extension TableStore {
         return textIndexes.contains { $0.duplicates.needsCheck(at: described, $0) } ? (.findDuplicateTexts, files) : nil
     }
 
-    private func candidate(_ file: LiveSSTable) -> CompactionCandidate {
+    func candidate(_ file: LiveSSTable) -> CompactionCandidate {
         var candidate = CompactionCandidate(file, shard: shard.tokens)
-        if candidate.statistics.tombstoneCount > 0 { candidate.graceStart = purgeStart(of: file.entry.tokens) }
+        guard candidate.statistics.tombstoneCount > 0 else { return candidate }
+        // The statistics of a salvaged SSTable describe only what remains of it.
+        candidate.graceStart = file.table.toleratedCorruption == nil ? purgeStart(of: file.entry.tokens) : .min
         return candidate
     }
 
@@ -101,8 +112,13 @@ extension TableStore {
 
     /// Returns the fully expired SSTables that shadow no unexpired data. Each can be dropped without the others.
     func expiredFiles(among files: [LiveSSTable]) -> [LiveSSTable] {
-        let expired: Set<UInt64> = fullyExpiredGenerations
-        return files.filter { expired.contains($0.generation) && !mayShadow($0, ignoring: expired) }
+        // The contents of an SSTable that cannot be opened are unknown.
+        guard rangeState.lostFiles.isEmpty, files.contains(where: \.table.statistics.isAllDeletedOrExpiring) else { return [] }
+        let droppable: Set<UInt64> = Set(sstables.map(candidate).droppable(compactionContext).map(\.generation))
+        let oldestInMemory: Int64? = memtables.filter { !$0.isEmpty }.map(\.statistics.minimumTimestamp).min()
+        return files.filter { (file: LiveSSTable) in
+            droppable.contains(file.generation) && oldestInMemory.map { $0 > file.maximumTimestamp } ?? true
+        }
     }
 
     /// The SSTables that have only purgeable data.
@@ -114,22 +130,11 @@ extension TableStore {
         return Set(expired.map(\.generation))
     }
 
-    /// Whether an SSTable's tombstones may shadow data elsewhere in the table, ignoring the SSTables in `expired`.
-    private func mayShadow(_ file: LiveSSTable, ignoring expired: Set<UInt64>) -> Bool {
-        if !rangeState.lostFiles.isEmpty { return true }
-        let timestamp: Int64 = file.table.statistics.maxTimestamp
-        if memtables.contains(where: { !$0.isEmpty && $0.statistics.minimumTimestamp <= timestamp }) { return true }
-        return sstables.contains { other in
-            !expired.contains(other.generation) && other.entry.tokens.overlaps(file.entry.tokens)
-                && other.table.statistics.minTimestamp <= timestamp
-        }
-    }
-
     // MARK: Statistics
 
     var backlog: CompactionBacklog {
         var backlog = CompactionBacklog()
-        for request in compactionRequests where request.kind != .clean && request.kind != .findDuplicateTexts {
+        for request in compactionRequests where request.kind != .clean && !request.kind.isInspection {
             backlog.compactionCount += 1
             backlog.fileCount += request.generations.count
             backlog.byteCount += request.byteCount
@@ -140,8 +145,10 @@ extension TableStore {
     /// The maximum number of SSTables that cover one token and are being compacted or awaiting compaction.
     var pendingCompactionDepth: Int {
         guard sstables.count >= CompactionBackpressure.throttleDepth else { return 0 }
-        var pending: Set<UInt64> = compaction.claimed
-        for request in compactionRequests where request.kind == .compact { pending.formUnion(request.generations) }
+        var pending: Set<UInt64> = compaction.claimed.subtracting(compaction.settled)
+        for request in compactionRequests where [.compact, .compactWhileIdle, .survey, .removeGarbage].contains(request.kind) {
+            pending.formUnion(Set(request.generations).subtracting(request.settledGenerations))
+        }
         // Time windows count by themselves: a stream adds an SSTable to every one, whatever the rate of writes.
         return Dictionary(grouping: sstables.filter { pending.contains($0.generation) && !$0.isShared }, by: window)
             .values

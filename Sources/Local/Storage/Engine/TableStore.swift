@@ -152,6 +152,7 @@ public final class TableStore: @unchecked Sendable {
         let gone: [UInt64] = removed.filter { generation in !added.contains { $0.generation == generation } }
         if !gone.isEmpty { clearCorruption(of: gone, isReplaced: !added.isEmpty) }
         compaction.invalidateRequests()
+        if removed.isEmpty { compaction.addIdleCredit(added.reduce(0) { $0 + $1.table.scale($1.byteCount) }) }
         if hashCache.isChanging { dead.invalidate() }
         sstables.removeAll { removed.contains($0.generation) }
         for index in indexes { shard.directory.retire(index.remove(gone)) }
@@ -328,6 +329,7 @@ public final class TableStore: @unchecked Sendable {
         result.isFlushPending = !frozen.isEmpty
         result.isCompacting = !compaction.active.isEmpty
         result.readDepth = readDepth
+        result.reclaimableByteCount = reclaimableByteCount
         let waiting: CompactionBacklog = backlog
         result.pendingCompactionCount = waiting.compactionCount
         result.waitingFileCount = waiting.fileCount

@@ -56,6 +56,19 @@ package struct BlockIndexCursor {
         try descend([], &fetcher) { $0.floor(ordinal, key, clustering) ?? $0.firstPosition }
     }
 
+    /// Moves to the data block at an offset in the file. An index block is stored after the blocks that it lists.
+    mutating func seek(offset: Int, _ fetcher: inout BlockFetcher) throws(StorageError) -> Movement {
+        try descend([], &fetcher) { (block: Block) in
+            var position: BlockRowPosition? = block.firstPosition
+            while let current = position, case let location = BlockLocation(current.body),
+                location.offset + location.storedByteCount <= offset, let next = block.position(after: current)
+            {
+                position = next
+            }
+            return position
+        }
+    }
+
     package mutating func next(_ fetcher: inout BlockFetcher) throws(StorageError) -> Movement {
         try move(&fetcher, { $0.block.position(after: $0.position) }, { $0.firstPosition })
     }

@@ -27,6 +27,39 @@ extension SSTable {
         return min(sum, byteCount)
     }
 
+    /// Returns a scan that starts with the data block at a fraction of the visible bytes, or nil if there is no block.
+    package func scan(fromFraction fraction: Double, _ cache: BlockCache) async throws(StorageError) -> ReadCommand? {
+        var fetcher = BlockFetcher(self, cache: cache, isScan: false)
+        let start: Int = try await offset(before: clip.lowerBound.ordinal, &fetcher)
+        let end: Int = try await offset(after: clip.upperBound, &fetcher)
+        var indexCursor = BlockIndexCursor(rows)
+        while true {
+            switch try indexCursor.seek(offset: start + Int(Double(end - start) * fraction), &fetcher) {
+            case .blocked: try await fetcher.load()
+            case .end: return nil
+            case .moved(let location):
+                if let block = try fetcher.block(location) { return scan(from: block) }
+                try await fetcher.load()
+            }
+        }
+    }
+
+    private func scan(from block: Block) -> ReadCommand? {
+        defer { extendLifetime(block) }
+        guard block.segmentCount > 0 else { return nil }
+        let token = Token(ordinal: block.ordinal(0))
+        guard token >= clip.lowerBound else {
+            return ReadCommand(partitions: .range(start: .before(clip.lowerBound), end: .afterEverything))
+        }
+        let segment: BlockSegment = block.segment(0)
+        var rows = SegmentRows()
+        rows.begin(segment)
+        let clustering: [UInt8] = rows.next() ? [UInt8](rows.clustering) : []
+        return ReadCommand(
+            partitions: .range(start: .before(token, [UInt8](segment.key)), end: .afterEverything),
+            firstPartitionSlices: [ClusteringSlice(start: clustering, end: ClusteringBound.afterEverything)])
+    }
+
     private func offset(after token: Token, _ fetcher: inout BlockFetcher) async throws(StorageError) -> Int {
         try await offset(before: token == .maximum ? .max : token.ordinal + 1, &fetcher)
     }

@@ -335,6 +335,8 @@ extension TableRoutes.TableMeasurements {
             "compactions_completed": .integer(statistics.compactionCount),
             "bytes_flushed": .integer(statistics.flushedByteCount),
             "compaction_bytes_written": .integer(statistics.compactedByteCount),
+            "write_amplification": .decimal((statistics.writeAmplification * 100).rounded() / 100),
+            "space_reclaimable_estimate": .integer(statistics.reclaimableByteCount),
             // A table with a single replica counts as fully repaired.
             "percent_repaired": .decimal(ReportedNumber.percent(repairedShare ?? 1)),
             "bloom_filter_false_positives": .integer(statistics.filterFalsePositiveCount),

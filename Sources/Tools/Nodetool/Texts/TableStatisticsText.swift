@@ -88,6 +88,8 @@ enum TableStatisticsText {
         ("Average tombstones per slice (since start)", "average_tombstones_per_slice", .decimal),
         ("Maximum tombstones per slice (since start)", "maximum_tombstones_per_slice", .count),
         ("Droppable tombstone ratio", "droppable_tombstone_ratio", .ratio),
+        ("Write amplification (since start)", "write_amplification", .decimal),
+        ("Space reclaimable (estimate)", "space_reclaimable_estimate", .bytes),
     ]
 
     static func text(_ json: JSONValue, isHuman: Bool, _ selection: TableSelection) -> String {

@@ -1,0 +1,89 @@
+internal import DataModel
+internal import Environment
+
+/// Decides when the overlapping SSTables of a table are compacted together because they hold overwritten, deleted or expired
+/// data (docs/decisions/compaction.md). A pure value.
+///
+///     the table has grown, or has new tombstones ─▶ survey ─▶ garbage above the limit ─▶ compaction
+struct GarbagePolicy {
+    /// With a third as garbage, a table takes 1.5 times its live size, and a compaction writes two bytes for each that it frees.
+    static let largestLimit: Double = 1.0 / 3
+    /// Below this share, a compaction would write more than 15 bytes for each that it frees.
+    static let smallestLimit: Double = 1.0 / 16
+    /// Smaller tables are left to their strategy.
+    private static var smallestByteCount: Int { internalLimit(1 << 20, small: 1_024) }
+    private static let defaultIntervalSeconds: Int64 = 600
+
+    let strategy: any CompactionStrategy
+    let context: CompactionContext
+
+    /// Returns the share of each table that may be garbage.
+    ///
+    /// A tenth of the disk is needed for flushes and for the pieces of compactions. Garbage may take two thirds of what the live
+    /// data leaves of the rest, which is twice the space that then stays free.
+    ///
+    /// - Parameter usedByteCount: the size of all SSTables of the node.
+    static func limit(freeByteCount: Int, usedByteCount: Int) -> Double {
+        let (free, used): (Double, Double) = (Double(freeByteCount), Double(max(1, usedByteCount)))
+        return min(largestLimit, max(smallestLimit, 2 * (free - (free + used) / 10) / used))
+    }
+
+    /// Returns the survey or compaction that is due, followed by the strategy's plans for the other SSTables.
+    ///
+    /// - Parameter files: the live SSTables that are not being compacted.
+    func plans(_ files: [CompactionCandidate]) -> [CompactionPlan] {
+        guard let plan = garbagePlan(files) else { return strategy.plans(files, context) }
+        let taken: Set<UInt64> = Set(plan.generations)
+        // A tombstone compaction must see all SSTables that the tombstones may shadow.
+        let others: [CompactionPlan] = strategy.plans(files.filter { !taken.contains($0.generation) }, context)
+        return [plan] + others.filter { $0.reason != .tombstones }
+    }
+
+    private func garbagePlan(_ files: [CompactionCandidate]) -> CompactionPlan? {
+        #if PLANTS
+        if InjectedBug.isEnabled(.keepGarbage) { return nil }
+        #endif
+        guard strategy.common.isEnabled, let depthLimit = strategy.mergeDepthLimit,
+            files.byteCount >= GarbagePolicy.smallestByteCount
+        else { return nil }
+        if let estimate = context.garbage, isWorthCompacting(estimate) {
+            let surveyed: Set<UInt64> = Set(estimate.generations)
+            let inputs: [CompactionCandidate] = files.filter { surveyed.contains($0.generation) }
+            if inputs.count == surveyed.count, inputs.byteCount == estimate.byteCount {
+                return CompactionPlan(inputs, .garbage)
+            }
+        }
+        let sets: [OverlapSet] = OverlapSet.sets(files).filter { (2...depthLimit).contains($0.depth) }
+        let overlapping: [CompactionCandidate] = sets.flatMap(\.files)
+        guard overlapping.byteCount >= GarbagePolicy.smallestByteCount, needsSurvey(overlapping) else { return nil }
+        return CompactionPlan(overlapping, .survey)
+    }
+
+    private func isWorthCompacting(_ estimate: GarbageEstimate) -> Bool {
+        !estimate.isPostponed && Double(estimate.garbageByteCount) >= context.garbageLimit * Double(estimate.byteCount)
+    }
+
+    private func needsSurvey(_ files: [CompactionCandidate]) -> Bool {
+        guard let estimate = context.garbage else { return true }
+        let byteCount: Int = files.byteCount
+        let allowed: Int = Int(context.garbageLimit * Double(byteCount))
+        // After a truncation or cleanup, the estimate describes another table.
+        if byteCount < estimate.liveByteCount / 4 * 3 { return true }
+        // At worst, every byte that has arrived since the last survey has overwritten another.
+        if byteCount - estimate.liveByteCount > allowed,
+            byteCount - estimate.byteCount > allowed / 8 || isWorthCompacting(estimate)
+        {
+            return true
+        }
+        // A tombstone can make garbage of any size, so only time limits these surveys.
+        let interval: Int64 = strategy.common.tombstoneIntervalSeconds ?? GarbagePolicy.defaultIntervalSeconds
+        guard context.nowSeconds - estimate.seconds >= max(estimate.isPostponed ? 60 : 1, interval) else { return false }
+        let surveyed: Set<UInt64> = Set(estimate.generations)
+        if estimate.isPostponed || files.contains(where: { $0.statistics.tombstoneCount > 0 && !surveyed.contains($0.generation) }) {
+            return true
+        }
+        let cellCount: Int = files.reduce(0) { $0 + max($1.statistics.cellCount, $1.statistics.tombstoneCount) }
+        let agedCount: Int = GarbageEstimate.agedCount(of: files, context) - estimate.agedCount
+        return Double(agedCount) > context.garbageLimit * Double(cellCount) / 8
+    }
+}

@@ -1,0 +1,84 @@
+import DataModel
+
+/// Measures the garbage in some SSTables, by compacting short stretches of them without writing the result.
+///
+/// The stretches start at equal distances in the SSTables' bytes. Each row is therefore sampled in proportion to its size,
+/// however unequal the partitions are. The merge is that of a real compaction, so it knows every kind of garbage and every
+/// rule of purging. An estimate only decides whether to compact.
+struct GarbageSurvey {
+    private static let sampleCounts: ClosedRange<Int> = 8...64
+    /// The uncompressed input of one sample.
+    private static let sampleByteCounts: ClosedRange<Int> = 1_024...(256 << 10)
+
+    private let files: [LiveSSTable]
+    private let table: TableStore
+    private let shard: ShardStore
+
+    init(_ files: [LiveSSTable], of table: TableStore) {
+        (self.files, self.table, self.shard) = (files, table, table.shard)
+    }
+
+    /// Returns the share of the SSTables' bytes that a compaction of all of them would remove.
+    func garbageShare() async throws(StorageError) -> Double {
+        let sizes: [Int] = files.map { CompactionCandidate($0, shard: shard.tokens).byteCount }
+        let byteCount: Int = sizes.reduce(0, +)
+        let count: Int = (byteCount >> 17).clamped(to: GarbageSurvey.sampleCounts)
+        var purge: CompactionPurge = table.purge(compacting: files)
+        // Cleanup removes the partitions of other nodes.
+        purge.owned = nil
+        var (index, passedByteCount, sum): (Int, Int, Double) = (0, 0, 0)
+        for number in 0..<count where byteCount > 0 {
+            let offset: Int = byteCount * (2 * number + 1) / (2 * count)
+            while passedByteCount + sizes[index] <= offset {
+                passedByteCount += sizes[index]
+                index += 1
+            }
+            if shard.isClosed || table.compaction.isBlocked { throw .cancelled }
+            let fraction: Double = Double(offset - passedByteCount) / Double(sizes[index])
+            guard let scan = try await files[index].table.scan(fromFraction: fraction, shard.cache) else { continue }
+            sum += try await garbageShare(in: scan, purge)
+            await Task.yield()
+        }
+        return sum / Double(count)
+    }
+
+    /// The size of about 64 rows.
+    private var sampleByteCount: Int {
+        let rawByteCount: Int = files.reduce(0) { $0 + $1.table.statistics.rawByteCount }
+        let rowCount: Int = files.reduce(1) { $0 + $1.table.statistics.rowCount }
+        return (64 * (rawByteCount / rowCount)).clamped(to: GarbageSurvey.sampleByteCounts)
+    }
+
+    private func garbageShare(in scan: ReadCommand, _ purge: CompactionPurge) async throws(StorageError) -> Double {
+        let cursors: [any SourceCursor] = files.filter { $0.entry.tokens.contains(scan.partitions.start.token) }
+            .map { $0.table.makeCursor(scan, cache: shard.cache) }
+        let merge = CompactionMerge(cursors, purge: purge, inputByteLimit: sampleByteCount)
+        var keptByteCount: Int = 0
+        // The size of the current partition's key, until something of the partition is kept.
+        var keyByteCount: Int = 0
+        var isInPartition: Bool = false
+        while !merge.hasReachedLimit {
+            switch (try isInPartition ? merge.nextRow() : merge.nextPartition(), isInPartition) {
+            case (.blocked, _): try await merge.load()
+            case (.end, false): return merge.removedShare(keeping: keptByteCount)
+            case (.end, true): isInPartition = false
+            case (.ready, false):
+                (isInPartition, keyByteCount) = (true, merge.key.count)
+                if merge.hasHead { keptByteCount += exchange(&keyByteCount, with: 0) + merge.staticRow.count }
+            case (.ready, true):
+                keptByteCount += exchange(&keyByteCount, with: 0) + merge.clustering.count + merge.row.count
+            }
+        }
+        return merge.removedShare(keeping: keptByteCount)
+    }
+}
+
+extension CompactionMerge {
+    fileprivate func removedShare(keeping keptByteCount: Int) -> Double {
+        inputByteCount > 0 ? max(0, 1 - Double(keptByteCount) / Double(inputByteCount)) : 0
+    }
+}
+
+extension Int {
+    fileprivate func clamped(to range: ClosedRange<Int>) -> Int { Swift.min(Swift.max(self, range.lowerBound), range.upperBound) }
+}
