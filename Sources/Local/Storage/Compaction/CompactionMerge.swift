@@ -41,13 +41,16 @@ private final class MergeSource {
     }
 
     let cursor: any SourceCursor
+    /// Whether it only supplies tombstones, and is itself no input.
+    let isShadowing: Bool
     var partition: State = .needsAdvance
     var row: State = .ended
     /// The token of the current partition.
     var token: Token = .minimum
 
-    init(_ cursor: any SourceCursor) {
+    init(_ cursor: any SourceCursor, isShadowing: Bool) {
         self.cursor = cursor
+        self.isShadowing = isShadowing
     }
 }
 
@@ -56,7 +59,8 @@ private final class MergeSource {
 /// The caller advances it with `nextPartition` and `nextRow`. The output is exactly what a read of all sources would
 /// return, plus the tombstones that must be kept. Pointers are valid until the next advance.
 final class CompactionMerge {
-    /// Exhausted sources are removed, because a cursor keeps its SSTable from being deleted.
+    /// Exhausted sources are removed, because a cursor keeps its SSTable from being deleted. Here and in the lists below, the
+    /// inputs precede the shadowing sources.
     private var sources: [MergeSource]
     private let purge: CompactionPurge
     /// The sources that have the current partition.
@@ -89,10 +93,14 @@ final class CompactionMerge {
     private(set) var inputByteCount: Int = 0
     private let inputByteLimit: Int
 
-    /// - Parameter inputByteLimit: once this much is consumed, a row that is dropped ends its partition.
-    init(_ cursors: [any SourceCursor], purge: CompactionPurge, inputByteLimit: Int = .max) {
+    /// - Parameters:
+    ///   - shadowing: other SSTables. Their partition, range and row tombstones remove data, but are not part of the output.
+    ///   - inputByteLimit: once this much is consumed, a row that is dropped ends its partition.
+    init(
+        _ cursors: [any SourceCursor], shadowing: [any SourceCursor] = [], purge: CompactionPurge, inputByteLimit: Int = .max
+    ) {
         self.inputByteLimit = inputByteLimit
-        self.sources = cursors.map { MergeSource($0) }
+        self.sources = cursors.map { MergeSource($0, isShadowing: false) } + shadowing.map { MergeSource($0, isShadowing: true) }
         self.purge = purge
     }
 
@@ -102,8 +110,9 @@ final class CompactionMerge {
     var hasHead: Bool { !partitionDeletion.isNone || !ranges.isEmpty || !staticRow.isEmpty }
 
     private func countPartition() {
-        while partitionsBySourceCount.count < members.count { partitionsBySourceCount.append(0) }
-        partitionsBySourceCount[members.count - 1] += 1
+        let count: Int = members.count { !$0.isShadowing }
+        while partitionsBySourceCount.count < count { partitionsBySourceCount.append(0) }
+        partitionsBySourceCount[count - 1] += 1
     }
 
     var clustering: UnsafeRawBufferPointer {
@@ -121,6 +130,8 @@ final class CompactionMerge {
         while true {
             let step: SourceStep = try findPartition()
             guard step == .ready else { return step }
+            if members[0].isShadowing { continue }
+            countPartition()
             if let owned = purge.owned, !owned.contains(token) {
                 foreignPartitionCount += 1
                 continue
@@ -143,8 +154,7 @@ final class CompactionMerge {
             if source.partition == .ended { sources.removeAll { $0 === source } }
         }
         for source in sources where source.partition == .ready { join(source) }
-        guard let first = members.first else { return .end }
-        countPartition()
+        guard let first = members.first, !sources[0].isShadowing else { return .end }
         token = first.cursor.token
         return .ready
     }
@@ -183,18 +193,21 @@ final class CompactionMerge {
         if !staticRow.isEmpty { staticRow = [] }
         partitionDeletion = .none
         if members.count == 1, members[0].cursor.hasOnlyRows { return }
-        for member in members {
-            fullDeletion = fullDeletion.merged(with: member.cursor.partitionDeletion)
-            let sourceRanges: [RangeDeletion] = member.cursor.rangeDeletions
-            if !sourceRanges.isEmpty { allRanges.merge(RangeDeletions(sorted: sourceRanges)) }
-        }
+        for member in members where !member.isShadowing { addTombstones(of: member.cursor) }
         if !fullDeletion.isNone, !isPurgeable(fullDeletion) { partitionDeletion = fullDeletion }
         ranges = allRanges.ranges.filter {
             $0.deletion.timestamp > fullDeletion.timestamp && !isPurgeable($0.deletion)
         }
+        for member in members where member.isShadowing { addTombstones(of: member.cursor) }
         fold.begin(shadow: fullDeletion)
-        for member in members { try consume(member.cursor.staticRow) }
+        for member in members where !member.isShadowing { try consume(member.cursor.staticRow) }
         staticRow = [UInt8](try purgedRow(try fold.finish()))
+    }
+
+    private func addTombstones(of cursor: any SourceCursor) {
+        fullDeletion = fullDeletion.merged(with: cursor.partitionDeletion)
+        let sourceRanges: [RangeDeletion] = cursor.rangeDeletions
+        if !sourceRanges.isEmpty { allRanges.merge(RangeDeletions(sorted: sourceRanges)) }
     }
 
     /// A tombstone is purgeable if it is older than `timestamp` and was created before the second `graceStart`.
@@ -222,17 +235,31 @@ final class CompactionMerge {
             }
             for member in members where member.row == .ready { joinRow(member) }
             guard let first = rowSources.first else { return .end }
+            if first.isShadowing {
+                if members.allSatisfy({ $0.isShadowing || $0.row == .ended }) { return .end }
+                continue
+            }
             var shadow: Deletion = fullDeletion
             let clustering: UnsafeRawBufferPointer = first.cursor.clustering
             inputByteCount &+= clustering.count &* rowSources.count
             if !allRanges.isEmpty { shadow = shadow.merged(with: allRanges.covering(clustering)) }
+            for member in rowSources where member.isShadowing {
+                shadow = shadow.merged(with: try rowDeletion(of: member.cursor))
+            }
             fold.begin(shadow: shadow)
-            for member in rowSources { try consume(member.cursor.row) }
+            for member in rowSources where !member.isShadowing { try consume(member.cursor.row) }
             row = try purgedRow(try fold.finish())
             if !row.isEmpty { return .ready }
             droppedRowCount += 1
             if hasReachedLimit { return .end }
         }
+    }
+
+    private func rowDeletion(of cursor: any SourceCursor) throws(StorageError) -> Deletion {
+        do throws(DecodingError) {
+            let reader = try RowReader(unsafe RawSpan(_unsafeBytes: cursor.row))
+            return reader.deletion
+        } catch { throw .decoding(error) }
     }
 
     private func consume(_ version: UnsafeRawBufferPointer) throws(StorageError) {

@@ -14,6 +14,8 @@ package struct CompactionJob {
     /// The last token of each output piece, ascending. Each piece becomes an SSTable. Tokens after the last boundary
     /// belong to the last piece.
     package var pieceEnds: [Token] = [.maximum]
+    /// Other SSTables, whose tombstones remove data from the inputs.
+    var shadowing: [SSTable] = []
     /// Returns the options of the next SSTable. The pass sets its partition count, commit log position and dates.
     package var makeOptions: () -> SSTableWriter.Options
 
@@ -65,7 +67,16 @@ package final class CompactionPass {
         let cursors: [any SourceCursor] = inputs.map {
             $0.makeCursor(ReadCommand(partitions: .all), cache: nil, avoiding: run.avoided)
         }
-        self.merge = CompactionMerge(cursors, purge: job.purge)
+        let rows = ReadCommand(partitions: .all, slices: CompactionPass.slices(covering: inputs))
+        self.merge = CompactionMerge(
+            cursors, shadowing: job.shadowing.map { $0.makeCursor(rows, cache: nil) }, purge: job.purge)
+    }
+
+    private static func slices(covering inputs: [SSTable]) -> [ClusteringSlice] {
+        guard let start = inputs.map(\.statistics.minClustering).min(by: ByteOrder.precedes),
+            let last = inputs.map(\.statistics.maxClustering).max(by: ByteOrder.precedes), !ByteOrder.precedes(last, start)
+        else { return [] }
+        return [ClusteringSlice(start: start, end: ClusteringSlice.row(last).end)]
     }
 
     /// The number of rows that were purged entirely.

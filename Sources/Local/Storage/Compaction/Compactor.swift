@@ -22,9 +22,18 @@ final class Compactor: @unchecked Sendable {
     }
 
     /// Runs a major compaction: merges all SSTables of a table into one, or one per token range if the table is large.
-    func compactFully(_ table: TableStore, _ kind: CompactionKind = .compaction) async throws(StorageError) {
+    func compactFully(_ table: TableStore) async throws(StorageError) {
         try await shard.maintenance.flusher.flush(table)
-        try await compact(table, kind) { $0 }
+        try await compact(table, .compaction) { $0 }
+    }
+
+    /// Compacts the SSTables of each time window by themselves; other strategies have one window. The oldest comes first, so
+    /// that the tombstones of later ones shadow nothing by their turn, and can be purged.
+    func collectGarbage(of table: TableStore) async throws(StorageError) {
+        try await shard.maintenance.flusher.flush(table)
+        for window in Set(table.sstables.map(table.window)).sorted() {
+            try await compact(table, .garbageCollection) { $0.filter { table.window(of: $0) == window } }
+        }
     }
 
     /// Calls `choose` while no compaction of the table is running, then compacts the chosen SSTables, if any. Other
@@ -90,7 +99,7 @@ final class Compactor: @unchecked Sendable {
             running.resumeWaiters()
         }
         shard.maintenance.scheduler.scheduleReport()
-        let pass: CompactionPass = running.run.begin(compaction.job)
+        let pass: CompactionPass = running.run.begin(compaction.job(appliesOtherTombstones: kind == .garbageCollection))
         var result = CompactionResult(of: running.run)
         try await space.checkFreeSpace(for: compaction, upTo: pass.nextPieceEnd, of: running)
         while let part = try await pass.next() {

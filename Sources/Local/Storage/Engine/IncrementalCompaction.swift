@@ -29,6 +29,9 @@ struct IncrementalCompaction {
         }
     }
 
+    /// A tombstone has its coordinator's time, which may be ahead.
+    private static let clockSkewSeconds: Int64 = 60
+
     let table: TableStore
     /// The inputs as they are live now, each restricted to its uncompacted range.
     var inputs: [LiveSSTable]
@@ -101,7 +104,8 @@ struct IncrementalCompaction {
         return ends + [span.upperBound]
     }
 
-    var job: CompactionJob {
+    /// - Parameter appliesOtherTombstones: whether to remove the rows that the table's other SSTables delete.
+    func job(appliesOtherTombstones: Bool) -> CompactionJob {
         var job = CompactionJob(
             purge: table.purge(compacting: inputs), directory: shard.directory.folder, disk: shard.host.disk,
             time: shard.host.time, throttle: shard.throttle
@@ -112,7 +116,16 @@ struct IncrementalCompaction {
                 expectedPartitionCount: 0)
         }
         job.pieceEnds = pieces.map(\.end)
+        if appliesOtherTombstones, !table.definition.isView { job.shadowing = table.compactable.filter(mayShadowInputs).map(\.table) }
         return job
+    }
+
+    /// Whether another SSTable may have deletions of the inputs' rows. Cells that had not expired when it was written are none.
+    private func mayShadowInputs(_ file: LiveSSTable) -> Bool {
+        let statistics: SSTableStatistics = file.table.statistics
+        return file.table.toleratedCorruption == nil && !inputs.contains { $0.generation == file.generation }
+            && statistics.minLocalDeletionSeconds <= statistics.createdSeconds &+ Self.clockSkewSeconds
+            && inputs.contains { $0.table.statistics.minTimestamp <= statistics.maxTimestamp }
     }
 
     /// Returns the token range that a finished piece covers.

@@ -68,12 +68,10 @@ extension StorageEngine {
         return []
     }
 
-    /// Compacts all SSTables of a table, removing overwritten and deleted data.
+    /// Compacts all SSTables of a table, removing overwritten and deleted data. Time windows stay apart.
     package func collectGarbage(table id: UUID) async throws(StorageError) {
         try await onEachShard("collect garbage") { (shard) throws(StorageError) in
-            if let table = shard.table(id) {
-                try await shard.maintenance.compactor.compactFully(table, .garbageCollection)
-            }
+            if let table = shard.table(id) { try await shard.maintenance.compactor.collectGarbage(of: table) }
         }
     }
 

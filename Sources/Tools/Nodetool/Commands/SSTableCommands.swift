@@ -34,10 +34,10 @@ enum SSTableCommands {
             return NodetoolOutput(try await call.operate("/compact", .tables(call.operands) + range), "")
         },
         NodetoolCommand(
-            "garbagecollect", "Compact all SSTables of tables to remove overwritten and deleted data",
+            "garbagecollect", "Remove overwritten and deleted data from all SSTables, keeping time windows apart",
             operands: "[KEYSPACE [TABLE…]]", 0...1_000,
             options: [
-                .init(["-g", "--granularity"], value: "KIND", "Ignored: both rows and cells are removed."),
+                .init(["-g", "--granularity"], value: "KIND", "Ignored: cells are removed too, within a time window."),
                 .init(["-j", "--jobs"], value: "N", "Ignored: each shard runs one job at a time."),
             ] + NodetoolCall.operationOptions
         ) { (call) throws(AdminClientError) in

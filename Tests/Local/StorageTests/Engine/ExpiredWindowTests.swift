@@ -54,6 +54,34 @@ import Testing
         }
     }
 
+    /// Each window has one row of each partition. A later window deletes a partition, a row and a range of rows.
+    @Test(arguments: [false, true]) func garbageCollectionKeepsWindowsApart(isPastGrace: Bool) throws {
+        let world = SimulatedWorld(seed: 3)
+        let host: Host = world.makeHost(name: "a").host
+        try world.run(on: host.loops[0]) {
+            let test: EngineUnderTest = try await Self.open(host)
+            try await test.engine.setAutoCompactionEnabled(false, tables: [EngineChange.table])
+            for row: UInt8 in 1...4 {
+                try await test.write(0..<10, .insert(row: row, value: 1, ttl: 0), at: Int64(row) * Self.windowMicroseconds)
+                try await test.engine.flush()
+            }
+            let deletions: [EngineChange.Kind] = [.deletePartition, .deleteRow(row: 2), .deleteRange(from: 1, to: 3)]
+            for (key, kind) in zip(UInt8(3)..., deletions) {
+                try await test.write(key..<key + 1, kind, at: 5 * Self.windowMicroseconds)
+            }
+            // This tombstone is older than the row that it names.
+            try await test.write(6..<7, .deleteRow(row: 4), at: 1)
+            try await test.engine.flush()
+            let before = try await test.visible(now: host.time.wallSeconds)
+            if isPastGrace { try await host.time.sleep(for: .seconds(200)) }
+            try await test.engine.collectGarbage(table: EngineChange.table)
+            let table: TableStore = try #require(test.engine.shards[0].table(EngineChange.table))
+            let rowCounts = table.sstables.reversed().map(\.table.statistics.rowCount)
+            #expect(rowCounts == [8, 7, 9, 9] + (isPastGrace ? [] : [2]))
+            #expect(try await test.visible(now: host.time.wallSeconds) == before)
+        }
+    }
+
     @Test func anExpiredSSTableDoesNotBlockATombstoneCompaction() throws {
         let world = SimulatedWorld(seed: 2)
         let host: Host = world.makeHost(name: "a").host
