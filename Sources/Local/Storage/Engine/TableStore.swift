@@ -211,7 +211,11 @@ public final class TableStore: @unchecked Sendable {
         sources += lostSources(command)
         let candidates: [LiveSSTable] = sstables.filter { $0.canHold(command, shard.cache) }
         guard candidates.count > 1, let columns = earlyStopColumns(command) else {
-            for sstable in candidates { sources.append(sstable.table.makeCursor(command, cache: shard.cache)) }
+            if candidates.count >= SSTableChain.leastSSTableCount, case .one = command.partitions {
+                sources += SSTableChain.sources(of: candidates.map(\.table), command, shard.cache)
+            } else {
+                for sstable in candidates { sources.append(sstable.table.makeCursor(command, cache: shard.cache)) }
+            }
             return ReadCursor(sources: sources, isReversed: command.isReversed, meter: meter, dead: dead)
         }
         let cache: BlockCache = shard.cache

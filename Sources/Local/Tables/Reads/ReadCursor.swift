@@ -166,7 +166,7 @@ public final class ReadCursor {
 
     /// Records the outcome of a finished or aborted read in the table's metrics.
     package func recordCompletion(rows: Int, tombstones: Int) {
-        meter?.end(sources: sources.count, absent: absentFileCount, rows: rows, tombstones: tombstones)
+        meter?.end(sources: sourceCount, absent: absentFileCount, rows: rows, tombstones: tombstones)
     }
 
     /// Excludes the read from the metrics, because another cursor will retry and record it.
@@ -175,7 +175,8 @@ public final class ReadCursor {
         if reportedDeadCount > 0 { dead?.abandonedRead = (token, searched.earlierCount) }
     }
 
-    package var sourceCount: Int { sources.count }
+    /// The number of memtables and SSTables that the read has opened so far.
+    package var sourceCount: Int { cursors.reduce(0) { $0 &+ $1.openedCount } }
 
     // MARK: Partitions
 
@@ -376,12 +377,7 @@ public final class ReadCursor {
         skippedPosition = max(skippedPosition, skippedRows.position)
         skippedBound = skippedRows.bound
         for index in active.all where sources[index].row == .reached && isSkipped(cursors[index]) {
-            let cursor: any SourceCursor = cursors[index]
-            if isReversed {
-                cursor.skipRows(from: skippedRows.bound)
-            } else {
-                cursor.skipRows(before: skippedRows.bound)
-            }
+            cursors[index].skipDeadRows(upTo: skippedRows.bound, isReversed: isReversed)
             sources[index].row = .needsAdvance
         }
         return skippedRows

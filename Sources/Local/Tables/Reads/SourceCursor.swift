@@ -61,6 +61,12 @@ package protocol SourceCursor: AnyObject {
     /// Hints that a reversed read does not need the rows from `bound` onward.
     func skipRows(from bound: [UInt8])
 
+    /// Hints that no row up to `bound` is needed, whatever `maximumTimestamp` is.
+    func skipDeadRows(upTo bound: [UInt8], isReversed: Bool)
+
+    /// The number of memtables or SSTables that it has opened.
+    var openedCount: Int { get }
+
     /// Valid until the next call of `nextRow` or `nextPartition`.
     var clustering: UnsafeRawBufferPointer { get }
     /// The row's body; valid as long as `clustering`.
@@ -86,4 +92,9 @@ extension SourceCursor {
     package func addPartitions(to batch: RowBatch) throws(StorageError) -> Bool { true }
     package func skipRows(before bound: [UInt8]) {}
     package func skipRows(from bound: [UInt8]) {}
+    package var openedCount: Int { 1 }
+
+    package func skipDeadRows(upTo bound: [UInt8], isReversed: Bool) {
+        if isReversed { skipRows(from: bound) } else { skipRows(before: bound) }
+    }
 }
