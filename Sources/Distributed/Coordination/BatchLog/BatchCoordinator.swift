@@ -15,6 +15,9 @@ package final class BatchCoordinator: @unchecked Sendable {
     private let writes: PartitionWrites
     private let host: Host
 
+    /// The longest recent wait for one batchlog endpoint after the other had answered, and until when it counts.
+    private var straggler: (nanoseconds: UInt64, untilNanoseconds: UInt64) = (0, 0)
+
     private static let attemptLimit = 8
 
     package init(view: ClusterView, loop: any Loop, log: BatchLog, writes: PartitionWrites, host: Host) {
@@ -23,6 +26,11 @@ package final class BatchCoordinator: @unchecked Sendable {
         self.log = log
         self.writes = writes
         self.host = host
+    }
+
+    /// How much of the latency of recent batches is due to a single slow batchlog endpoint.
+    package var stragglerNanoseconds: UInt64 {
+        host.time.monotonicNanoseconds < straggler.untilNanoseconds ? straggler.nanoseconds : 0
     }
 
     /// Writes a logged batch. A single-partition batch is already atomic, so it skips the batchlog.
@@ -156,7 +164,7 @@ package final class BatchCoordinator: @unchecked Sendable {
         _ batch: StoredBatch, _ level: Consistency, _ lost: inout Set<NodeID>, _ timeoutMilliseconds: UInt32,
         _ trace: RequestTrace?
     ) async throws(CoordinationFailure) -> [NodeID]? {
-        let collector = BatchlogResponseCollector()
+        let collector = BatchlogResponseCollector(host.time)
         var endpoints: [NodeID] = []
         for node in try candidates(level) where endpoints.count < BatchlogEndpoints.count && !lost.contains(node) {
             if startStoring(batch, at: node, collector, timeoutMilliseconds, trace) { endpoints.append(node) }
@@ -175,7 +183,9 @@ package final class BatchCoordinator: @unchecked Sendable {
         }
         defer { timer.cancel() }
         let batchlogLevel: Consistency = endpoints.count == 1 ? .one : .two
-        switch await collector.wait() {
+        let outcome: BatchlogWriteOutcome = await collector.wait()
+        if let first = collector.firstStoredNanoseconds { noteStraggler(since: first) }
+        switch outcome {
         case .stored: return endpoints
         case .truncated(let stamp):
             log.truncations?.observe(stamp)
@@ -192,6 +202,12 @@ package final class BatchCoordinator: @unchecked Sendable {
                 .batchLog, batchlogLevel, received: collector.storedCount, required: endpoints.count,
                 failures: collector.failures)
         }
+    }
+
+    private func noteStraggler(since start: UInt64) {
+        let now: UInt64 = host.time.monotonicNanoseconds
+        guard now &- start >= straggler.nanoseconds || now >= straggler.untilNanoseconds else { return }
+        straggler = (now &- start, now &+ 1_000_000_000)
     }
 
     private func startStoring(
@@ -250,9 +266,18 @@ private final class BatchlogResponseCollector: Awaited<BatchlogWriteOutcome>, Re
     private(set) var storedCount = 0
     private(set) var failures: [NodeID: ReplicaFailure] = [:]
 
+    /// When the first of several endpoints had stored the batch.
+    private(set) var firstStoredNanoseconds: UInt64?
+    private let time: any TimeSource
+
+    init(_ time: any TimeSource) {
+        self.time = time
+        super.init()
+    }
+
     func recordStored() {
         storedCount += 1
-        if storedCount == expectedCount { finish(.stored) }
+        if storedCount == expectedCount { finish(.stored) } else { firstStoredNanoseconds = time.monotonicNanoseconds }
     }
 
     func fail(_ node: NodeID, _ reason: ReplicaFailure) {

@@ -68,7 +68,12 @@ extension ShardWriter {
     }
 
     func noteEnd(of charge: WriteMemory.Charge) {
-        let wasSlow: Bool = charge.deadline?.hasPassed(host.time) == true
+        var wasSlow: Bool = charge.deadline?.hasPassed(host.time) == true
+        // A smaller window would not speed up a slow batchlog endpoint.
+        if wasSlow, let deadline = charge.deadline {
+            wasSlow =
+                host.time.monotonicNanoseconds >= deadline.nanoseconds &+ coordination.batches.stragglerNanoseconds
+        }
         group.writeMemory.noteEnd(of: charge.byteCount, wasSlow: wasSlow, limit: writeMemoryLimit)
     }
 

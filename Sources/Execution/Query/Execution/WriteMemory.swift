@@ -22,10 +22,10 @@ package final class WriteMemory: Sendable {
     private let window: Atomic<Int> = Atomic(4 * minimumWindow)
     private let used: Atomic<Int> = Atomic(0)
 
-    /// A small write to one partition counts nothing, because the limit on tasks bounds those.
-    static func countedByteCount(of workItems: [PartitionWork]) -> Int {
+    /// A small write that is no batch counts nothing, because the limit on tasks bounds those.
+    static func countedByteCount(of workItems: [PartitionWork], isBatch: Bool) -> Int {
         let byteCount: Int = byteCount(of: workItems)
-        return workItems.count == 1 && byteCount <= 10 << 10 ? 0 : byteCount
+        return isBatch || byteCount > 10 << 10 ? byteCount : 0
     }
 
     static func byteCount(of workItems: [PartitionWork]) -> Int {

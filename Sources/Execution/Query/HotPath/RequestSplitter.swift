@@ -144,7 +144,8 @@ package struct RequestSplitter {
                 || BatchWarnings.isWithinLimits(
                     kind, partitionCount: count, byteCount: write.byteCount, executor.writer.limits)
         else {
-            executor.batchSplits.recordMiss()
+            // A full window says nothing about the next batch, which may need no memory.
+            if executor.admitsLargeWrite { executor.batchSplits.recordMiss() }
             return nil
         }
         executor.batchSplits.recordHit()

@@ -139,6 +139,10 @@ public final class PreparedStatement: Sendable {
         }
     }
 
+    package var isBatch: Bool {
+        if case .batch = plan { true } else { false }
+    }
+
     /// Whether the statement starts a backup job, whose outcome becomes that of the statement.
     package var startsJob: Bool {
         if case .backup(let backup) = plan { backup.statement.startsJob } else { false }

@@ -2,6 +2,8 @@
 package enum StatementStart {
     /// SELECT, EXPLAIN, a transaction or a conditional write.
     case read
+    /// A batch without conditions.
+    case batch
     case use
     case other
 
@@ -55,7 +57,7 @@ package enum StatementStart {
             } else if (0x21..<0x80).contains(text[index]) {
                 if isAt("u", "s", ignoring: 0x20) { return .use }
                 if ["insert", "update", "delete", "begin"].contains(where: { has($0, at: index, in: text) }) {
-                    return isSerial(text, from: index + 1) ? .read : .other
+                    return isSerial(text, from: index + 1) ? .read : has("begin", at: index, in: text) ? .batch : .other
                 }
                 return isAt("s", "e", ignoring: 0x20) || isAt("e", "x", ignoring: 0x20) ? .read : .other
             } else {

@@ -24,11 +24,10 @@ struct RequestClassifier {
     }
 
     private func classify(id: UnsafeRawBufferPointer) -> Outcome {
-        guard id.count == 16, let statement = StatementID(id.bytes).flatMap(session.executor.prepared),
-            statement.readsRows
-        else {
+        guard id.count == 16, let statement = StatementID(id.bytes).flatMap(session.executor.prepared) else {
             return (.other, nil)
         }
+        guard statement.readsRows else { return (statement.isBatch ? .batch : .other, nil) }
         return read(
             id.loadUnaligned(as: UInt64.self),
             isSingleRow: statement.mayRunInline && session.executor.fastStatement(statement)?.readsSingleRow == true)

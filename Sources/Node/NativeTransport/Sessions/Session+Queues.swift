@@ -76,7 +76,7 @@ extension Session {
         guard accepts(header.stream, in: lane, at: now) else { return }
         let request: QueuedRequest = QueuedRequest(
             header: header, body: [UInt8](body), arrivedNanoseconds: now, isSampled: isSampled, isCharged: isCharged,
-            forecast: forecast, changesKeyspace: start == .use)
+            forecast: forecast, changesKeyspace: start == .use, isBatch: start == .batch || header.opcode == .batch)
         if start == .use { (queues.isChangingKeyspace, pendingLimit) = (true, 0) }
         guard dispatcher.isEmpty(lane), nodeHasCapacity(for: lane), mayStart(request, in: lane) else {
             return enqueue(request, in: lane)
@@ -167,7 +167,7 @@ extension Session {
         if isBackedUp || request.changesKeyspace && (queues.hasReads || inFlight.pendingCount > 0) { return false }
         guard let forecast = request.forecast else {
             // A request of this size may have many statements or keys, which count only once it runs.
-            if request.body.count >= 512 || request.header.opcode == .batch,
+            if request.body.count >= 512 || request.isBatch,
                 dispatcher.unstartedTaskCount >= 4 || !executor.admitsLargeWrite
             {
                 return false

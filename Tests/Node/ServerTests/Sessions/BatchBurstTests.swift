@@ -13,40 +13,42 @@ import Testing
 
 /// Random bursts of small batches arrive while the disk is slow. The number that start must not depend on the number of shards.
 @Suite struct BatchBurstTests {
+    private enum Form { case preparedMessage, textMessage, statement }
+
     private struct Burst: CustomStringConvertible {
         static let connectionCount = 32
         static let batchCount = 150
 
         let shardCount: Int
-        let partitionCount: Int
+        var partitionCount: Int
         let type: BatchType
-        let hasView: Bool
-        let isPrepared: Bool
+        var hasView: Bool
+        let form: Form
 
         init(seed: UInt64) {
             var random = SeededGenerator(seed: seed)
             shardCount = [32, 16, 1, 4][Int(seed % 4)]
             partitionCount = 2 + Int(random.next(upperBound: UInt64(4)))
             type = seed % 3 == 2 ? .unlogged : .logged
-            isPrepared = seed % 5 != 1
+            form = [.preparedMessage, .statement, .preparedMessage, .textMessage, .statement][Int(seed % 5)]
             // Other unlogged batches need no tasks, and do not count.
             hasView = type == .unlogged || random.next(upperBound: UInt64(3)) == 0
         }
 
         var description: String {
-            "\(shardCount) shards, \(partitionCount) partitions, \(type), view: \(hasView), prepared: \(isPrepared)"
+            "\(shardCount) shards, \(partitionCount) partitions, \(type), view: \(hasView), \(form)"
         }
 
-        /// The window of 8 MiB has room for 4,096 partitions, and each shard may start a few batches beyond it. A logged batch
-        /// begins with one write to the batchlog.
+        /// The window of 8 MiB has room for 4,096 partitions, or a fifth of that with a view. Each shard may start a few batches
+        /// beyond it. A logged batch begins with one write to the batchlog.
         var startedWriteLimit: Int {
-            (4_096 / partitionCount + 5 * shardCount) * (type == .logged ? 1 : partitionCount)
+            (4_096 / (hasView ? 5 : 1) / partitionCount + 16 + 5 * shardCount) * (type == .logged ? 1 : partitionCount)
         }
 
         func statements(from first: Int, _ insert: PreparedResult) -> [BatchedStatement] {
             (first..<first + partitionCount).map { key in
                 let bytes: [UInt8] = withUnsafeBytes(of: Int32(key).bigEndian) { Array($0) }
-                return isPrepared
+                return form == .preparedMessage
                     ? BatchedStatement(.prepared(insert.statementID), values: [.bytes(bytes), .bytes(bytes)])
                     : BatchedStatement(.text("INSERT INTO k.t (id, v) VALUES (\(key), \(key))"))
             }
@@ -85,24 +87,55 @@ import Testing
         }
     }
 
+    /// Every batch waits 600 ms for one of its batchlog endpoints, while a quorum of replicas answers at once.
+    @Test func aSlowBatchlogEndpointDoesNotShrinkTheWindow() throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "3", settings: ["memory_budget": "1GiB"]) { nodes in
+            let wire = try await nodes.cluster.clients.start(on: nodes[0])
+            let insert = try await wire.prepare("INSERT INTO k.t (id, v) VALUES (?, ?)")
+            var slow = nodes.cluster.world.network.defaultLink
+            slow.latency = SimulatedLatency(minimum: .milliseconds(600), maximum: .milliseconds(600))
+            nodes.cluster.world.network.setLink(from: nodes[2].machine, to: nodes[0].machine, slow)
+            var burst = Burst(seed: 0)
+            (burst.partitionCount, burst.hasView) = (5, false)
+            for round in 0..<3 {
+                for number in 0..<6 { Self.send(burst, insert, number: 6 * round + number, over: wire) }
+                #expect(try await wire.next(6 * Burst.batchCount).compactMap(\.error).first == nil)
+            }
+            let memory = try #require(nodes[0].running).services.group.writeMemory
+            let taken = try memory.take(7 << 20, limit: 64 << 20)
+            #expect(memory.isWindowOpen)
+            memory.release(taken)
+        }
+    }
+
     private static func send(_ burst: Burst, _ insert: PreparedResult, number: Int, over wire: WireClient) {
         let bytes = wire.messages { write in
-            for stream in 0..<Burst.batchCount {
+            for index in 0..<Burst.batchCount {
+                let stream = number * Burst.batchCount + index
                 let statements = burst.statements(
-                    from: (number * Burst.batchCount + stream) * burst.partitionCount, insert)
-                write(.batch, Int16(stream), []) {
-                    $0.writeBatch(burst.type, statements: statements, options: QueryOptions(), version: wire.version)
+                    from: stream * burst.partitionCount, insert)
+                write(burst.form == .statement ? .query : .batch, Int16(stream), []) { body in
+                    guard burst.form == .statement else {
+                        return body.writeBatch(
+                            burst.type, statements: statements, options: QueryOptions(), version: wire.version)
+                    }
+                    var text = burst.type == .logged ? "BEGIN BATCH " : "BEGIN UNLOGGED BATCH "
+                    for case .text(let insert) in statements.map(\.statement) { text += insert + "; " }
+                    body.writeQuery(text + "APPLY BATCH", options: QueryOptions(), version: wire.version)
                 }
             }
         }
         wire.send(bytes)
     }
 
-    /// The writes that all tables have applied, the batchlog included.
+    /// The writes that the table and the batchlog have applied.
     private static func writeCount(_ group: ShardGroup) async throws -> Int {
         var count = 0
         for shard in group.executors.indices {
-            count += try await group.run(on: shard) { $0.store.tables.values.reduce(0) { $0 + $1.counters.writeCount } }
+            count += try await group.run(on: shard) { executor in
+                executor.store.tables.values.filter { ["t", "batches"].contains($0.definition.name) }
+                    .reduce(0) { $0 + $1.counters.writeCount }
+            }
         }
         return count
     }

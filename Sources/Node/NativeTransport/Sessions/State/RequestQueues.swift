@@ -33,6 +33,8 @@ struct QueuedRequest {
     /// Set for a read on the general path.
     var forecast: ReadForecast?
     var changesKeyspace: Bool = false
+    /// Whether it is a BATCH message or statement without conditions.
+    var isBatch: Bool = false
 }
 
 /// The requests of one session that wait to start, and what decides when they may.
