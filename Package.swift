@@ -73,7 +73,9 @@ let omitsTLS: Bool = Context.environment["MARTLET_WITHOUT_TLS"] != nil
 /// The folders of Sources and Tests, which are the rows of the diagram in docs/ARCHITECTURE.md, and what each holds.
 let groups: [String: [String]] = [
     "Foundation": ["Primitives", "Environment", "DataModel", "YAML"],
-    "Local": ["CQL", "TextAnalysis", "CommitLog", "Tables", "Indexes", "Storage", "Aging", "Cluster", "CassandraFiles"],
+    "Local": [
+        "CQL", "TextAnalysis", "CommitLog", "Tables", "Indexes", "Storage", "Aging", "Cluster", "CassandraFiles",
+    ],
     "Distributed": ["Coordination", "AntiEntropy", "RingChanges", "Views", "ChangeFeeds"],
     "Execution": ["JavaRegex", "JavaInterpreter", "Query", "Definitions", "SSTableTools"],
     "Node": [
@@ -110,7 +112,9 @@ func program(_ name: String, imports: [Target.Dependency], _ more: [SwiftSetting
         name: name, dependencies: imports, path: path("Sources", name), swiftSettings: settings + wholeModules + more)
 }
 
-func tests(_ name: String, imports: [Target.Dependency], excluding: [String] = [], _ more: [SwiftSetting] = []) -> Target {
+func tests(_ name: String, imports: [Target.Dependency], excluding: [String] = [], _ more: [SwiftSetting] = [])
+    -> Target
+{
     .testTarget(
         name: name, dependencies: imports, path: path("Tests", name), exclude: excluding,
         swiftSettings: settings + wholeModules + more)
@@ -345,7 +349,9 @@ let testTargets: [Target] = [
     tests("CQLTests", imports: ["CQL", "DataModel", "Primitives"]),
     tests("StorageTests", imports: ["TestSupport", "Storage", "SimulatedHost"] + storageParts + foundation),
     // Optimised, because its model merges millions of rows.
-    tests("AgingTests", imports: ["TestSupport", "Storage", "Tables", "SimulatedHost"] + foundation, [.unsafeFlags(["-O"])]),
+    tests(
+        "AgingTests", imports: ["TestSupport", "Storage", "Tables", "SimulatedHost"] + foundation,
+        [.unsafeFlags(["-O"])]),
     tests(
         "CassandraFilesTests",
         imports: [

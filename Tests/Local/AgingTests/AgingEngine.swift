@@ -17,7 +17,7 @@ enum AgingEngine {
         let machine = world.makeHost(name: "a")
         let host = machine.host
         machine.disk.faults.capacityByteCount = scenario.diskByteCount.map { $0 + logByteCount }
-        return try world.run(on: host.loops[0]) {
+        return try world.run(on: host.loops[0], timeLimit: .seconds(10 * 86_400)) {
             var options = StorageOptions(dataDirectory: "/var/data", commitLogDirectory: "/var/log")
             (options.segmentByteCount, options.logSpaceByteCount) = (logByteCount / 4, logByteCount)
             (options.sync, options.memtableByteCount) = (.periodic(milliseconds: 100_000), 32 << 20)
@@ -39,7 +39,9 @@ enum AgingEngine {
         return TableDefinition(keyspace: "ks", name: "t", id: id, columns: columns, options: options, nextColumnID: 2)
     }
 
-    private static func age(_ engine: StorageEngine, _ scenario: AgingScenario, _ host: Host) async throws -> AgingReport {
+    private static func age(_ engine: StorageEngine, _ scenario: AgingScenario, _ host: Host) async throws
+        -> AgingReport
+    {
         let table = try #require(engine.shards[0].table(id))
         var (random, values) = (SeededGenerator(seed: 1), SeededGenerator(seed: 2))
         var (report, live) = (AgingReport(), LiveRows())
@@ -49,7 +51,8 @@ enum AgingEngine {
             let now = host.time.wallSeconds
             report.observe(
                 depth: table.readDepth, byteCount: table.statistics.diskByteCount,
-                liveByteCount: live.count(at: now) * scenario.rowByteCount, isInSecondHalf: flush >= scenario.flushCount / 2)
+                liveByteCount: live.count(at: now) * scenario.rowByteCount,
+                isInSecondHalf: flush >= scenario.flushCount / 2)
             let rows = scenario.rows(ofFlush: flush, at: now, &random)
             live.apply(rows)
             for row in rows {
@@ -61,7 +64,9 @@ enum AgingEngine {
         }
         try await host.time.sleep(for: .seconds(scenario.graceSeconds + 86_400))
         let statistics = table.statistics
-        (report.flushedByteCount, report.compactedByteCount) = (statistics.flushedByteCount, statistics.compactedByteCount)
+        (report.flushedByteCount, report.compactedByteCount) = (
+            statistics.flushedByteCount, statistics.compactedByteCount
+        )
         report.finalByteCount = statistics.diskByteCount
         let liveCount = live.count(at: host.time.wallSeconds)
         report.finalLiveByteCount = liveCount * scenario.rowByteCount
@@ -93,7 +98,8 @@ enum AgingEngine {
             let marker = RowMarker(timestamp: row.timestamp, ttl: ttl, expiresSeconds: row.deletionSeconds)
             var body = RowWriter(marker: marker, baseTimestamp: row.timestamp, deletion: .none, to: &writer)
             body.live(
-                column: 1, timestamp: row.timestamp, ttl: ttl, expiresSeconds: row.deletionSeconds, value: value.span.bytes,
+                column: 1, timestamp: row.timestamp, ttl: ttl, expiresSeconds: row.deletionSeconds,
+                value: value.span.bytes,
                 to: &writer)
             body.finish(&writer)
             mutation.endBody(start, &writer)

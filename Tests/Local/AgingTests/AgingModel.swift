@@ -35,7 +35,8 @@ struct AgingModel {
             let byteCount = table.add(rows.sorted { $0.token < $1.token }, at: context.nowSeconds)
             report.flushedByteCount += byteCount
             context.idleCreditByteCount += byteCount
-            context.flushByteCount = max(CompactionContext.smallestFlushByteCount, report.flushedByteCount / (flush + 1))
+            context.flushByteCount = max(
+                CompactionContext.smallestFlushByteCount, report.flushedByteCount / (flush + 1))
             context.isQuiet = false
             if let capacity = scenario.diskByteCount, case let used = table.candidates.byteCount {
                 context.garbageLimit = GarbagePolicy.limit(freeByteCount: capacity - used, usedByteCount: used)
@@ -88,7 +89,9 @@ struct AgingModel {
             let idle = table.candidates.filter { !claimed.contains($0.generation) }
             let slots = CompactionSlots(running: running.map(\.plan.byteCount), backgroundByteCount: 256 << 20)
             let plans = GarbagePolicy(strategy: strategy, context: context).plans(idle)
-            guard let plan = plans.first(where: { slots.admits($0.reason == .survey ? 0 : $0.byteCount) }) else { return }
+            guard let plan = plans.first(where: { slots.admits($0.reason == .survey ? 0 : $0.byteCount) }) else {
+                return
+            }
             if plan.reason == .survey {
                 context.garbage = GarbageEstimate(
                     idle.filter { plan.generations.contains($0.generation) },

@@ -8,7 +8,7 @@ import Testing
     @discardableResult
     private static func model(_ scenario: AgingScenario) throws -> AgingReport {
         let report = try AgingModel.run(scenario)
-        fputs("Aging, \(scenario.flushCount) flushes: \(scenario): \(report)\n", stderr)
+        puts("Aging, \(scenario.flushCount) flushes: \(scenario): \(report)")
         return report
     }
 
@@ -30,13 +30,15 @@ import Testing
 
     @Test(arguments: cases(["Unified"], long: ["SizeTiered", "Leveled"]))
     func deletedRowsReturnTheirSpaceWithinADay(strategy: String) throws {
-        let report = try Self.model(AgingScenario(workload: .massDeletion, pace: .fast, strategy: strategy, flushCount: 2_000))
+        let report = try Self.model(
+            AgingScenario(workload: .massDeletion, pace: .fast, strategy: strategy, flushCount: 2_000))
         #expect(Double(report.finalByteCount) <= 1.5 * Double(report.finalLiveByteCount))
     }
 
     @Test(arguments: cases([AgingPace.fast], long: [.slow, .bursts]))
     func expiredWindowsAreDroppedAlthoughClocksDiffer(pace: AgingPace) throws {
-        let report = try Self.model(AgingScenario(workload: .series, pace: pace, strategy: "TimeWindow", flushCount: 2_000))
+        let report = try Self.model(
+            AgingScenario(workload: .series, pace: pace, strategy: "TimeWindow", flushCount: 2_000))
         // The TTL reaches into one more window than it is long.
         #expect(report.largestWindowCount <= Int(AgingScenario.liveWindowCount) + 1 + 2)
     }
@@ -46,7 +48,8 @@ import Testing
     func noCombinationDegenerates(workload: AgingWorkload, strategy: String) throws {
         let flushCount = getenv("MARTLET_AGING_FLUSHES").flatMap { Int(String(cString: $0)) } ?? 1_000
         for pace in AgingPace.allCases {
-            let report = try Self.model(AgingScenario(workload: workload, pace: pace, strategy: strategy, flushCount: flushCount))
+            let report = try Self.model(
+                AgingScenario(workload: workload, pace: pace, strategy: strategy, flushCount: flushCount))
             #expect(report.writeAmplification <= (strategy == "Leveled" ? 25 : 10), "\(pace)")
             // Time windows are never merged, so they keep what later windows overwrite or delete.
             guard strategy != "TimeWindow" else { continue }
@@ -57,7 +60,10 @@ import Testing
 
     @Test(
         arguments: cases(
-            [AgingScenario(workload: .uniformOverwrites, pace: .slow), AgingScenario(workload: .massDeletion, pace: .bursts)],
+            [
+                AgingScenario(workload: .uniformOverwrites, pace: .slow),
+                AgingScenario(workload: .massDeletion, pace: .bursts),
+            ],
             long: [
                 AgingScenario(workload: .inserts, pace: .fast), AgingScenario(workload: .inserts, pace: .slow),
                 AgingScenario(workload: .skewedOverwrites, pace: .fast), AgingScenario(workload: .queue, pace: .slow),
@@ -70,7 +76,7 @@ import Testing
         var scenario = large
         (scenario.flushCount, scenario.rowByteCount) = (200, 8 << 10)
         let (real, start) = try AgingEngine.run(scenario)
-        fputs("Aging, the engine: \(scenario): \(real)\n", stderr)
+        puts("Aging, the engine: \(scenario): \(real)")
         let modelled = try AgingModel.run(scenario, from: start)
         for figure in [\AgingReport.writeAmplification, \.spaceAmplification, \.readAmplification] {
             #expect(abs(real[keyPath: figure] / modelled[keyPath: figure] - 1) <= 0.15, "\(real), but \(modelled)")
@@ -83,7 +89,7 @@ import Testing
         let scenario = AgingScenario(
             workload: .uniformOverwrites, pace: .slow, flushCount: 21 * 90, rowByteCount: 24 << 10, diskShare: 0.7)
         let report = try AgingEngine.run(scenario).report
-        fputs("Aging, the engine on a full disk: \(report)\n", stderr)
+        puts("Aging, the engine on a full disk: \(report)")
         #expect(report.writeAmplification <= 10)
     }
 

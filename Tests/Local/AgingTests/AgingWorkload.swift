@@ -112,7 +112,8 @@ struct AgingScenario: CustomStringConvertible {
             let delays = [pace.seconds(before: flush) + 1, isLate ? 3 * windowMinutes * 60 : 0]
             return numbers.map { number in
                 let delay = number - first < delays.count ? delays[number - first] : 0
-                return AgingRow(key: UInt64(number), timestamp: timestamp - delay * 1_000_000, deletionSeconds: now + ttlSeconds)
+                return AgingRow(
+                    key: UInt64(number), timestamp: timestamp - delay * 1_000_000, deletionSeconds: now + ttlSeconds)
             }
         case .queue:
             let length = AgingScenario.rowsPerFlush * max(flushCount / 50, 20)

@@ -69,7 +69,9 @@ struct DescribedTable {
     }
 
     /// Replaces SSTables with their merge, in the pieces that the strategy wants. Returns the bytes written.
-    mutating func compact(_ generations: [UInt64], _ strategy: any CompactionStrategy, _ context: CompactionContext) -> Int {
+    mutating func compact(_ generations: [UInt64], _ strategy: any CompactionStrategy, _ context: CompactionContext)
+        -> Int
+    {
         let inputs = candidates.filter { generations.contains($0.generation) }
         let covered = TokenRanges(inputs.map(\.tokens)).runs
         guard let first = covered.first?.lowerBound, let last = covered.last?.upperBound else { return 0 }

@@ -62,6 +62,8 @@ final class CompactionMerge {
     /// Exhausted sources are removed, because a cursor keeps its SSTable from being deleted. Here and in the lists below, the
     /// inputs precede the shadowing sources.
     private var sources: [MergeSource]
+    /// The inputs whose first token the merge has not reached, the nearest last. They hold no buffers yet.
+    private var unreached: [(firstToken: Token, cursor: any SourceCursor)]
     private let purge: CompactionPurge
     /// The sources that have the current partition.
     private var members: [MergeSource] = []
@@ -94,13 +96,16 @@ final class CompactionMerge {
     private let inputByteLimit: Int
 
     /// - Parameters:
+    ///   - firstTokens: for each cursor, a token that none of its partitions precedes.
     ///   - shadowing: other SSTables. Their partition, range and row tombstones remove data, but are not part of the output.
     ///   - inputByteLimit: once this much is consumed, a row that is dropped ends its partition.
     init(
-        _ cursors: [any SourceCursor], shadowing: [any SourceCursor] = [], purge: CompactionPurge, inputByteLimit: Int = .max
+        _ cursors: [any SourceCursor], firstTokens: [Token], shadowing: [any SourceCursor] = [], purge: CompactionPurge,
+        inputByteLimit: Int = .max
     ) {
         self.inputByteLimit = inputByteLimit
-        self.sources = cursors.map { MergeSource($0, isShadowing: false) } + shadowing.map { MergeSource($0, isShadowing: true) }
+        self.unreached = zip(firstTokens, cursors).sorted { $0.0 > $1.0 }
+        self.sources = shadowing.map { MergeSource($0, isShadowing: true) }
         self.purge = purge
     }
 
@@ -148,13 +153,18 @@ final class CompactionMerge {
         for member in members { member.partition = .needsAdvance }
         members.removeAll(keepingCapacity: true)
         rowSources.removeAll(keepingCapacity: true)
-        for source in sources where source.partition == .needsAdvance {
-            guard try move(source, \.partition, try source.cursor.nextPartition()) else { return .blocked }
-            source.token = source.cursor.token
-            if source.partition == .ended { sources.removeAll { $0 === source } }
+        while true {
+            for source in sources where source.partition == .needsAdvance {
+                guard try move(source, \.partition, try source.cursor.nextPartition()) else { return .blocked }
+                source.token = source.cursor.token
+                if source.partition == .ended { sources.removeAll { $0 === source } }
+            }
+            for source in sources where source.partition == .ready { join(source) }
+            guard let next = unreached.last?.firstToken, next <= members.first?.token ?? .maximum else { break }
+            sources.insert(MergeSource(unreached.removeLast().cursor, isShadowing: false), at: 0)
+            members.removeAll(keepingCapacity: true)
         }
-        for source in sources where source.partition == .ready { join(source) }
-        guard let first = members.first, !sources[0].isShadowing else { return .end }
+        guard let first = members.first, !sources[0].isShadowing || !unreached.isEmpty else { return .end }
         token = first.cursor.token
         return .ready
     }

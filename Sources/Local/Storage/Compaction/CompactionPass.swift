@@ -68,13 +68,19 @@ package final class CompactionPass {
             $0.makeCursor(ReadCommand(partitions: .all), cache: nil, avoiding: run.avoided)
         }
         let rows = ReadCommand(partitions: .all, slices: CompactionPass.slices(covering: inputs))
+        // The statistics of a salvaged SSTable may be incomplete.
+        let firstTokens: [Token] = inputs.map {
+            $0.toleratedCorruption == nil ? $0.tokens?.lowerBound ?? .minimum : .minimum
+        }
         self.merge = CompactionMerge(
-            cursors, shadowing: job.shadowing.map { $0.makeCursor(rows, cache: nil) }, purge: job.purge)
+            cursors, firstTokens: firstTokens, shadowing: job.shadowing.map { $0.makeCursor(rows, cache: nil) },
+            purge: job.purge)
     }
 
     private static func slices(covering inputs: [SSTable]) -> [ClusteringSlice] {
         guard let start = inputs.map(\.statistics.minClustering).min(by: ByteOrder.precedes),
-            let last = inputs.map(\.statistics.maxClustering).max(by: ByteOrder.precedes), !ByteOrder.precedes(last, start)
+            let last = inputs.map(\.statistics.maxClustering).max(by: ByteOrder.precedes),
+            !ByteOrder.precedes(last, start)
         else { return [] }
         return [ClusteringSlice(start: start, end: ClusteringSlice.row(last).end)]
     }

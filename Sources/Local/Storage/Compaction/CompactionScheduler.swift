@@ -91,15 +91,18 @@ package final class CompactionScheduler: @unchecked Sendable {
             let id: UUID = shard.maintenance.compactor.makeTaskID()
             request.table.compaction.claim(request.generations, settled: request.settledGenerations)
             runningCompactions[id] = BackgroundCompaction(
-                byteCount: request.byteCount,
+                byteCount: request.byteCount, isSurvey: request.kind == .survey,
                 work: shard.host.background.run("compact", on: shard.loop) { [self, shard] in
                     await execute(request)
                     request.table.compaction.unclaim(request.generations)
                     request.table.compactionLock.unlockShared()
                     runningCompactions[id] = nil
                     // The output may enable another compaction. A postponed one waits for the next trigger.
-                    if request.table.compaction.failure == nil || request.kind == .survey && request.table.compaction.hasSurveyed(request.generations) {
- requestCompaction(request.table) }
+                    if request.table.compaction.failure == nil
+                        || request.kind == .survey && request.table.compaction.hasSurveyed(request.generations)
+                    {
+                        requestCompaction(request.table)
+                    }
                     startCompactions()
                     withExtendedLifetime(shard) {}
                 })
@@ -135,12 +138,16 @@ package final class CompactionScheduler: @unchecked Sendable {
         let slots = CompactionSlots(
             running: runningCompactions.values.map(\.byteCount), backgroundByteCount: shard.backgroundByteCount)
         guard slots.admits(0) else { return nil }
+        // At startup every table is surveyed, which must leave slots to compactions.
+        let isSurveying: Bool = runningCompactions.values.contains(where: \.isSurvey)
         var best: CompactionRequest?
         compactionQueue.removeAll { table in
             guard table.compaction.isAutoCompactionEnabled else { return true }
             guard !table.compaction.isBlocked, table.compactionLock.isOpen else { return false }
             let requests: [CompactionRequest] = table.compactionRequests
-            if let request = requests.first(where: { slots.admits($0.byteCount) }),
+            if let request = requests.first(where: {
+                slots.admits($0.byteCount) && !(isSurveying && $0.kind == .survey)
+            }),
                 best.map({ request.byteCount < $0.byteCount }) ?? true
             {
                 best = request
@@ -168,6 +175,12 @@ package final class CompactionScheduler: @unchecked Sendable {
             case .drop: try await shard.maintenance.compactor.drop(table.sstables(generations), of: table)
             case .rewrite: try await shard.maintenance.compactor.compact(generations, of: table, .scrub)
             case .compact, .compactWhileIdle, .removeGarbage:
+                if request.kind == .removeGarbage,
+                    try await table.wouldFillDisk(compacting: table.sstables(generations))
+                {
+                    table.compaction.garbage?.isPostponed = true
+                    return
+                }
                 if request.kind == .compactWhileIdle { table.compaction.addIdleCredit(-request.byteCount) }
                 try await shard.maintenance.compactor.compact(
                     generations, of: table, .compaction, yieldsToLockWaiters: true, isAutomatic: true)
@@ -235,6 +248,7 @@ package final class CompactionScheduler: @unchecked Sendable {
 /// A compaction that runs in the background.
 struct BackgroundCompaction {
     let byteCount: Int
+    let isSurvey: Bool
     let work: any BackgroundWork
 }
 

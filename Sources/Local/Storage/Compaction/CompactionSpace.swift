@@ -57,7 +57,9 @@ struct CompactionSpace {
 
     /// Measures how much smaller the output will be, if the compaction would otherwise take most of the free space. Each piece is
     /// still checked at its full size before it is written.
-    private func allowingForGarbage(_ compaction: IncrementalCompaction) async throws(StorageError) -> IncrementalCompaction {
+    private func allowingForGarbage(_ compaction: IncrementalCompaction) async throws(StorageError)
+        -> IncrementalCompaction
+    {
         guard compaction.isInPieces, compaction.neededByteCount > Self.smallByteCount,
             try await compaction.neededByteCount > freeByteCount() / 2
         else { return compaction }

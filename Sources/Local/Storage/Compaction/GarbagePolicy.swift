@@ -12,6 +12,7 @@ struct GarbagePolicy {
     static let smallestLimit: Double = 1.0 / 16
     /// Smaller tables are left to their strategy.
     private static var smallestByteCount: Int { internalLimit(1 << 20, small: 1_024) }
+    private static let backlogDepth: Int = 8
     private static let defaultIntervalSeconds: Int64 = 600
 
     let strategy: any CompactionStrategy
@@ -28,11 +29,17 @@ struct GarbagePolicy {
         return min(largestLimit, max(smallestLimit, 2 * (free - (free + used) / 10) / used))
     }
 
-    /// Returns the survey or compaction that is due, followed by the strategy's plans for the other SSTables.
+    /// Returns the survey or compaction that is due, followed by the strategy's plans. Starting one outdates the others.
     ///
     /// - Parameter files: the live SSTables that are not being compacted.
     func plans(_ files: [CompactionCandidate]) -> [CompactionPlan] {
-        guard let plan = garbagePlan(files) else { return strategy.plans(files, context) }
+        let plans: [CompactionPlan] = strategy.plans(files, context)
+        // A backlog that is cleared in seconds must not wait for a compaction of the whole table.
+        guard plans.allSatisfy({ $0.depth < GarbagePolicy.backlogDepth }), let plan = garbagePlan(files) else {
+            return plans
+        }
+        // The strategy's plans need not wait until a survey can start.
+        if plan.reason == .survey { return [plan] + plans }
         let taken: Set<UInt64> = Set(plan.generations)
         // A tombstone compaction must see all SSTables that the tombstones may shadow.
         let others: [CompactionPlan] = strategy.plans(files.filter { !taken.contains($0.generation) }, context)
@@ -77,9 +84,13 @@ struct GarbagePolicy {
         }
         // A tombstone can make garbage of any size, so only time limits these surveys.
         let interval: Int64 = strategy.common.tombstoneIntervalSeconds ?? GarbagePolicy.defaultIntervalSeconds
-        guard context.nowSeconds - estimate.seconds >= max(estimate.isPostponed ? 60 : 1, interval) else { return false }
+        guard context.nowSeconds - estimate.seconds >= max(estimate.isPostponed ? 60 : 1, interval) else {
+            return false
+        }
         let surveyed: Set<UInt64> = Set(estimate.generations)
-        if estimate.isPostponed || files.contains(where: { $0.statistics.tombstoneCount > 0 && !surveyed.contains($0.generation) }) {
+        if estimate.isPostponed
+            || files.contains(where: { $0.statistics.tombstoneCount > 0 && !surveyed.contains($0.generation) })
+        {
             return true
         }
         let cellCount: Int = files.reduce(0) { $0 + max($1.statistics.cellCount, $1.statistics.tombstoneCount) }

@@ -10,6 +10,9 @@ struct GarbageSurvey {
     /// The uncompressed input of one sample.
     private static let sampleByteCounts: ClosedRange<Int> = 1_024...(256 << 10)
 
+    /// What a sample reads at least from each SSTable, roughly.
+    private static let blockByteCount: Int = 16 << 10
+
     private let files: [LiveSSTable]
     private let table: TableStore
     private let shard: ShardStore
@@ -52,7 +55,9 @@ struct GarbageSurvey {
     private func garbageShare(in scan: ReadCommand, _ purge: CompactionPurge) async throws(StorageError) -> Double {
         let cursors: [any SourceCursor] = files.filter { $0.entry.tokens.contains(scan.partitions.start.token) }
             .map { $0.table.makeCursor(scan, cache: shard.cache) }
-        let merge = CompactionMerge(cursors, purge: purge, inputByteLimit: sampleByteCount)
+        try await shard.throttle.spend(sampleByteCount + cursors.count * GarbageSurvey.blockByteCount)
+        let merge = CompactionMerge(
+            cursors, firstTokens: cursors.map { _ in .minimum }, purge: purge, inputByteLimit: sampleByteCount)
         var keptByteCount: Int = 0
         // The size of the current partition's key, until something of the partition is kept.
         var keyByteCount: Int = 0
@@ -80,5 +85,7 @@ extension CompactionMerge {
 }
 
 extension Int {
-    fileprivate func clamped(to range: ClosedRange<Int>) -> Int { Swift.min(Swift.max(self, range.lowerBound), range.upperBound) }
+    fileprivate func clamped(to range: ClosedRange<Int>) -> Int {
+        Swift.min(Swift.max(self, range.lowerBound), range.upperBound)
+    }
 }

@@ -5,24 +5,24 @@ extension TableStore {
     /// Samples SSTables, and records the estimate from which `GarbagePolicy` decides.
     func surveyGarbage(in files: [LiveSSTable]) async throws(StorageError) {
         let share: Double = try await GarbageSurvey(files, of: self).garbageShare()
-        var estimate = GarbageEstimate(files.map(candidate), share: share, compactionContext)
-        if estimate.garbageByteCount > 0 {
-            let freeByteCount: Int
-            do { freeByteCount = try await shard.host.disk.freeByteCount(shard.directory.folder) } catch {
-                throw StorageError(error)
-            }
-            shard.maintenance.scheduler.noteFreeSpace(freeByteCount)
-            estimate.isPostponed = await wouldFillDisk(files, freeing: estimate.garbageByteCount, of: freeByteCount)
-        }
-        compaction.garbage = estimate
+        if share > 0 { shard.maintenance.scheduler.noteFreeSpace(try await freeByteCount()) }
+        compaction.garbage = GarbageEstimate(files.map(candidate), share: share, compactionContext)
     }
 
-    /// Whether snapshots keep so much of the SSTables that their compaction would take scarce space instead of freeing it.
-    private func wouldFillDisk(_ files: [LiveSSTable], freeing garbageByteCount: Int, of freeByteCount: Int) async -> Bool {
-        guard freeByteCount < 2 * shard.nodeByteCount else { return false }
-        var pinnedByteCount: Int = 0
-        for file in files where await shard.backups.keeps(file, of: self) { pinnedByteCount += file.byteCount }
-        return pinnedByteCount > garbageByteCount
+    /// Whether snapshots keep so much of some SSTables that removing their garbage would take scarce space instead of freeing it.
+    func wouldFillDisk(compacting files: [LiveSSTable]) async throws(StorageError) -> Bool {
+        var addedByteCount: Int = -(compaction.garbage?.garbageByteCount ?? 0)
+        for file in files where await shard.backups.keeps(file, of: self) { addedByteCount += file.byteCount }
+        guard addedByteCount > 0 else { return false }
+        // The other shards are about to do the same. A quarter of the disk stays free.
+        let free: Int = try await freeByteCount()
+        return addedByteCount * shard.slices.count > free - (free / 4 + shard.nodeByteCount / 4)
+    }
+
+    private func freeByteCount() async throws(StorageError) -> Int {
+        do { return try await shard.host.disk.freeByteCount(shard.directory.folder) } catch {
+            throw StorageError(error)
+        }
     }
 
     /// The garbage that the last survey has found, less what compactions have removed since.

@@ -116,16 +116,25 @@ struct IncrementalCompaction {
                 expectedPartitionCount: 0)
         }
         job.pieceEnds = pieces.map(\.end)
-        if appliesOtherTombstones, !table.definition.isView { job.shadowing = table.compactable.filter(mayShadowInputs).map(\.table) }
+        if appliesOtherTombstones, !table.definition.isView {
+            job.shadowing = table.compactable.filter(mayShadowInputs).map(\.table)
+        }
         return job
     }
 
-    /// Whether another SSTable may have deletions of the inputs' rows. Cells that had not expired when it was written are none.
+    /// Whether another SSTable may have tombstones for the inputs' rows. In a time series, most have other clustering keys.
     private func mayShadowInputs(_ file: LiveSSTable) -> Bool {
-        let statistics: SSTableStatistics = file.table.statistics
-        return file.table.toleratedCorruption == nil && !inputs.contains { $0.generation == file.generation }
-            && statistics.minLocalDeletionSeconds <= statistics.createdSeconds &+ Self.clockSkewSeconds
-            && inputs.contains { $0.table.statistics.minTimestamp <= statistics.maxTimestamp }
+        let other: SSTableStatistics = file.table.statistics
+        // Cells that had not expired when the SSTable was written are no tombstones.
+        guard file.table.toleratedCorruption == nil, !inputs.contains(where: { $0.generation == file.generation }),
+            other.minLocalDeletionSeconds <= other.createdSeconds &+ Self.clockSkewSeconds
+        else { return false }
+        return inputs.map(\.table.statistics).contains { (input: SSTableStatistics) in
+            input.minTimestamp <= other.maxTimestamp
+                && (other.partitionDeletionCount > 0
+                    || !table.definition.clustering.isEmpty
+                        && other.mayIntersect(input.minClustering, ClusteringSlice.row(input.maxClustering).end))
+        }
     }
 
     /// Returns the token range that a finished piece covers.

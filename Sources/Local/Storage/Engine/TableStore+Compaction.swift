@@ -16,7 +16,8 @@ extension TableStore {
 
     /// Whether a compaction may become worthwhile without any writes.
     var changesWithTime: Bool {
-        compaction.failure != nil || compaction.garbage?.isPostponed == true || hasHiddenRows || sstables.contains { $0.table.statistics.tombstoneCount > 0 }
+        compaction.failure != nil || compaction.garbage?.isPostponed == true || hasHiddenRows
+            || sstables.contains { $0.table.statistics.tombstoneCount > 0 }
     }
 
     var compactionContext: CompactionContext {
@@ -63,9 +64,12 @@ extension TableStore {
             let rest: [LiveSSTable] = unclaimed.filter { file in
                 file.table.toleratedCorruption == nil && !expired.contains { $0.generation == file.generation }
             }
-            let (candidates, context): ([CompactionCandidate], CompactionContext) = (rest.map(candidate), compactionContext)
+            let (candidates, context): ([CompactionCandidate], CompactionContext) = (
+                rest.map(candidate), compactionContext
+            )
             for plan in GarbagePolicy(strategy: compaction.strategy, context: context).plans(candidates) {
-                addRequest(CompactionRequest.Kind(plan.reason), rest.filter { plan.generations.contains($0.generation) })
+                addRequest(
+                    CompactionRequest.Kind(plan.reason), rest.filter { plan.generations.contains($0.generation) })
                 guard plan.reason == .survey || plan.reason == .garbage else { continue }
                 let due: Set<UInt64> = Set(compaction.strategy.plans(candidates, context).flatMap(\.generations))
                 requests[requests.count - 1].settledGenerations = plan.generations.filter { !due.contains($0) }
@@ -113,7 +117,9 @@ extension TableStore {
     /// Returns the fully expired SSTables that shadow no unexpired data. Each can be dropped without the others.
     func expiredFiles(among files: [LiveSSTable]) -> [LiveSSTable] {
         // The contents of an SSTable that cannot be opened are unknown.
-        guard rangeState.lostFiles.isEmpty, files.contains(where: \.table.statistics.isAllDeletedOrExpiring) else { return [] }
+        guard rangeState.lostFiles.isEmpty, files.contains(where: \.table.statistics.isAllDeletedOrExpiring) else {
+            return []
+        }
         let droppable: Set<UInt64> = Set(sstables.map(candidate).droppable(compactionContext).map(\.generation))
         let oldestInMemory: Int64? = memtables.filter { !$0.isEmpty }.map(\.statistics.minimumTimestamp).min()
         return files.filter { (file: LiveSSTable) in
@@ -146,7 +152,8 @@ extension TableStore {
     var pendingCompactionDepth: Int {
         guard sstables.count >= CompactionBackpressure.throttleDepth else { return 0 }
         var pending: Set<UInt64> = compaction.claimed.subtracting(compaction.settled)
-        for request in compactionRequests where [.compact, .compactWhileIdle, .survey, .removeGarbage].contains(request.kind) {
+        for request in compactionRequests
+        where [.compact, .compactWhileIdle, .survey, .removeGarbage].contains(request.kind) {
             pending.formUnion(Set(request.generations).subtracting(request.settledGenerations))
         }
         // Time windows count by themselves: a stream adds an SSTable to every one, whatever the rate of writes.

@@ -29,11 +29,16 @@ package final class SSTableChain: SourceCursor {
     package private(set) var openedCount: Int = 1
 
     /// Returns as few sources as together read one partition from some SSTables.
-    package static func sources(of tables: [SSTable], _ command: ReadCommand, _ cache: BlockCache) -> [any SourceCursor] {
+    package static func sources(of tables: [SSTable], _ command: ReadCommand, _ cache: BlockCache) -> [any SourceCursor]
+    {
         var sources: [any SourceCursor] = []
         var plain: [SSTable] = []
         for table in tables {
-            if table.hasOnlyRows { plain.append(table) } else { sources.append(table.makeCursor(command, cache: cache)) }
+            if table.hasOnlyRows {
+                plain.append(table)
+            } else {
+                sources.append(table.makeCursor(command, cache: cache))
+            }
         }
         let isReversed: Bool = command.isReversed
         plain.sort { precedes($0.firstClustering(isReversed), $1.firstClustering(isReversed), isReversed) }
@@ -46,7 +51,8 @@ package final class SSTableChain: SourceCursor {
             }
         }
         for chain in chains {
-            sources.append(chain.count == 1 ? chain[0].makeCursor(command, cache: cache) : SSTableChain(chain, command, cache))
+            sources.append(
+                chain.count == 1 ? chain[0].makeCursor(command, cache: cache) : SSTableChain(chain, command, cache))
         }
         return sources
     }
@@ -91,11 +97,13 @@ package final class SSTableChain: SourceCursor {
             if step == .ready, let bound = deadBound, !isLive(current.clustering, bound) {
                 current.skipDeadRows(upTo: bound, isReversed: command.isReversed)
             }
-            guard step == .end, openNext() else { return step }
+            guard step == .end, try openNext() else { return step }
         }
     }
 
-    package func addRows(to batch: RowBatch, before bound: RowBound) -> Bool { current.addRows(to: batch, before: bound) }
+    package func addRows(to batch: RowBatch, before bound: RowBound) -> Bool {
+        current.addRows(to: batch, before: bound)
+    }
     package func skipRows(before bound: [UInt8]) { current.skipRows(before: bound) }
     package func skipRows(from bound: [UInt8]) { current.skipRows(from: bound) }
 
@@ -114,12 +122,14 @@ package final class SSTableChain: SourceCursor {
         while true {
             let step: SourceStep = try current.nextPartition()
             isEntered = step == .ready
-            guard step == .end, openNext() else { return step }
+            guard step == .end, try openNext() else { return step }
         }
     }
 
-    private func openNext() -> Bool {
+    private func openNext() throws(StorageError) -> Bool {
         guard let table = unopened.popFirst() else { return false }
+        // The node has given up the partition since the read began, and the rest of it would be missing.
+        if table.hiddenTokens?.contains(command.partitions.start.token) == true { throw .cancelled }
         current = table.makeCursor(command, cache: cache)
         isEntered = false
         openedCount += 1
@@ -134,7 +144,9 @@ package final class SSTableChain: SourceCursor {
 
 extension SSTable {
     /// The bounds of a salvaged SSTable may be incomplete.
-    fileprivate var hasOnlyRows: Bool { deletions == nil && statistics.staticRowCount == 0 && toleratedCorruption == nil }
+    fileprivate var hasOnlyRows: Bool {
+        deletions == nil && statistics.staticRowCount == 0 && toleratedCorruption == nil && hiddenTokens == nil
+    }
 
     fileprivate func firstClustering(_ isReversed: Bool) -> [UInt8] {
         isReversed ? statistics.maxClustering : statistics.minClustering

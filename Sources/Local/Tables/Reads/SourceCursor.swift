@@ -93,8 +93,4 @@ extension SourceCursor {
     package func skipRows(before bound: [UInt8]) {}
     package func skipRows(from bound: [UInt8]) {}
     package var openedCount: Int { 1 }
-
-    package func skipDeadRows(upTo bound: [UInt8], isReversed: Bool) {
-        if isReversed { skipRows(from: bound) } else { skipRows(before: bound) }
-    }
 }

@@ -62,7 +62,8 @@ import Testing
             let test: EngineUnderTest = try await Self.open(host)
             try await test.engine.setAutoCompactionEnabled(false, tables: [EngineChange.table])
             for row: UInt8 in 1...4 {
-                try await test.write(0..<10, .insert(row: row, value: 1, ttl: 0), at: Int64(row) * Self.windowMicroseconds)
+                try await test.write(
+                    0..<10, .insert(row: row, value: 1, ttl: 0), at: Int64(row) * Self.windowMicroseconds)
                 try await test.engine.flush()
             }
             let deletions: [EngineChange.Kind] = [.deletePartition, .deleteRow(row: 2), .deleteRange(from: 1, to: 3)]
@@ -77,7 +78,8 @@ import Testing
             try await test.engine.collectGarbage(table: EngineChange.table)
             let table: TableStore = try #require(test.engine.shards[0].table(EngineChange.table))
             let rowCounts = table.sstables.reversed().map(\.table.statistics.rowCount)
-            #expect(rowCounts == [8, 7, 9, 9] + (isPastGrace ? [] : [2]))
+            // A row tombstone stays for as long as older windows have its partition.
+            #expect(rowCounts == [8, 7, 9, 9, isPastGrace ? 1 : 2])
             #expect(try await test.visible(now: host.time.wallSeconds) == before)
         }
     }

@@ -13,7 +13,8 @@ import Testing
     private static let partition = PartitionRange.one(token: Token(ofKey: [UInt8(0)].span.bytes), key: [0])
 
     /// Each window also has a late row among those of the previous one.
-    @Test(arguments: [false, true]) func theFirstTenRowsOfThreeHundredWindowsAreInThreeSSTables(isReversed: Bool) throws {
+    @Test(arguments: [false, true]) func theFirstTenRowsOfThreeHundredWindowsAreInThreeSSTables(isReversed: Bool) throws
+    {
         try RestartedEngine().run { test in
             let table = try #require(test.engine.shards[0].table(EngineChange.table))
             for window in 1...300 {
@@ -31,14 +32,20 @@ import Testing
     }
 
     @Test(arguments: seeds(10, long: 100)) func chainsReturnWhatAScanReturns(seed: UInt64) throws {
-        try RestartedEngine().run { #expect(try await Self.differenceCount($0, seed: seed) == 0) }
+        try RestartedEngine().run { test in
+            let count = try await Self.differenceCount(test, seed: seed)
+            #expect(count == 0)
+        }
     }
 
     #if PLANTS
     @Test(.enabled(if: getenv("MARTLET_PLANT_TESTS") != nil)) func everyPlantedBugOfChainsIsFound() throws {
         InjectedBug.active = .chainOverlappingSSTables
         defer { InjectedBug.active = nil }
-        try RestartedEngine().run { #expect(try await Self.differenceCount($0, seed: 1) > 0) }
+        try RestartedEngine().run { test in
+            let count = try await Self.differenceCount(test, seed: 1)
+            #expect(count > 0)
+        }
     }
     #endif
 
@@ -64,8 +71,11 @@ import Testing
         var count = 0
         for round in 0..<40 {
             let bounds = Set((0..<4).map { _ in number(below: 230) }).sorted().map(EngineChange.clustering)
-            let slices = stride(from: 0, to: bounds.count - 1, by: 2).map { ClusteringSlice(start: bounds[$0], end: bounds[$0 + 1]) }
-            var command = ReadCommand(partitions: .all, slices: round < 6 ? [.everything] : slices, isReversed: round % 2 == 0)
+            let slices = stride(from: 0, to: bounds.count - 1, by: 2).map {
+                ClusteringSlice(start: bounds[$0], end: bounds[$0 + 1])
+            }
+            var command = ReadCommand(
+                partitions: .all, slices: round < 6 ? [.everything] : slices, isReversed: round % 2 == 0)
             let key = [UInt8(round % 3)]
             let expected = try await test.visible(command, now: 0)[key]
             command.partitions = .one(token: Token(ofKey: key.span.bytes), key: key)
@@ -77,7 +87,8 @@ import Testing
     private static func insert(_ number: Int) -> [UInt8] {
         let (key, clustering) = ([UInt8(0)], [0x40, UInt8(number >> 8), UInt8(number & 255)])
         var writer = ByteWriter()
-        var mutation = MutationWriter(table: EngineChange.table, token: partition.start.token, key: key.span.bytes, to: &writer)
+        var mutation = MutationWriter(
+            table: EngineChange.table, token: partition.start.token, key: key.span.bytes, to: &writer)
         mutation.beginRows(&writer)
         let start = mutation.beginRow(clustering: clustering.span.bytes, to: &writer)
         RowWriter(marker: RowMarker(timestamp: 1), baseTimestamp: 1, deletion: .none, to: &writer).finish(&writer)
