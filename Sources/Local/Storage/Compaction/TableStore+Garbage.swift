@@ -1,3 +1,4 @@
+import DataModel
 import Environment
 
 /// Measures the garbage of a table.

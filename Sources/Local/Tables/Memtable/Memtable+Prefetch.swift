@@ -11,6 +11,8 @@ struct PrefetchedTokens {
 ///
 /// Hot: once per request.
 extension Memtable {
+    package var isWorthPrefetching: Bool { usedByteCount > PartitionHashIndex.thresholds.prefetchByteCount }
+
     /// Prefetches for a request that is a few requests ahead, which would otherwise miss the cache twice. This call
     /// prefetches the hash bucket. The fourth call after it prefetches the partition, or the leaf for a new partition.
     package func prefetch(_ token: Token) {

@@ -20,7 +20,7 @@ package struct PartitionHashIndex {
 
     #if PLANTS
     /// Memtables are small in the simulation.
-    package static var thresholds: (partitionCount: Int, prefetchByteCount: Int) { (16, 0) }
+    static var thresholds: (partitionCount: Int, prefetchByteCount: Int) { (16, 0) }
     #else
     /// The memtable sizes at which the hash index and prefetching start. A tree with fewer partitions stays in the CPU
     /// caches. Prefetching pays off only once cache misses cost more than it does: it saves nothing at 2.4 MiB, and a
