@@ -71,8 +71,9 @@ extension ShardWriter {
         var wasSlow: Bool = charge.deadline?.hasPassed(host.time) == true
         // A smaller window would not speed up a slow batchlog endpoint.
         if wasSlow, let deadline = charge.deadline {
-            wasSlow =
-                host.time.monotonicNanoseconds >= deadline.nanoseconds &+ coordination.batches.stragglerNanoseconds
+            let excused: UInt64 = min(
+                coordination.batches.stragglerNanoseconds, configuration.timeouts.write.clampedNanoseconds / 2)
+            wasSlow = host.time.monotonicNanoseconds >= deadline.nanoseconds &+ excused
         }
         group.writeMemory.noteEnd(of: charge.byteCount, wasSlow: wasSlow, limit: writeMemoryLimit)
     }

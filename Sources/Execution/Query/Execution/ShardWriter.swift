@@ -159,7 +159,8 @@ final class ShardWriter: @unchecked Sendable {
         // Serial writes are slow from contention too.
         let isSerial: Bool = isConditional || workItems.contains { $0.table.transactionalMode != .off }
         let charge: WriteMemory.Charge = try await charge(
-            WriteMemory.countedByteCount(of: workItems, isBatch: kind != nil && !isSerial), for: workItems,
+            WriteMemory.countedByteCount(of: workItems, isSeveral: (kind != nil || workItems.count > 1) && !isSerial),
+            for: workItems,
             timeout: context.timeout, isTimed: !isSerial)
         defer { release(charge) }
         let permit: ReadPermit? = try await reserveMemory(for: workItems, kind, isConditional: isConditional, context)

@@ -22,10 +22,10 @@ package final class WriteMemory: Sendable {
     private let window: Atomic<Int> = Atomic(4 * minimumWindow)
     private let used: Atomic<Int> = Atomic(0)
 
-    /// A small write that is no batch counts nothing, because the limit on tasks bounds those.
-    static func countedByteCount(of workItems: [PartitionWork], isBatch: Bool) -> Int {
+    /// A small write of one statement to one partition counts nothing, because the limit on tasks bounds those.
+    static func countedByteCount(of workItems: [PartitionWork], isSeveral: Bool) -> Int {
         let byteCount: Int = byteCount(of: workItems)
-        return isBatch || byteCount > 10 << 10 ? byteCount : 0
+        return isSeveral || byteCount > 10 << 10 ? byteCount : 0
     }
 
     static func byteCount(of workItems: [PartitionWork]) -> Int {

@@ -139,8 +139,13 @@ public final class PreparedStatement: Sendable {
         }
     }
 
-    package var isBatch: Bool {
-        if case .batch = plan { true } else { false }
+    /// Whether the statement is a batch, or a write with IN.
+    package var mayWriteSeveralRows: Bool {
+        switch plan {
+        case .batch: true
+        case .modification(let plan): !plan.restrictions.namesOnePartition || plan.restrictions.listsRows
+        default: false
+        }
     }
 
     /// Whether the statement starts a backup job, whose outcome becomes that of the statement.

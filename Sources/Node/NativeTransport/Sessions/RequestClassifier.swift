@@ -5,7 +5,7 @@ import Storage
 
 /// Decides before a request is parsed whether it reads rows, and so is admitted by memory.
 struct RequestClassifier {
-    /// The forecast is that of the statement, and nil if it does not read.
+    /// A write with IN counts as a batch. The forecast is that of the statement, and nil if it does not read.
     typealias Outcome = (start: StatementStart, forecast: ReadForecast?)
 
     let session: Session
@@ -27,7 +27,7 @@ struct RequestClassifier {
         guard id.count == 16, let statement = StatementID(id.bytes).flatMap(session.executor.prepared) else {
             return (.other, nil)
         }
-        guard statement.readsRows else { return (statement.isBatch ? .batch : .other, nil) }
+        guard statement.readsRows else { return (statement.mayWriteSeveralRows ? .batch : .other, nil) }
         return read(
             id.loadUnaligned(as: UInt64.self),
             isSingleRow: statement.mayRunInline && session.executor.fastStatement(statement)?.readsSingleRow == true)
@@ -35,7 +35,17 @@ struct RequestClassifier {
 
     private func classify(text: UnsafeRawBufferPointer) -> Outcome {
         let start: StatementStart = .of(text)
-        return start == .read ? read(StatementStart.shape(of: text), isSingleRow: false) : (start, nil)
+        if start == .read { return read(StatementStart.shape(of: text), isSingleRow: false) }
+        return (start == .other && RequestClassifier.hasList(text) ? .batch : start, nil)
+    }
+
+    /// Whether IN precedes a parenthesis or a bind marker. A mistake only makes the statement wait with the batches.
+    private static func hasList(_ text: UnsafeRawBufferPointer) -> Bool {
+        text.indices.dropFirst().dropLast(2).contains { (index: Int) in
+            text[index] | 0x20 == UInt8(ascii: "i") && text[index + 1] | 0x20 == UInt8(ascii: "n")
+                && text[index - 1] < UInt8(ascii: "0")
+                && text[(index + 2)...].first { $0 > UInt8(ascii: " ") }.map("(?:".utf8.contains) == true
+        }
     }
 
     /// A batch counts as its first statement with a condition.

@@ -13,7 +13,7 @@ import Testing
 
 /// Random bursts of small batches arrive while the disk is slow. The number that start must not depend on the number of shards.
 @Suite struct BatchBurstTests {
-    private enum Form { case preparedMessage, textMessage, statement }
+    private enum Form { case preparedMessage, textMessage, statement, list }
 
     private struct Burst: CustomStringConvertible {
         static let connectionCount = 32
@@ -27,12 +27,12 @@ import Testing
 
         init(seed: UInt64) {
             var random = SeededGenerator(seed: seed)
-            shardCount = [32, 16, 1, 4][Int(seed % 4)]
+            shardCount = [32, 4, 1, 16][Int(seed % 4)]
             partitionCount = 2 + Int(random.next(upperBound: UInt64(4)))
-            type = seed % 3 == 2 ? .unlogged : .logged
-            form = [.preparedMessage, .statement, .preparedMessage, .textMessage, .statement][Int(seed % 5)]
+            type = seed % 3 == 2 || seed % 5 == 3 ? .unlogged : .logged
+            form = [.preparedMessage, .statement, .preparedMessage, .list, .textMessage][Int(seed % 5)]
             // Other unlogged batches need no tasks, and do not count.
-            hasView = type == .unlogged || random.next(upperBound: UInt64(3)) == 0
+            hasView = type == .unlogged && form != .list || random.next(upperBound: UInt64(3)) == 0
         }
 
         var description: String {
@@ -55,7 +55,7 @@ import Testing
         }
     }
 
-    @Test(arguments: seeds(3, long: 12, from: 0)) func aBurstWaitsAndThenSucceeds(seed: UInt64) throws {
+    @Test(arguments: seeds(4, long: 12, from: 0)) func aBurstWaitsAndThenSucceeds(seed: UInt64) throws {
         let burst = Burst(seed: seed)
         let settings = ["memory_budget": "1GiB"]
         try OperatedCluster.run(["a"], replication: "1", settings: settings, shardCount: burst.shardCount) { nodes in
@@ -114,7 +114,12 @@ import Testing
                 let stream = number * Burst.batchCount + index
                 let statements = burst.statements(
                     from: stream * burst.partitionCount, insert)
-                write(burst.form == .statement ? .query : .batch, Int16(stream), []) { body in
+                write([.statement, .list].contains(burst.form) ? .query : .batch, Int16(stream), []) { body in
+                    if burst.form == .list {
+                        let keys = (0..<burst.partitionCount).map { String(stream * burst.partitionCount + $0) }
+                        let text = "UPDATE k.t SET v = 1 WHERE id IN (\(keys.joined(separator: ",")))"
+                        return body.writeQuery(text, options: QueryOptions(), version: wire.version)
+                    }
                     guard burst.form == .statement else {
                         return body.writeBatch(
                             burst.type, statements: statements, options: QueryOptions(), version: wire.version)

@@ -33,7 +33,7 @@ struct QueuedRequest {
     /// Set for a read on the general path.
     var forecast: ReadForecast?
     var changesKeyspace: Bool = false
-    /// Whether it is a BATCH message or statement without conditions.
+    /// Whether it is a batch or a write with IN, without conditions.
     var isBatch: Bool = false
 }
 
