@@ -1,4 +1,5 @@
 import CQL
+import DataModel
 import Environment
 import NodeCore
 import NodeRuntime
