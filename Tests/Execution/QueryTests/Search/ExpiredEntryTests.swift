@@ -54,11 +54,11 @@ import Testing
             if row == 500 { try cluster.flush() }
         }
         try cluster.world.run(for: .seconds(61))
-        for (clause, expected) in [("", ["19", "18", "17"]), ("WHERE k = 0", ["18", "16", "14"])] {
-            let text = "SELECT a FROM t \(clause) ORDER BY a DESC LIMIT 3"
-            #expect(try cluster.rows(text) == expected)
-            #expect(try cluster.run(text).warnings == [], "\(clause)")
-        }
+        let text = "SELECT a FROM t ORDER BY a DESC LIMIT 3"
+        #expect(try cluster.rows(text) == ["19", "18", "17"])
+        #expect(try cluster.run(text).warnings == [])
+        // A named partition is read whole, without the index.
+        #expect(try cluster.rows("SELECT a FROM t WHERE k = 0 ORDER BY a DESC LIMIT 3") == ["18", "16", "14"])
     }
 
     @Test func expiredVectorsDoNotHideTheLiveOnesBehindThem() throws {

@@ -33,7 +33,7 @@ import Testing
             type = seed % 3 == 2 || seed % 5 == 3 ? .unlogged : .logged
             form = [.preparedMessage, .statement, .preparedMessage, .list, .textMessage][Int(seed % 5)]
             // Other unlogged batches need no tasks, and do not count.
-            hasView = type == .unlogged && form != .list || random.next(upperBound: UInt64(3)) == 0
+            hasView = type == .unlogged || random.next(upperBound: UInt64(3)) == 0
         }
 
         var description: String {
@@ -93,14 +93,20 @@ import Testing
         try OperatedCluster.run(["a", "a", "a"], replication: "3", settings: ["memory_budget": "1GiB"]) { nodes in
             let wire = try await nodes.cluster.clients.start(on: nodes[0])
             let insert = try await wire.prepare("INSERT INTO k.t (id, v) VALUES (?, ?)")
-            var slow = nodes.cluster.world.network.defaultLink
-            slow.latency = SimulatedLatency(minimum: .milliseconds(600), maximum: .milliseconds(600))
-            nodes.cluster.world.network.setLink(from: nodes[2].machine, to: nodes[0].machine, slow)
             var burst = Burst(seed: 0)
             (burst.partitionCount, burst.hasView) = (5, false)
+            // The connections between the nodes are opened first, and their capacity is no limit.
+            var slow = LinkBehavior()
+            slow.windowByteCount = 64 << 20
+            nodes.cluster.world.network.defaultLink = slow
+            Self.send(burst, insert, number: 18, over: wire)
+            _ = try await wire.next(Burst.batchCount)
+            slow.latency = SimulatedLatency(minimum: .milliseconds(600), maximum: .milliseconds(600))
+            nodes.cluster.world.network.setLink(from: nodes[2].machine, to: nodes[0].machine, slow)
             for round in 0..<3 {
                 for number in 0..<6 { Self.send(burst, insert, number: 6 * round + number, over: wire) }
-                #expect(try await wire.next(6 * Burst.batchCount).compactMap(\.error).first == nil)
+                let error = try await wire.next(6 * Burst.batchCount).compactMap(\.error).first
+                #expect(error == nil, "round \(round)")
             }
             let memory = try #require(nodes[0].running).services.group.writeMemory
             let taken = try memory.take(7 << 20, limit: 64 << 20)
