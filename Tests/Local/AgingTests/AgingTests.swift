@@ -43,7 +43,6 @@ import Testing
         #expect(report.largestWindowCount <= Int(AgingScenario.liveWindowCount) + 1 + 2)
     }
 
-    /// `MARTLET_AGING_FLUSHES=10000` gives the table of docs/decisions/compaction.md.
     @Test(.enabled(if: runsLongTests), arguments: AgingWorkload.allCases, AgingScenario.strategies)
     func noCombinationDegenerates(workload: AgingWorkload, strategy: String) throws {
         let flushCount = getenv("MARTLET_AGING_FLUSHES").flatMap { Int(String(cString: $0)) } ?? 1_000
