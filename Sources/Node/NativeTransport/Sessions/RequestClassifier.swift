@@ -39,12 +39,12 @@ struct RequestClassifier {
         return (start == .other && RequestClassifier.hasList(text) ? .batch : start, nil)
     }
 
-    /// Whether IN precedes a parenthesis or a bind marker. A mistake only makes the statement wait with the batches.
+    /// Whether IN precedes a list, a bind marker or a comment. A mistake only makes the statement wait with batches.
     private static func hasList(_ text: UnsafeRawBufferPointer) -> Bool {
         text.indices.dropFirst().dropLast(2).contains { (index: Int) in
             text[index] | 0x20 == UInt8(ascii: "i") && text[index + 1] | 0x20 == UInt8(ascii: "n")
                 && text[index - 1] < UInt8(ascii: "0")
-                && text[(index + 2)...].first { $0 > UInt8(ascii: " ") }.map("(?:".utf8.contains) == true
+                && text[(index + 2)...].first { $0 > UInt8(ascii: " ") }.map("(?:/-".utf8.contains) == true
         }
     }
 

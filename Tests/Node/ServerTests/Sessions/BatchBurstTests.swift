@@ -124,7 +124,7 @@ import Testing
                 write([.statement, .list].contains(burst.form) ? .query : .batch, Int16(stream), []) { body in
                     if burst.form == .list {
                         let keys = (0..<burst.partitionCount).map { String(stream * burst.partitionCount + $0) }
-                        let text = "UPDATE k.t SET v = 1 WHERE id IN (\(keys.joined(separator: ",")))"
+                        let text = "UPDATE k.t SET v = 1 WHERE id IN /* keys */ (\(keys.joined(separator: ",")))"
                         return body.writeQuery(text, options: QueryOptions(), version: wire.version)
                     }
                     guard burst.form == .statement else {
