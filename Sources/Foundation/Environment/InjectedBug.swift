@@ -75,6 +75,8 @@ package enum InjectedBug: String, CaseIterable, Sendable {
     case indexExpiresEarly = "index-expires-early"
     case idleIgnoresCost = "idle-ignores-cost"
     case keepGarbage = "keep-garbage"
+    case readRangesLate = "read-ranges-late"
+    case writesTakeFloor = "writes-take-floor"
     case chainOverlappingSSTables = "chain-overlapping-sstables"
 
     /// The enabled bug. Set only by the simulator, on its single thread, before a simulation starts.
@@ -157,6 +159,8 @@ package enum InjectedBug: String, CaseIterable, Sendable {
         case .startAfterDeadline: "a statement that has timed out in a queue is still executed"
         case .indexExpiresEarly: "an index entry expires with any cell of its row"
         case .idleIgnoresCost: "an idle shard compacts its smallest SSTables, whatever that costs"
+        case .writesTakeFloor: "writes take the disk space that is kept for compaction"
+        case .readRangesLate: "a lazy read returns rows before it has read the range tombstones that cover them"
         case .keepGarbage: "overwritten and deleted data never starts a compaction"
         case .chainOverlappingSSTables: "a read takes SSTables one after another although their rows overlap"
         case .copyIsNewWrite: "a driver's second copy of a serial write gets a new timestamp"

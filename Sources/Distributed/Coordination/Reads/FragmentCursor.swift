@@ -23,13 +23,16 @@ package final class FragmentCursor: SourceCursor {
     private let memory: UnsafeMutableRawBufferPointer
     private let limit: ReadMark?
     private let isReversed: Bool
+    private let clipsRanges: Bool
     private var offset = 0
     private var rows: [RowSlice] = []
     private var nextRowIndex = 0
     private var isStarted = false
 
     /// - Parameter limit: data after this mark is hidden, because the other replicas' pages do not cover it.
-    package init(_ fragments: [UInt8], limit: ReadMark?, isReversed: Bool) {
+    /// - Parameter clipsRanges: whether that includes range tombstones.
+    package init(_ fragments: [UInt8], limit: ReadMark?, isReversed: Bool, clipsRanges: Bool = false) {
+        self.clipsRanges = clipsRanges
         memory = UnsafeMutableRawBufferPointer.allocate(byteCount: max(1, fragments.count), alignment: 8)
         memory.copyBytes(from: fragments)
         self.end = fragments.count
@@ -74,6 +77,7 @@ package final class FragmentCursor: SourceCursor {
                 return isReversed ? order < 0 : order > 0
             } ?? rows.count
         rows.removeLast(rows.count - kept)
+        if clipsRanges { rangeDeletions = rangeDeletions.clipped(after: mark, isReversed: isReversed) }
     }
 
     /// Decodes the header of the next fragment and locates its rows.

@@ -15,11 +15,15 @@ package struct PageRepair {
     /// Returns, for each of `pages`, the mutations that bring its replica up to date with the others, up to `limit`.
     ///
     /// - Parameter byteLimit: the repair of a partition is split into mutations of at most this size.
+    /// - Parameter clipsRanges: must be set if a page may lack the range tombstones after its last row.
     /// - Throws: `.decoding` if a page is malformed.
     package static func repairs(
-        of pages: [ReadPage], upTo limit: ReadMark?, table: UUID, isReversed: Bool, byteLimit: Int = .max
+        of pages: [ReadPage], upTo limit: ReadMark?, table: UUID, isReversed: Bool, byteLimit: Int = .max,
+        clipsRanges: Bool = false
     ) throws(StorageError) -> [[[UInt8]]] {
-        var repair = PageRepair(pages, limit, table, isReversed)
+        var repair = PageRepair(
+            pages.map { FragmentCursor($0.fragments, limit: limit, isReversed: isReversed, clipsRanges: clipsRanges) },
+            table, isReversed)
         try repair.run()
         var repairs: [[[UInt8]]] = pages.map { _ in [] }
         do throws(DecodingError) {
@@ -48,12 +52,12 @@ package struct PageRepair {
         return rounds
     }
 
-    private init(_ pages: [ReadPage], _ limit: ReadMark?, _ table: UUID, _ isReversed: Bool) {
+    private init(_ cursors: [FragmentCursor], _ table: UUID, _ isReversed: Bool) {
         self.table = table
         self.isReversed = isReversed
-        self.cursors = pages.map { FragmentCursor($0.fragments, limit: limit, isReversed: isReversed) }
-        self.hasPartition = pages.map { _ in false }
-        self.repairs = pages.map { _ in [] }
+        self.cursors = cursors
+        self.hasPartition = cursors.map { _ in false }
+        self.repairs = cursors.map { _ in [] }
     }
 
     private mutating func run() throws(StorageError) {

@@ -43,7 +43,10 @@ package final class PageWriter: @unchecked Sendable {
     private var fragment: (start: Int, mutation: MutationWriter, token: Token)?
     /// The position of the open partition's key in `bytes`.
     private var keyRange: Range<Int> = 0..<0
-    private var ranges: [RangeDeletion] = []
+    private var ranges: PartitionRanges?
+    private var partitionDeletion: Deletion = .none
+    /// Whether the range tombstones end with the page. Otherwise those of all requested slices are sent and hashed.
+    private var clipsRanges: Bool = false
     /// The clustering key of the row at which a limit was reached. Set only if the partition has range tombstones.
     private var stopClustering: [UInt8]?
     private var hasLiveRow = false
@@ -191,7 +194,7 @@ package final class PageWriter: @unchecked Sendable {
         hashed.write(key)
         hashedHeadByteCount = hashed.count
         (hasLiveRow, hasLiveStatic, earlierRowCount) = (false, false, liveRowCount)
-        if !ranges.isEmpty { (ranges, stopClustering) = ([], nil) }
+        if ranges != nil { (ranges, stopClustering) = (nil, nil) }
         fragment = (start, mutation, token)
         return mutation
     }
@@ -216,9 +219,7 @@ package final class PageWriter: @unchecked Sendable {
             if fragment?.start == 0 { byteLimit = min(request.byteLimit, PageWriter.maximumByteLimit) + row.byteCount }
         }
         mutation.beginRows(&bytes)
-        // Drop range tombstones that the partition deletion shadows: they are redundant, and not every replica still
-        // has them.
-        ranges = cursor.rangeDeletions.filter { !deletion.covers($0.deletion.timestamp) }
+        (ranges, partitionDeletion, clipsRanges) = (cursor.ranges, deletion, cursor.hasLazyRanges)
         fragment?.mutation = mutation
     }
 
@@ -255,7 +256,7 @@ package final class PageWriter: @unchecked Sendable {
             hasLiveRow = true
             liveRowCount += 1
         }
-        if !ranges.isEmpty, isAtLimit || remainingPartitionRows <= 0 { stopClustering = [UInt8](clustering) }
+        if ranges != nil, isAtLimit || remainingPartitionRows <= 0 { stopClustering = [UInt8](clustering) }
         if isAtLimit, let open = fragment {
             covered = ReadMark(token: open.token, key: openKey, clustering: [UInt8](clustering))
             isFull = true
@@ -318,7 +319,7 @@ package final class PageWriter: @unchecked Sendable {
         open.mutation.beginRanges(&bytes)
         var rangeTombstoneCount = 0
         var previous: RangeDeletion?
-        for range in ranges {
+        for range in pageRanges() {
             open.mutation.range(
                 start: range.start.span.bytes, end: range.end.span.bytes, range.deletion, to: &bytes)
             guard range.deletion.localSeconds >= request.graceStart else { continue }
@@ -331,6 +332,7 @@ package final class PageWriter: @unchecked Sendable {
             hashed.write(range.end)
             hash(range.deletion)
         }
+        if ranges != nil { (ranges, stopClustering) = (nil, nil) }
         tombstoneCount += rangeTombstoneCount
         open.mutation.finish(&bytes)
         bytes.overwrite(UInt32(truncatingIfNeeded: bytes.count - open.start - 4), at: open.start)
@@ -356,8 +358,17 @@ package final class PageWriter: @unchecked Sendable {
         }
     }
 
-    /// Whether a range tombstone counts toward the tombstone limit. One beyond the page's last row does not, but is
-    /// still sent and hashed.
+    /// The range tombstones that the page has for the open partition.
+    private func pageRanges() -> [RangeDeletion] {
+        guard var all = ranges?.merged.ranges else { return [] }
+        if clipsRanges, let stopClustering {
+            all = all.clipped(after: stopClustering, isReversed: request.command.isReversed)
+        }
+        // Those that the partition deletion shadows are redundant, and not every replica still has them.
+        return all.filter { !partitionDeletion.covers($0.deletion.timestamp) }
+    }
+
+    /// Whether a range tombstone counts toward the tombstone limit. One beyond the page's last row does not.
     private func isReached(_ range: RangeDeletion) -> Bool {
         let isReversed: Bool = request.command.isReversed
         return stopClustering?.withUnsafeBytes { range.isReached(at: $0, isReversed: isReversed) } ?? true

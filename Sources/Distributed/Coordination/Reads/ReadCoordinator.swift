@@ -4,28 +4,6 @@ package import Environment
 package import Primitives
 package import Storage
 
-/// The pages of the queried replicas, which together form one page of a read at its consistency level.
-package struct MergedPage: Sendable {
-    package var pages: [ReadPage]
-    /// The point up to which all pages are complete; nil if they cover the whole request.
-    package var covered: ReadMark?
-
-    package init(pages: [ReadPage], covered: ReadMark?) {
-        self.pages = pages
-        self.covered = covered
-    }
-
-    /// The number of tombstones that a replica read for the page but omitted from it.
-    package var omittedTombstoneCount: Int { pages.lazy.map(\.omitted.tombstoneCount).max() ?? 0 }
-    package var reportedTombstoneCount: Int { pages.lazy.map(\.reportedTombstoneCount).max() ?? 0 }
-
-    /// Returns a cursor over the merged pages, up to `covered`.
-    package func cursor(isReversed: Bool) -> ReadCursor {
-        let sources = pages.map { FragmentCursor($0.fragments, limit: covered, isReversed: isReversed) }
-        return ReadCursor(sources: sources, isReversed: isReversed)
-    }
-}
-
 /// The table options that affect reads.
 package struct ReadPolicy: Sendable, Hashable {
     package var speculation: SpeculativeRetry
@@ -140,7 +118,7 @@ package final class ReadCoordinator: @unchecked Sendable {
             let isLast: Bool = count >= ReadCoordinator.truncationRetryLimit
             let round = Round(
                 request: request, plan: plan, level: level, timeoutMilliseconds: remainingMilliseconds, trace: trace,
-                isLast: isLast,
+                isLast: isLast, clipsRanges: request.clipsRanges && view.messages.formats >= .indexExpiry,
                 repairDeadlineSeconds: host.time.wallSeconds + Int64(remainingMilliseconds / 1_000)
                     + Round.repairSlackSeconds)
             do {
@@ -220,6 +198,8 @@ package final class ReadCoordinator: @unchecked Sendable {
         let trace: RequestTrace?
         /// Whether this is the final attempt, even if a truncation is still in progress.
         let isLast: Bool
+        /// Whether the first digests left out the range tombstones after the page, which read repair then ignores too.
+        let clipsRanges: Bool
         /// No rows are sent after this: they may have been deleted and purged while this node was paused.
         let repairDeadlineSeconds: Int64
 
@@ -422,7 +402,8 @@ package final class ReadCoordinator: @unchecked Sendable {
         do throws(StorageError) {
             repairs = try PageRepair.repairs(
                 of: responses.map(\.page), upTo: covered, table: round.request.table,
-                isReversed: round.request.command.isReversed, byteLimit: node.mutationLimit)
+                isReversed: round.request.command.isReversed, byteLimit: node.mutationLimit,
+                clipsRanges: round.clipsRanges)
         } catch {
             throw CoordinationFailure.readFailed(
                 round.level, received: 0, required: rule.needed, hasData: true, failures: [:])

@@ -68,6 +68,16 @@ package struct PageRequest: Sendable, Hashable {
         self.isDigest = isDigest
         self.tombstoneLimit = tombstoneLimit
     }
+
+    /// Whether the range tombstones end with the page's last row, from format 16 on. They do in a client's page of one partition.
+    var clipsRanges: Bool {
+        if case .one = command.partitions { omitsDeadRows && !command.isSingleRow } else { false }
+    }
+
+    /// The command for a replica's cursor.
+    package func command(for table: TableStore) -> ReadCommand {
+        command.withLazyRanges(clipsRanges && table.mayClipRanges)
+    }
 }
 
 /// Replicas differ in a page with a `partitionRowLimit`. Such pages cannot be merged, because each replica may have stopped at

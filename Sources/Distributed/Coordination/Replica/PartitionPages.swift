@@ -77,7 +77,8 @@ final class PartitionPages: @unchecked Sendable {
         let truncation: Int64 = truncations?.finished(request.table) ?? 0
         spareWriter?.restart(request)
         return PageRead(
-            writer: spareWriter.take() ?? PageWriter(request, batch: batch), cursor: table.cursor(request.command),
+            writer: spareWriter.take() ?? PageWriter(request, batch: batch),
+            cursor: table.cursor(request.command(for: table)),
             truncation: truncation, reply: reply)
     }
 

@@ -440,7 +440,7 @@ public final class ReplicaShard: @unchecked Sendable {
         do throws(StorageError) {
             trace?.addRead(request.command, of: table)
             let memtableCount: Int = table.memtableCount
-            let cursor: ReadCursor = table.cursor(request.command)
+            let cursor: ReadCursor = table.cursor(request.command(for: table))
             let before = page.counts
             try await page.fill(from: cursor)
             trace?.addMerge(of: cursor, memtableCount: memtableCount)

@@ -52,8 +52,9 @@ package final class SelectRun: @unchecked Sendable {
     var tombstones: TombstoneCounter
     /// The live rows that filters have rejected.
     var rejectedRowCount: Int = 0
-    /// The partition's range tombstones that the read has not reached, with the next one last.
-    var rangesAhead: [RangeDeletion] = []
+    /// The partition's range tombstones, and how many of them the read has reached.
+    var ranges: PartitionRanges?
+    var passedRangeCount: Int = 0
     /// The cost of each partition in steps, excluding its rows.
     var partitionStepCount: Int = 0
     /// Nil for an internal read, and on the hot path.
@@ -138,7 +139,7 @@ package final class SelectRun: @unchecked Sendable {
         let empty = UnsafeRawBufferPointer(start: nil, count: 0)
         held.hold(key: empty, staticRow: empty)
         position.statics.clear()
-        rangesAhead = []
+        ranges = nil
         position.leaveRow()
         if group?.isOpen == true { group?.reset(bindings) }
         if !bindings.values.isEmpty { (bindings.values, filters, prefilter) = ([], PreparedFilters([], bindings), nil) }
@@ -238,7 +239,7 @@ package final class SelectRun: @unchecked Sendable {
 
     private func skipPartition(_ cursor: ReadCursor) {
         partition.skip()
-        rangesAhead = []
+        ranges = nil
         cursor.skipPartition()
     }
 
@@ -259,7 +260,7 @@ package final class SelectRun: @unchecked Sendable {
         -> Bool
     {
         try position.enterRow(clustering: clustering, row: row, now: now)
-        if !rangesAhead.isEmpty { countRanges(upTo: clustering) }
+        if ranges != nil { countRanges(upTo: clustering) }
         let deadCount: Int = position.regulars.tombstoneCount
         if deadCount > 0 {
             tombstones.add(deadCount)
@@ -307,7 +308,7 @@ package final class SelectRun: @unchecked Sendable {
     /// Finishes the current partition. A partition without rows still returns its static columns.
     func leavePartition() throws {
         guard partition.isOpen else { return }
-        if !rangesAhead.isEmpty { countRemainingRanges() }
+        if ranges != nil { countRemainingRanges() }
         partition.leave()
         if !partition.hasRows, position.statics.isLive { tombstones.countLiveRows(1) }
         if let group, plan.groupColumnCount > 0, group.isOpen, !isFull { try emitGroup(group) }

@@ -51,6 +51,8 @@ extension ShardExecutor {
         let turns: (local: Int, compared: Int) = ShardExecutor.sliceTurnLimit
         guard let hasMore = drive(run, cursor, request, turnLimit: isLocalRead ? turns.local : turns.compared) else {
             cursor.abandon()
+            // Only a task loads several blocks at once.
+            if cursor.missingBlockCount > 1 { return .notFast }
             // Repeating a long read would cost more than a task.
             if cursor.needsDisk, store.loader.hasMissingBlock, run.rows.count < 64 << 10 { return .blocked }
             statement.pages.recordMiss()
@@ -105,7 +107,8 @@ extension ShardExecutor {
         return (
             ReadCommand(
                 partitions: .one(token: token, key: key), slices: slices, isReversed: plan.isReversed,
-                columns: statement.fetchedColumnIDs), page
+                columns: statement.fetchedColumnIDs
+            ).withLazyRanges(), page
         )
     }
 
@@ -194,7 +197,8 @@ extension ShardExecutor {
         pageRequest.command.columns = nil
         pageRequest.omitsDeadRows = coordination.view.messages.formats >= .liveRows
         let (writer, cursor) = (
-            buffers.pageWriter(for: pageRequest), statement.store.unmeteredCursor(pageRequest.command)
+            buffers.pageWriter(for: pageRequest),
+            statement.store.unmeteredCursor(pageRequest.command(for: statement.store))
         )
         let progress: PageWriter.Progress? = try? writer.fill(from: cursor, stepLimit: ShardExecutor.digestStepLimit)
         turnStepCount &+= writer.stepCount

@@ -20,6 +20,22 @@ public struct RangeDeletion: Equatable, Sendable {
     }
 }
 
+extension [RangeDeletion] {
+    /// Returns what a read covers of some sorted, disjoint ranges if it ends with the row at `clustering`.
+    package func clipped(after clustering: [UInt8], isReversed: Bool) -> [RangeDeletion] {
+        var reached: [RangeDeletion] = clustering.withUnsafeBytes { row in
+            filter { $0.isReached(at: row, isReversed: isReversed) }
+        }
+        guard let last = isReversed ? reached.indices.first : reached.indices.last else { return [] }
+        if isReversed {
+            if ByteOrder.precedes(reached[last].start, clustering) { reached[last].start = clustering }
+        } else if case let end = ClusteringBound.after(clustering), ByteOrder.precedes(end, reached[last].end) {
+            reached[last].end = end
+        }
+        return reached
+    }
+}
+
 /// The range tombstones of one partition, sorted and disjoint. Where two overlap, the newer deletion wins.
 ///
 /// Insertion is commutative, associative and idempotent. Adjacent ranges with the same deletion are coalesced, so equal

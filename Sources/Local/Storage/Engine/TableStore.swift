@@ -158,6 +158,11 @@ public final class TableStore: @unchecked Sendable {
         for index in indexes { shard.directory.retire(index.remove(gone)) }
         for file in added { shard.maintenance.corruption.watch(file, of: self) }
         sstables += added
+        let byteCount: Int = sstables.reduce(0) { $0 + $1.table.scale($1.byteCount) }
+        shard.ledger.sstablesChanged(
+            in: DiskLedger.Store(table: id, shard: shard.index),
+            by: byteCount - exchange(&sstableByteCount, with: byteCount),
+            largestByteCount: sstables.lazy.map(byteCountWithIndexes).max() ?? 0)
         hiddenTokens = TokenRanges(sstables.filter(\.hasHiddenRows).flatMap(\.entry.discarded.runs))
         hasHiddenRows = !hiddenTokens.isEmpty
         sstables.sort { left, right in
@@ -182,6 +187,9 @@ public final class TableStore: @unchecked Sendable {
     package func cursor(_ command: ReadCommand) -> ReadCursor {
         cursor(command, startReadMeter(command))
     }
+
+    /// Whether all nodes end the range tombstones of a page with its last row, so that their digests agree (format 16).
+    package var mayClipRanges: Bool { shard.directory.manifestFormat >= .indexExpiry }
 
     /// Starts an internal read, which is not counted in the statistics.
     package func unmeteredCursor(_ command: ReadCommand) -> ReadCursor { cursor(command, nil) }
@@ -216,7 +224,9 @@ public final class TableStore: @unchecked Sendable {
             } else {
                 for sstable in candidates { sources.append(sstable.table.makeCursor(command, cache: shard.cache)) }
             }
-            return ReadCursor(sources: sources, isReversed: command.isReversed, meter: meter, dead: dead)
+            return ReadCursor(
+                sources: sources, isReversed: command.isReversed, meter: meter, dead: dead,
+                hasLazyRanges: command.readsRangesLazily)
         }
         let cache: BlockCache = shard.cache
         let stages: [StagedSources.Stage] = candidates.map { sstable in

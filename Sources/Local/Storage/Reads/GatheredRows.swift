@@ -66,12 +66,12 @@ package final class GatheredRows: SourceCursor {
     }
 
     package func addRows(to batch: RowBatch, before bound: RowBound) -> Bool {
-        guard let (number, head, next) = current else { return true }
+        // Only a range tombstone sets a bound.
+        guard let (number, head, next) = current, bound.isUnlimited else { return true }
         let (start, output, now): (UnsafeRawPointer, UnsafeMutablePointer<RowBatch.Row>, Int64) = (
             buffers[number].start, batch.end, batch.now
         )
         let first: Int = next - 1
-        // No other source sets a bound.
         let count: Int = buffers[number].entries.withUnsafeBufferPointer { entries in
             let limit: Int = min(entries.count &- first, batch.limit &- batch.count)
             var count: Int = 0

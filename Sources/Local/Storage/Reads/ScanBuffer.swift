@@ -142,7 +142,7 @@ package final class ScanBuffer: @unchecked Sendable {
             return false
         }
         open = (ordinal, entries.count, bytes.count, 0, 0)
-        if !cursor.partitionDeletion.isNone || !cursor.ranges.isEmpty {
+        if !cursor.partitionDeletion.isNone || cursor.ranges != nil {
             deletions[entries.count] = (cursor.partitionDeletion, cursor.rangeDeletions)
         }
         append(.head, ordinal, key: cursor.key, UnsafeRawBufferPointer(start: nil, count: 0), cursor.staticRow)

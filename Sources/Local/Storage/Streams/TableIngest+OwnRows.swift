@@ -85,7 +85,8 @@ extension ShardCapture {
                 guard step == .partition else { continue }
                 shadow = cursor.partitionDeletion
                 if let clustering {
-                    shadow = shadow.merged(with: clustering.withUnsafeBytes { cursor.ranges.covering($0) })
+                    shadow = shadow.merged(
+                        with: clustering.withUnsafeBytes { cursor.ranges?.merged.covering($0) ?? .none })
                 } else {
                     own = [UInt8](cursor.staticRow)
                 }

@@ -30,6 +30,8 @@ package final class MemtableCursor: SourceCursor {
     private var slices: [ClusteringSlice] = []
     /// The index of the current slice, counted in iteration order.
     private var sliceIndex: Int = 0
+    /// The range tombstones that a lazy read has yet to receive, as of the time it entered the partition.
+    private var laterRanges: ArraySlice<RangeDeletion>?
     /// The current row. Nil until the cursor has entered the slice.
     private var currentRow: MemtableRow?
     private var rowPosition: TreePosition?
@@ -95,7 +97,7 @@ package final class MemtableCursor: SourceCursor {
                 try memtable.staticRow(of: next, scratch: &staticScratch)
                 ?? UnsafeRawBufferPointer(start: nil, count: 0)
             slices = command.slices(of: token, key)
-            if next.extras != nil || !rangeDeletions.isEmpty { rangeDeletions = selectedRangeDeletions(of: next) }
+            if next.extras != nil || !rangeDeletions.isEmpty { beginRanges(of: next) }
             sliceIndex = 0
             currentRow = nil
             rowPosition = nil
@@ -172,10 +174,29 @@ package final class MemtableCursor: SourceCursor {
         return found.position
     }
 
-    private func selectedRangeDeletions(of partition: MemtablePartition) -> [RangeDeletion] {
+    // MARK: Range tombstones
+
+    private func beginRanges(of partition: MemtablePartition) {
+        let selected: ArraySlice<RangeDeletion> = selectedRangeDeletions(of: partition)
+        take(command.readsRangesLazily ? 1 : selected.count, of: selected)
+    }
+
+    package var hasMoreRanges: Bool { laterRanges != nil }
+
+    package func nextRanges() throws(StorageError) -> Bool {
+        take(2 * rangeDeletions.count, of: laterRanges ?? [])
+        return true
+    }
+
+    private func take(_ count: Int, of ranges: ArraySlice<RangeDeletion>) {
+        rangeDeletions = Array(isReversed ? ranges.suffix(count) : ranges.prefix(count))
+        laterRanges = count >= ranges.count ? nil : isReversed ? ranges.dropLast(count) : ranges.dropFirst(count)
+    }
+
+    private func selectedRangeDeletions(of partition: MemtablePartition) -> ArraySlice<RangeDeletion> {
         guard let extras = partition.extras, extras.rangesNumber > 0 else { return [] }
         let all: RangeDeletions = memtable.ranges[extras.rangesNumber - 1]
-        if slices.count == 1, slices[0] == .everything { return all.ranges }
+        if slices.count == 1 { return all.intersecting(start: slices[0].start, end: slices[0].end) }
         var selected: [RangeDeletion] = []
         for slice in slices {
             for range in all.intersecting(start: slice.start, end: slice.end) where range.start != selected.last?.start
@@ -183,7 +204,7 @@ package final class MemtableCursor: SourceCursor {
                 selected.append(range)
             }
         }
-        return selected
+        return selected[...]
     }
 
     // MARK: Rows

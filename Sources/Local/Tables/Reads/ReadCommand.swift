@@ -61,6 +61,8 @@ public struct ReadCommand: Sendable, Hashable {
     /// The IDs of the selected static and regular columns, ascending, or nil for all. Other columns may be returned
     /// too.
     public var columns: [UInt16]?
+    /// Whether range tombstones are read only as far as the rows (`PartitionRanges`). It is not sent to replicas.
+    package var readsRangesLazily: Bool = false
 
     public init(
         partitions: PartitionRange, slices: [ClusteringSlice] = [.everything],
@@ -71,6 +73,12 @@ public struct ReadCommand: Sendable, Hashable {
         self.firstPartitionSlices = firstPartitionSlices
         self.isReversed = isReversed
         self.columns = columns
+    }
+
+    /// Returns the same read, with or without `readsRangesLazily`. One row has too few range tombstones to matter.
+    package consuming func withLazyRanges(_ isLazy: Bool = true) -> ReadCommand {
+        readsRangesLazily = isLazy && !isSingleRow
+        return self
     }
 
     /// Returns the slices that apply to a partition.

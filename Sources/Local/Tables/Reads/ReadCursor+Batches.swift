@@ -41,14 +41,15 @@ extension ReadCursor {
     private func addRowsOfPartition(to batch: RowBatch) throws(StorageError) -> PartitionState {
         guard try advanceRows() else { return .unknown }
         findFirstRow()
-        guard let first = rowSources.first else { return .ended }
+        guard let first = rowSources.first else { return ranges?.isComplete == false ? .unknown : .ended }
         addRows(of: first, to: batch)
         return .unknown
     }
 
     private func addRows(of first: Int, to batch: RowBatch) {
-        guard partitionDeletion.isNone, ranges.isEmpty else { return }
+        guard partitionDeletion.isNone else { return }
         var bound = RowBound(clustering: nil, isReversed: isReversed)
+        if let ranges, !exclude(ranges, from: &bound, startingAt: sources[first].clustering) { return }
         for index in active.all where index != first && sources[index].row == .reached {
             if bound.isAfter(sources[index].clustering) { bound.clustering = sources[index].clustering }
         }

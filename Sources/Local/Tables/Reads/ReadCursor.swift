@@ -1,6 +1,7 @@
 public import CommitLog
 public import DataModel
 import Environment
+import Primitives
 
 /// A local read. It merges all sources of one table on one shard in order, and omits shadowed data.
 ///
@@ -55,8 +56,8 @@ public final class ReadCursor {
     private let meter: (any ReadObserver)?
     /// The number of SSTables that contained none of the requested partitions.
     private var absentFileCount = 0
-    /// The source that is waiting for a block.
-    private var blocked: (any SourceCursor)?
+    /// The sources that are waiting for a block.
+    var blocked: [Int] = []
     /// Indices of the sources that have the current partition; empty between partitions.
     private(set) var active = SourceIndices()
     private(set) var isInPartition = false
@@ -80,7 +81,12 @@ public final class ReadCursor {
     public private(set) var key = UnsafeRawBufferPointer(start: nil, count: 0)
     /// The current partition's tombstone, or `.none`.
     public private(set) var partitionDeletion: Deletion = .none
-    package private(set) var ranges = RangeDeletions()
+    /// Nil if the current partition has no range tombstones in the selected slices.
+    package internal(set) var ranges: PartitionRanges?
+    /// Whether the sources read range tombstones lazily.
+    package let hasLazyRanges: Bool
+    /// The storage for a bound of a batch.
+    var rangeBound: ByteWriter = .unallocated()
     /// The merged static row without data that the partition tombstone shadows, or empty. Valid as long as `key`.
     public private(set) var staticRow = UnsafeRawBufferPointer(start: nil, count: 0)
     /// The current row's clustering key; valid until the next step.
@@ -100,8 +106,9 @@ public final class ReadCursor {
 
     package init(
         sources: [any SourceCursor], isReversed: Bool, later: StagedSources? = nil, meter: (any ReadObserver)?,
-        dead: DeadRows? = nil
+        dead: DeadRows? = nil, hasLazyRanges: Bool = false
     ) {
+        self.hasLazyRanges = hasLazyRanges
         self.meter = meter
         self.dead = dead
         self.cursors = sources
@@ -118,6 +125,7 @@ public final class ReadCursor {
         while true {
             if isInPartition {
                 guard try advanceRows() else { return .blocked }
+                if let ranges, !ranges.isComplete, try !advanceRanges(ranges) { return .blocked }
                 if try mergeNextRow() { return .row }
                 if isInPartition {
                     shadowedCount &+= 1
@@ -139,22 +147,25 @@ public final class ReadCursor {
     }
 
     /// Whether `load` will read from the disk.
-    package var needsDisk: Bool { blocked != nil }
+    package var needsDisk: Bool { !blocked.isEmpty }
+    /// How many blocks `load` will read concurrently.
+    package var missingBlockCount: Int { blocked.count }
 
-    /// Loads the missing block or yields. Call it after `.blocked`.
+    /// Loads the missing blocks or yields. Call it after `.blocked`.
     public func load() async throws(StorageError) {
         if waitsForTombstoneScan {
             waitsForTombstoneScan = false
             await dead?.wait()
             return
         }
-        guard let source = blocked else { return await Task.yield() }
-        try await source.load()
-        blocked = nil
+        guard let first = blocked.first else { return await Task.yield() }
+        if blocked.count == 1 {
+            try await cursors[first].load()
+        } else {
+            try await ReadCursor.load(together: blocked.map { cursors[$0] })
+        }
+        blocked = []
     }
-
-    /// The current partition's range tombstones that intersect the selected slices, ascending and disjoint.
-    public var rangeDeletions: [RangeDeletion] { ranges.ranges }
 
     /// An upper bound on the commit log positions of the data read so far. The data may be sent to clients and peers
     /// once the commit log is durable up to this position.
@@ -180,12 +191,13 @@ public final class ReadCursor {
 
     // MARK: Partitions
 
-    /// Advances every source that is not on a partition. Returns false if one is blocked.
+    /// Advances every source that is not on a partition. Returns false if any are blocked.
     func advancePartitions() throws(StorageError) -> Bool {
+        if !blocked.isEmpty { blocked = [] }
         for index in sources.indices where sources[index].partition == .needsAdvance {
-            guard try advancePartition(index) else { return false }
+            if try !advancePartition(index), blocked.count == ReadCursor.loadLimit { break }
         }
-        return true
+        return blocked.isEmpty
     }
 
     private func advancePartition(_ index: Int) throws(StorageError) -> Bool {
@@ -200,7 +212,7 @@ public final class ReadCursor {
             sources[index].partition = .ended
             if !sources[index].isPresent, cursor is SSTableCursor { absentFileCount &+= 1 }
         case .blocked:
-            blocked = cursor
+            blocked.append(index)
             return false
         }
         return true
@@ -238,14 +250,13 @@ public final class ReadCursor {
     /// Merges a partition's tombstones and static row.
     private func mergePartition() throws(StorageError) {
         partitionDeletion = .none
-        if !ranges.isEmpty { ranges = RangeDeletions() }
+        if ranges != nil { ranges = nil }
         staticRow = UnsafeRawBufferPointer(start: nil, count: 0)
         if active.all.allSatisfy({ cursors[$0].hasOnlyRows }) { return }
         for index in active.all {
             let cursor: any SourceCursor = cursors[index]
             partitionDeletion = partitionDeletion.merged(with: cursor.partitionDeletion)
-            let sourceRanges: [RangeDeletion] = cursor.rangeDeletions
-            if !sourceRanges.isEmpty { ranges.merge(RangeDeletions(sorted: sourceRanges)) }
+            addRanges(of: index)
         }
         staticMerge.begin(shadow: partitionDeletion)
         for index in active.all { try staticMerge.add(cursors[index].staticRow) }
@@ -261,15 +272,17 @@ public final class ReadCursor {
 
     // MARK: Rows
 
-    /// Advances every active source that is not on a row. Returns false if one is blocked.
+    /// Advances every active source that is not on a row. Returns false if any are blocked.
     func advanceRows() throws(StorageError) -> Bool {
         if isRowCurrent {
             consumeRow()
             isRowCurrent = false
         }
+        if !blocked.isEmpty { blocked = [] }
         for index in active.all where sources[index].row == .needsAdvance {
-            guard try advanceRow(index) else { return false }
+            if try !advanceRow(index), blocked.count == ReadCursor.loadLimit { break }
         }
+        guard blocked.isEmpty else { return false }
         if skippedBound != nil { skippedBound = nil }
         return true
     }
@@ -283,7 +296,7 @@ public final class ReadCursor {
                 sources[index].reach(cursor.clustering, cursor.row)
             case .end: sources[index].row = .ended
             case .blocked:
-                blocked = cursor
+                blocked.append(index)
                 return false
             }
             return true
@@ -308,7 +321,7 @@ public final class ReadCursor {
         clustering = sources[first].clustering
         isRowCurrent = true
         var shadow: Deletion = partitionDeletion
-        if !ranges.isEmpty { shadow = shadow.merged(with: ranges.covering(clustering)) }
+        if let ranges { shadow = shadow.merged(with: ranges.merged.covering(clustering)) }
         if rowSources.count == 1, shadow.isNone {
             row = sources[first].body
             return true
@@ -332,7 +345,7 @@ public final class ReadCursor {
     /// than that tombstone.
     private func skipShadowedRows() {
         shadowedRowCount = 0
-        let range: RangeDeletion? = ranges.range(covering: clustering)
+        let range: RangeDeletion? = ranges?.merged.range(covering: clustering)
         for index in rowSources.all {
             let cursor: any SourceCursor = cursors[index]
             let newest: Int64 = cursor.maximumTimestamp
@@ -432,6 +445,7 @@ public final class ReadCursor {
     private func openStaged() throws(StorageError) -> Bool {
         guard var staged = stagedSources else { return true }
         defer { stagedSources = staged.isDone ? nil : staged }
+        if !blocked.isEmpty { blocked = [] }
         while true {
             while staged.observedCount < sources.count {
                 let index: Int = staged.observedCount

@@ -144,9 +144,11 @@ public final class RowBatch {
 
 /// The first row of the current partition that is pending in any other source.
 package struct RowBound {
-    /// Nil if no other source has a row.
+    /// Nil if no other source has a row, and no range tombstone follows.
     var clustering: UnsafeRawBufferPointer?
     let isReversed: Bool
+
+    package var isUnlimited: Bool { clustering == nil }
 
     /// Whether the bound is after `other` in the direction of the read.
     @inline(__always)

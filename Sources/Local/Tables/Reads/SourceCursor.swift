@@ -25,8 +25,14 @@ package protocol SourceCursor: AnyObject {
     var partitionDeletion: Deletion { get }
     /// Empty when there is none. Valid until the next call of `nextPartition`.
     var staticRow: UnsafeRawBufferPointer { get }
-    /// The partition's range tombstones that intersect the selected slices, ascending and disjoint.
+    /// The partition's range tombstones that intersect the selected slices, ascending and disjoint. If the command reads them
+    /// lazily, this is only the latest batch, and the first batch is empty only if there are none.
     var rangeDeletions: [RangeDeletion] { get }
+    /// Whether another batch of range tombstones may follow.
+    var hasMoreRanges: Bool { get }
+    /// Replaces `rangeDeletions` with the next batch in the direction of the read. Each is twice as large as the one before,
+    /// so that merging them takes linear time. Returns false if blocked.
+    func nextRanges() throws(StorageError) -> Bool
     /// Whether the partition has no partition tombstone, static row or range tombstones.
     var hasOnlyRows: Bool { get }
 
@@ -93,4 +99,6 @@ extension SourceCursor {
     package func skipRows(before bound: [UInt8]) {}
     package func skipRows(from bound: [UInt8]) {}
     package var openedCount: Int { 1 }
+    package var hasMoreRanges: Bool { false }
+    package func nextRanges() throws(StorageError) -> Bool { true }
 }

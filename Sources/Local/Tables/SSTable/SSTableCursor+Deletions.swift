@@ -1,82 +1,144 @@
-import CommitLog
+package import CommitLog
 internal import DataModel
 internal import Primitives
 
 extension SSTableCursor {
-    /// The progress of collecting the partition's tombstones.
-    enum DeletionsStage {
+    /// Fetches the partition tombstone and the first range tombstones. Returns false if blocked.
+    func fetchDeletions() throws(StorageError) -> Bool {
+        guard try nextRanges() else { return false }
+        partitionDeletion = deletions?.partitionDeletion ?? .none
+        return true
+    }
+
+    package var hasMoreRanges: Bool { deletions?.isDone == false }
+
+    package func nextRanges() throws(StorageError) -> Bool {
+        guard let batch = try deletions?.nextBatch(ordinal, key, &fetcher) else { return false }
+        rangeDeletions = batch
+        return true
+    }
+}
+
+/// Reads the tombstones of one partition at a time from the deletions tree of an SSTable.
+final class DeletionsCursor {
+    private enum Stage {
         case seek
         case fetch(isFirst: Bool)
+        /// Steps through the current segment.
+        case step
         case advance
         case done
     }
 
-    /// Collects the partition tombstone and the range tombstones that intersect the slices. Returns false if blocked.
-    func fetchDeletions() throws(StorageError) -> Bool {
-        guard let tree = table.deletions else { throw missingDeletionsError() }
-        while true {
-            var deletionsCursor: BlockIndexCursor = deletionsIndexCursor ?? BlockIndexCursor(tree)
-            let movement: BlockIndexCursor.Movement
-            switch deletionsStage {
-            case .done: return true
+    private let table: SSTable
+    private let isLazy: Bool
+    /// A cursor that is not lazy reads forward, because its only batch is ascending.
+    private let isReversed: Bool
+    private var stage: Stage = .done
+    private var slices: [ClusteringSlice] = []
+    private var index: BlockIndexCursor?
+    private var location: BlockLocation = BlockLocation(offset: 0, storedByteCount: 0)
+    /// The block that `rows` points into.
+    private var block: Block?
+    private var rows: SegmentRows = SegmentRows()
+    /// Whether `rows` is on a range that has not been examined.
+    private var isOnRange: Bool = false
+    private var continues: Bool = false
+    private var batch: [RangeDeletion] = []
+    private var batchLimit: Int = .max
+    private(set) var partitionDeletion: Deletion = .none
+
+    init(_ table: SSTable, _ command: ReadCommand) {
+        self.table = table
+        self.isLazy = command.readsRangesLazily
+        self.isReversed = command.readsRangesLazily && command.isReversed
+    }
+
+    var isDone: Bool { if case .done = stage { true } else { false } }
+
+    /// Starts a partition that has tombstones.
+    func begin(_ slices: [ClusteringSlice]) {
+        (self.slices, stage, batch, batchLimit) = (slices, .seek, [], isLazy ? 1 : .max)
+    }
+
+    func end() { stage = .done }
+
+    /// Returns the next range tombstones that intersect the slices, ascending, or nil if blocked.
+    func nextBatch(_ ordinal: UInt64, _ key: UnsafeRawBufferPointer, _ fetcher: inout BlockFetcher)
+        throws(StorageError) -> [RangeDeletion]?
+    {
+        while !isDone, batch.count < batchLimit {
+            switch stage {
+            case .done: break
+            case .step: try step()
+            case .seek, .advance: guard try move(ordinal, key, &fetcher) else { return nil }
             case .fetch(let isFirst):
-                guard let block = try fetcher.block(deletionsLocation) else { return false }
-                try collectRangeDeletions(block, isFirst: isFirst)
-                continue
-            case .seek:
-                let start: [UInt8] = slices.first?.start ?? []
-                movement = try start.span.bytes.withUnsafeBytes { (start) throws(StorageError) in
-                    try deletionsCursor.seek(ordinal, key, start, &fetcher)
-                }
-            case .advance: movement = try deletionsCursor.next(&fetcher)
+                guard let next = try fetcher.block(location) else { return nil }
+                guard let found = next.find(ordinal, key) else { throw missingDeletionsError() }
+                block = next
+                enter(next.segment(found), isFirst: isFirst)
             }
-            switch movement {
-            case .blocked: return false
-            case .end: throw missingDeletionsError()
-            case .moved(let location):
-                if case .seek = deletionsStage {
-                    deletionsStage = .fetch(isFirst: true)
-                } else {
-                    deletionsStage = .fetch(isFirst: false)
-                }
-                deletionsLocation = location
-                deletionsIndexCursor = deletionsCursor
+        }
+        if isLazy { batchLimit *= 2 }
+        if isReversed { batch.reverse() }
+        return exchange(&batch, with: [])
+    }
+
+    /// Finds the first or the adjacent block. Returns false if blocked.
+    private func move(_ ordinal: UInt64, _ key: UnsafeRawBufferPointer, _ fetcher: inout BlockFetcher)
+        throws(StorageError) -> Bool
+    {
+        guard let tree = table.deletions else { throw missingDeletionsError() }
+        var cursor: BlockIndexCursor = index ?? BlockIndexCursor(tree)
+        let (movement, isFirst): (BlockIndexCursor.Movement, Bool)
+        if case .seek = stage {
+            let target: [UInt8] = (isReversed ? slices.last?.end : slices.first?.start) ?? []
+            movement = try target.span.bytes.withUnsafeBytes { (target) throws(StorageError) in
+                try cursor.seek(ordinal, key, target, &fetcher)
             }
+            isFirst = true
+        } else {
+            movement = isReversed ? try cursor.previous(&fetcher) : try cursor.next(&fetcher)
+            isFirst = false
+        }
+        switch movement {
+        case .blocked: return false
+        case .end: throw missingDeletionsError()
+        case .moved(let found):
+            (stage, location, index) = (.fetch(isFirst: isFirst), found, cursor)
+            return true
         }
     }
 
-    /// Collects the range tombstones of one block.
-    private func collectRangeDeletions(_ block: Block, isFirst: Bool) throws(StorageError) {
-        guard let index = block.find(ordinal, key) else { throw missingDeletionsError() }
-        let segment: BlockSegment = block.segment(index)
+    private func enter(_ segment: BlockSegment, isFirst: Bool) {
         partitionDeletion = segment.deletion
-        deletionsStage = .done
-        guard let start = slices.first?.start, let end = slices.last?.end else { return }
-        var ranges = SegmentRows()
-        var isOnRow: Bool = isFirst && ranges.seek(segment, floorOf: start)
-        if !isOnRow {
-            ranges.begin(segment)
-            isOnRow = ranges.next()
+        guard let start = slices.first?.start, let end = slices.last?.end else { return self.end() }
+        continues = segment.flags.contains(isReversed ? .continuesBefore : .continuesAfter)
+        (stage, isOnRange) = (.step, false)
+        switch (isReversed, isFirst) {
+        case (true, true): rows.beginBackwards(segment, before: end)
+        case (true, false): rows.beginBackwards(segment)
+        case (false, true): isOnRange = rows.seek(segment, floorOf: start)
+        case (false, false): rows.begin(segment)
         }
-        while isOnRow {
-            let range: StoredRange = try StoredRange(ranges.body, table)
-            let rangeStart: UnsafeRawBufferPointer = ranges.clustering
-            if end.withUnsafeBytes({ ByteOrder.compare(rangeStart, $0) >= 0 }) { return }
-            if intersectsSlice(rangeStart, range.end) {
-                rangeDeletions.append(
-                    RangeDeletion(start: [UInt8](rangeStart), end: [UInt8](range.end), deletion: range.deletion))
-            }
-            isOnRow = ranges.next()
-        }
-        if segment.flags.contains(.continuesAfter) { deletionsStage = .advance }
     }
 
-    private func intersectsSlice(_ start: UnsafeRawBufferPointer, _ end: UnsafeRawBufferPointer) -> Bool {
-        guard let slice = slices.firstEnding(after: start) else { return false }
-        return slice.start.withUnsafeBytes { ByteOrder.compare(end, $0) > 0 }
+    private func step() throws(StorageError) {
+        if !exchange(&isOnRange, with: false), !(isReversed ? rows.previous() : rows.next()) {
+            stage = continues ? .advance : .done
+            return
+        }
+        let (start, range): (UnsafeRawBufferPointer, StoredRange) = (rows.clustering, try StoredRange(rows.body, table))
+        let slice: ClusteringSlice? = slices.firstEnding(after: start)
+        if slice?.start.withUnsafeBytes({ ByteOrder.compare(range.end, $0) > 0 }) == true {
+            batch.append(RangeDeletion(start: [UInt8](start), end: [UInt8](range.end), deletion: range.deletion))
+        } else if isReversed ? slices[0].start.withUnsafeBytes({ ByteOrder.compare(range.end, $0) <= 0 }) : slice == nil
+        {
+            stage = .done
+        }
     }
 
     private func missingDeletionsError() -> StorageError {
-        .damaged(file: table.path, offset: deletionsLocation.offset, reason: "the deletions of a partition are missing")
+        .damaged(file: table.path, offset: location.offset, reason: "the deletions of a partition are missing")
     }
 }

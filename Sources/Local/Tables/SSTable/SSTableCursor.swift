@@ -78,10 +78,8 @@ package final class SSTableCursor: SourceCursor {
     var rowStage: RowStage = .done
     var rows = SegmentRows()
 
-    // Tombstone collection state.
-    var deletionsStage: DeletionsStage = .seek
-    var deletionsIndexCursor: BlockIndexCursor?
-    var deletionsLocation = BlockLocation(offset: 0, storedByteCount: 0)
+    /// Created at the first partition that has tombstones.
+    private(set) var deletions: DeletionsCursor?
 
     init(
         _ table: SSTable, _ command: ReadCommand, cache: BlockCache?, avoiding avoided: TokenRanges? = nil,
@@ -385,13 +383,8 @@ package final class SSTableCursor: SourceCursor {
         slices = command.slices(of: token, key)
         beginRows()
         let isStaticElsewhere: Bool = segment.flags.contains(.hasStaticRow) && !segment.flags.contains(.staticRow)
-        deletionsStage = .seek
         headerLocation = nil
-        if isStaticElsewhere {
-            stage = .header
-        } else {
-            stage = segment.flags.contains(.hasDeletions) ? .deletions : .ready
-        }
+        if isStaticElsewhere { stage = .header } else { beginDeletions(of: segment) }
     }
 
     /// Fetches the partition's first block for its static row. Returns false if blocked.
@@ -409,9 +402,19 @@ package final class SSTableCursor: SourceCursor {
         guard let index = first.find(ordinal, key) else { throw missingPartitionError() }
         staticRow = first.segment(index).staticRow
         staticBlock = first
-        let hasDeletions: Bool = first.segment(index).flags.contains(.hasDeletions)
-        stage = hasDeletions ? .deletions : .ready
+        beginDeletions(of: first.segment(index))
         return true
+    }
+
+    private func beginDeletions(of segment: BlockSegment) {
+        guard segment.flags.contains(.hasDeletions) else {
+            deletions?.end()
+            stage = .ready
+            return
+        }
+        if deletions == nil { deletions = DeletionsCursor(table, command) }
+        deletions?.begin(slices)
+        stage = .deletions
     }
 
     func missingPartitionError() -> StorageError {

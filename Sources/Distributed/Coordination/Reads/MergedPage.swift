@@ -1,0 +1,24 @@
+import DataModel
+package import Storage
+
+/// The pages of the queried replicas, which together form one page of a read at its consistency level.
+package struct MergedPage: Sendable {
+    package var pages: [ReadPage]
+    /// The point up to which all pages are complete; nil if they cover the whole request.
+    package var covered: ReadMark?
+
+    package init(pages: [ReadPage], covered: ReadMark?) {
+        self.pages = pages
+        self.covered = covered
+    }
+
+    /// The number of tombstones that a replica read for the page but omitted from it.
+    package var omittedTombstoneCount: Int { pages.lazy.map(\.omitted.tombstoneCount).max() ?? 0 }
+    package var reportedTombstoneCount: Int { pages.lazy.map(\.reportedTombstoneCount).max() ?? 0 }
+
+    /// Returns a cursor over the merged pages, up to `covered`.
+    package func cursor(isReversed: Bool) -> ReadCursor {
+        let sources = pages.map { FragmentCursor($0.fragments, limit: covered, isReversed: isReversed) }
+        return ReadCursor(sources: sources, isReversed: isReversed)
+    }
+}
