@@ -1,4 +1,5 @@
 import Environment
+import Primitives
 
 /// Writes the frozen memtables of one shard to SSTables.
 ///
@@ -40,23 +41,29 @@ final class MemtableFlusher: @unchecked Sendable {
     ///
     /// - Throws: the error of the first attempt. Retries continue in the background, so no data is lost.
     func flush(_ table: TableStore) async throws(StorageError) {
-        if freeze(table) { startFlusher() }
+        _ = freeze(table)
+        try await waitForFrozen(of: table)
+    }
+
+    private func waitForFrozen(of table: TableStore) async throws(StorageError) {
         guard let last = table.frozen.last else { return }
         startFlusher()
         let failure: StorageError? = await withUnsafeContinuation { last.waiting.append($0) }
         if let failure { throw failure }
     }
 
-    /// Flushes all tables. A failure in one table does not stop the others.
-    func flushAll() async throws(StorageError) {
-        for id in shard.tableIDs {
+    func flushAll() async throws(StorageError) { try await flush(shard.tableIDs) }
+
+    /// Flushes tables together, so that they share their manifest edits. A failure in one table does not stop the others.
+    func flush(_ ids: [UUID]) async throws(StorageError) {
+        for id in ids {
             if let table = shard.table(id) { _ = freeze(table) }
         }
         var failure: StorageError?
-        for id in shard.tableIDs {
+        for id in ids {
             guard let table = shard.table(id) else { continue }
             do throws(StorageError) {
-                try await flush(table)
+                try await waitForFrozen(of: table)
             } catch {
                 failure = error
             }

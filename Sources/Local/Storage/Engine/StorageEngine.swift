@@ -181,10 +181,7 @@ public final class StorageEngine: Sendable {
     /// Flushes the given tables, or all tables if nil.
     package func flush(tables: [UUID]? = nil) async throws(StorageError) {
         try await onEachShard("flush tables") { (shard) throws(StorageError) in
-            guard let tables else { return try await shard.maintenance.flusher.flushAll() }
-            for id in tables {
-                if let table = shard.table(id) { try await shard.maintenance.flusher.flush(table) }
-            }
+            try await shard.maintenance.flusher.flush(tables ?? shard.tableIDs)
         }
     }
 

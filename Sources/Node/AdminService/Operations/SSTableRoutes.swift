@@ -98,11 +98,12 @@ struct SSTableRoutes: Sendable {
         let engine: StorageEngine = try source.current().services.engine
         let tables: [TableDefinition] = try source.chosenTablesWithLogs(request)
         return operations.begin("flush") { operation in
-            for (index, table) in tables.enumerated() {
+            // Tables that are flushed together share the edits of each shard's manifest.
+            for index in stride(from: 0, to: tables.count, by: 256) {
                 try operation.checkCancellation()
                 operation.note(done: index, of: tables.count, unit: "tables")
-                operation.note("\(table.keyspace).\(table.name)")
-                try await engine.flush(tables: [table.id])
+                operation.note("\(tables[index].keyspace).\(tables[index].name)")
+                try await engine.flush(tables: tables[index...].prefix(256).map(\.id))
             }
             return .record(["tables": .integer(tables.count)])
         }
