@@ -29,7 +29,7 @@ enum AgingEngine {
         }
     }
 
-    private static func definition(_ scenario: AgingScenario) -> TableDefinition {
+    static func definition(_ scenario: AgingScenario) -> TableDefinition {
         var options = TableOptions()
         (options.compaction, options.gcGraceSeconds) = (scenario.compaction, .init(scenario.graceSeconds))
         let columns = [
@@ -74,7 +74,7 @@ enum AgingEngine {
         return report
     }
 
-    private static func liveRowCount(_ table: TableStore, at now: Int64) async throws -> Int {
+    static func liveRowCount(_ table: TableStore, at now: Int64) async throws -> Int {
         let cursor = table.cursor(ReadCommand(partitions: .all))
         var count = 0
         while case let step = try cursor.step(), step != .end {
@@ -84,7 +84,7 @@ enum AgingEngine {
         return count
     }
 
-    private static func encode(_ row: AgingRow, _ value: [UInt8], at now: Int64) -> [UInt8] {
+    static func encode(_ row: AgingRow, _ value: [UInt8], at now: Int64) -> [UInt8] {
         let (key, clustering) = (AgingRow.bytes(of: row.key), [UInt8]())
         var writer = ByteWriter()
         var mutation = MutationWriter(table: id, token: row.token, key: key.span.bytes, to: &writer)

@@ -84,14 +84,12 @@ import Testing
     }
 
     /// The live rows take 34 MiB of 48, and each is overwritten twenty times.
-    @Test(.enabled(if: runsLongTests)) func theEngineTakesOverwritesWithLiveRowsOfSeventyPercent() {
+    @Test(.enabled(if: runsLongTests)) func theEngineTakesOverwritesWithLiveRowsOfSeventyPercent() throws {
         let scenario = AgingScenario(
             workload: .uniformOverwrites, pace: .slow, flushCount: 21 * 90, rowByteCount: 24 << 10, diskShare: 0.7)
-        withKnownIssue("The engine does not meet this budget: the disk fills") {
-            let report = try AgingEngine.run(scenario).report
-            puts("Aging, the engine on a full disk: \(report)")
-            #expect(report.writeAmplification <= 10)
-        }
+        let report = try AgingEngine.run(scenario).report
+        puts("Aging, the engine on a full disk: \(report)")
+        #expect(report.writeAmplification <= 10)
     }
 
     #if PLANTS

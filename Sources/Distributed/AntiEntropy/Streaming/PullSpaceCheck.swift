@@ -22,16 +22,15 @@ final class PullSpaceCheck: Sendable {
     private static let loadMarginByteCount: Int = 1 << 30
 
     private let engine: StorageEngine
-    private let space: StreamSpace
     private let time: any TimeSource
     private let load: @Sendable (NodeID) async -> Int?
     private let refused: Mutex<Estimate?> = Mutex(nil)
 
     init(
-        _ engine: StorageEngine, _ space: StreamSpace, time: any TimeSource,
+        _ engine: StorageEngine, time: any TimeSource,
         load: @escaping @Sendable (NodeID) async -> Int?
     ) {
-        (self.engine, self.space, self.time, self.load) = (engine, space, time, load)
+        (self.engine, self.time, self.load) = (engine, time, load)
     }
 
     /// - Parameters:
@@ -43,12 +42,12 @@ final class PullSpaceCheck: Sendable {
         measure: (FetchedUnit) async throws -> CaptureSize
     ) async throws {
         let (pull, sources): (UUID, [NodeID]) = (control.id, Set(units.map(\.source)).sorted())
-        if !mustMeasure { guard units.count > 1, try await mayNotFit(pull, from: sources) else { return } }
+        if !mustMeasure { guard units.count > 1, try await mayNotFit(from: sources) else { return } }
         let now: UInt64 = time.monotonicNanoseconds
         let known: Estimate? = refused.withLock { $0 }.flatMap { $0.pull == pull && now < $0.endNanoseconds ? $0 : nil }
         let size: CaptureSize = if let known { known.size } else { await sum(of: units, measure) }
         let needed: Int = TransferPlan.lowEstimate(of: size)
-        let free: Int = try await availableByteCount(for: pull, expectedByteCount: size.mergedByteCount)
+        let free: Int = try await availableByteCount(expectedByteCount: size.mergedByteCount)
         let end: UInt64 = known?.endNanoseconds ?? time.monotonicNanoseconds + PullSpaceCheck.estimateNanoseconds
         refused.withLock { $0 = needed <= free ? nil : Estimate(pull: pull, size: size, endNanoseconds: end) }
         if TransferPlan.spaceForFiles(size.storedByteCount, of: size) > free { control.noteShortOfSpace() }
@@ -60,8 +59,8 @@ final class PullSpaceCheck: Sendable {
     }
 
     /// False if there is room for all that the sources have.
-    private func mayNotFit(_ pull: UUID, from sources: [NodeID]) async throws -> Bool {
-        var left: Int = try await availableByteCount(for: pull, expectedByteCount: 0)
+    private func mayNotFit(from sources: [NodeID]) async throws -> Bool {
+        var left: Int = try await availableByteCount(expectedByteCount: 0)
         for source in sources {
             guard left >= 0, let byteCount = await load(source) else { return true }
             left -= max(0, byteCount)
@@ -85,9 +84,9 @@ final class PullSpaceCheck: Sendable {
         return total
     }
 
-    private func availableByteCount(for pull: UUID, expectedByteCount: Int) async throws -> Int {
+    private func availableByteCount(expectedByteCount: Int) async throws -> Int {
         do throws(StorageError) {
-            return try await space.availableByteCount(for: pull, in: engine, expectedByteCount: expectedByteCount)
+            return max(0, try await engine.shards[0].balance(toGrowBy: expectedByteCount).growthByteCount)
         } catch { throw StreamFailure.storage(error) }
     }
 }

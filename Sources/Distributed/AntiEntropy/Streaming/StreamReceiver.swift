@@ -72,7 +72,6 @@ package final class StreamReceiver: Sendable {
     private let watermarks: RepairWatermarks?
     private let afterFetch: @Sendable (_ table: UUID, _ source: NodeID) async throws -> Void
     private let skips: @Sendable (Pull, _ table: UUID) async throws -> Bool
-    private var space: StreamSpace { engine.space }
     private let spaceCheck: PullSpaceCheck
     private let state = Mutex(State())
 
@@ -108,7 +107,7 @@ package final class StreamReceiver: Sendable {
         skips: @escaping @Sendable (Pull, UUID) async throws -> Bool = { _, _ in false },
         afterFetch: @escaping @Sendable (UUID, NodeID) async throws -> Void = { _, _ in }
     ) {
-        self.spaceCheck = PullSpaceCheck(engine, engine.space, time: host.time, load: load)
+        self.spaceCheck = PullSpaceCheck(engine, time: host.time, load: load)
         (self.skips, self.afterFetch) = (skips, afterFetch)
         self.truncations = truncations
         self.watermarks = watermarks
@@ -410,7 +409,7 @@ package final class StreamReceiver: Sendable {
         return TablePull(
             engine: engine, peer: peer, pull: control.id, title: control.title, table: unit.table,
             ranges: unit.ranges, stripe: unit.stripe, epoch: knownEpoch, loop: loop, truncations: truncations,
-            ifIncomplete: ifIncomplete, goal: goal, space: space)
+            ifIncomplete: ifIncomplete, goal: goal, shortages: engine.ledger.shortages)
     }
 
     /// Records a truncation that a source had finished and that this node may have missed, because it joined later.

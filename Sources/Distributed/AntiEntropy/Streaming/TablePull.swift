@@ -33,7 +33,7 @@ struct TablePull: Sendable {
     let truncations: TruncationTimes?
     let ifIncomplete: IncompleteSource
     let goal: Goal
-    let space: StreamSpace
+    let shortages: StreamShortages
 
     enum Goal: Sendable, Equatable {
         /// Stores all of the source's rows.
@@ -97,12 +97,12 @@ struct TablePull: Sendable {
                 }
                 switch try await ingest.commit() {
                 case .live:
-                    space.forgetShortages(of: ingest)
+                    shortages.forget(ingest)
                     return sourceState
                 case .dropped, .truncated: continue
                 }
             } catch {
-                if case StorageError.outOfSpace = error { space.noteShortage(of: ingest) }
+                if case StorageError.outOfSpace = error { shortages.note(ingest) }
                 await ingest.abort()
                 throw failure(error)
             }
@@ -271,7 +271,7 @@ struct TablePull: Sendable {
 
     // MARK: Data
 
-    /// Chooses the method and claims its disk space.
+    /// Chooses the method and reserves its disk space.
     private func plan(_ opened: StreamMessages.Opened, _ session: UUID, for ingest: TableIngest) async throws
         -> TransferPlan
     {
@@ -284,10 +284,8 @@ struct TablePull: Sendable {
         let draft: TransferPlan = TransferPlan(
             opened, source: source, ownByteCount: own, compares: !(stores && copies), copiesBlocks: ingest.copiesBlocks)
         guard stores, !isEmpty else { return draft }
-        let shortage: Int = space.provenNeed(of: ingest)
-        let plan: TransferPlan = try await space.claim(
-            for: ingest, of: pull, expectedByteCount: draft.expectedByteCount
-        ) { free in
+        let shortage: Int = shortages.provenNeed(of: ingest)
+        let plan: TransferPlan = try await ingest.reserve(expectedByteCount: draft.expectedByteCount) { free in
             let plan: TransferPlan = draft.fitted(into: peer.control.isShortOfSpace ? 0 : free)
             let needed: Int = max(plan.neededByteCount, shortage)
             guard needed <= free else {

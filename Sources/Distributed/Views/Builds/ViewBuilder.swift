@@ -123,11 +123,11 @@ final class ViewBuilder: @unchecked Sendable {
     /// Returns the disk space that builds may still take on this node. Memtables that would take much of it are flushed first.
     static func space(_ registry: ViewRegistry) async throws -> Int {
         let (replica, views): (NodeReplica, [UUID]) = (registry.node.replica, registry.entries.map(\.id))
-        let share: Int = try await replica.shards[0].store.buildSpace() / (2 * replica.shards.count)
+        let share: Int = try await replica.shards[0].store.ledger.measure().growthByteCount / (2 * replica.shards.count)
         for index in replica.shards.indices where share >= 0 {
             try await replica.run(on: index) { try await $0.store.flush(views, above: share) }
         }
-        return try await replica.shards[0].store.buildSpace()
+        return try await replica.shards[0].store.ledger.measure().growthByteCount
     }
 
     /// Returns the page, and whether all its view rows were acknowledged. Called on the shard's loop.

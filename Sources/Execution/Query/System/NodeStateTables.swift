@@ -105,6 +105,10 @@ package enum NodeStateTables {
                 ("sstables", .int), ("strategy", .text),
             ]),
         view(
+            "disk_ledger", "use of the data directory's disk space", partition: [("account", .text)],
+            clustering: [("id", .bigint)],
+            [("bytes", .bigint), ("consumed_bytes", .bigint), ("state", .text), ("table_name", .text)]),
+        view(
             "cql_metrics", "metrics of CQL statements", partition: [("name", .text)], [("value", .double)]),
         view(
             "batch_metrics", "partitions per batch", partition: [("name", .text)],

@@ -16,6 +16,8 @@ package struct CompactionJob {
     package var pieceEnds: [Token] = [.maximum]
     /// Other SSTables, whose tombstones remove data from the inputs.
     var shadowing: [SSTable] = []
+    /// Is charged with the written bytes.
+    var reservation: DiskReservation?
     /// Returns the options of the next SSTable. The pass sets its partition count, commit log position and dates.
     package var makeOptions: () -> SSTableWriter.Options
 
@@ -152,6 +154,7 @@ package final class CompactionPass {
         partitionCount += writer.partitionCount
         let output: SSTableDescription? = try await writer.finish()
         finishedByteCount += output?.byteCount ?? 0
+        run.note(writtenByteCount: finishedByteCount)
         return output
     }
 
@@ -200,6 +203,7 @@ package final class CompactionPass {
         if run.isCancelled || Task.isCancelled { throw .cancelled }
         if writer.needsDrain { try await writer.drain() }
         let written: Int = finishedByteCount + writer.byteCount
+        job.reservation?.consume(written - run.doneByteCount)
         run.note(writtenByteCount: written)
         try await timeSlice.end(writtenByteCount: written)
     }

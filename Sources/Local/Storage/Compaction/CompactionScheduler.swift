@@ -46,6 +46,8 @@ package final class CompactionScheduler: @unchecked Sendable {
         guard recheckTimer == nil, !shard.isClosed else { return }
         recheckTimer = shard.schedule(after: CompactionScheduler.recheckInterval) { [unowned self] shard in
             recheckTimer = nil
+            // Other shards and other programs fill the disk too.
+            shard.maintenance.disk.requestRenewal()
             for id in shard.tableIDs {
                 guard let table = shard.table(id), table.changesWithTime else { continue }
                 if table.hasHiddenRows { shard.reconsiderHiddenRows(of: table) }
@@ -75,9 +77,11 @@ package final class CompactionScheduler: @unchecked Sendable {
     }
 
     /// Adapts `garbageLimit` to the free disk space. If it changes notably, all tables are checked again.
-    func noteFreeSpace(_ freeByteCount: Int) {
-        let limit: Double = GarbagePolicy.limit(freeByteCount: freeByteCount, usedByteCount: shard.nodeByteCount)
-        guard abs(limit - garbageLimit) > garbageLimit / 16 || limit > garbageLimit else { return }
+    func noteBalance(_ balance: DiskBalance) {
+        let limit: Double = GarbagePolicy.limit(
+            freeByteCount: balance.freeByteCount + balance.returningByteCount, usedByteCount: balance.tableByteCount)
+        let isExtreme: Bool = limit == GarbagePolicy.smallestLimit || limit == GarbagePolicy.largestLimit
+        guard abs(limit - garbageLimit) > (isExtreme ? 0 : garbageLimit / 16) else { return }
         garbageLimit = limit
         for table in shard.tableIDs.compactMap(shard.table) {
             table.compaction.invalidateRequests()
@@ -90,6 +94,7 @@ package final class CompactionScheduler: @unchecked Sendable {
         while !shard.isClosed, let request = nextRequest() {
             let id: UUID = shard.maintenance.compactor.makeTaskID()
             request.table.compaction.claim(request.generations, settled: request.settledGenerations)
+            shard.ledger.addCompactions(1)
             runningCompactions[id] = BackgroundCompaction(
                 byteCount: request.byteCount, isSurvey: request.kind == .survey,
                 work: shard.host.background.run("compact", on: shard.loop) { [self, shard] in
@@ -104,7 +109,8 @@ package final class CompactionScheduler: @unchecked Sendable {
                         requestCompaction(request.table)
                     }
                     startCompactions()
-                    withExtendedLifetime(shard) {}
+                    // Only now, so that writes see no gap between a survey and its compaction.
+                    shard.ledger.addCompactions(-1)
                 })
         }
     }
@@ -183,7 +189,7 @@ package final class CompactionScheduler: @unchecked Sendable {
                 }
                 if request.kind == .compactWhileIdle { table.compaction.addIdleCredit(-request.byteCount) }
                 try await shard.maintenance.compactor.compact(
-                    generations, of: table, .compaction, yieldsToLockWaiters: true, isAutomatic: true)
+                    generations, of: table, .compaction, isAutomatic: true, whenSplit: { _ in })
             case .survey:
                 // It says nothing about the last failure of a compaction.
                 return try await table.surveyGarbage(in: table.sstables(generations))

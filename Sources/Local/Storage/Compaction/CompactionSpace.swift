@@ -1,81 +1,129 @@
 import DataModel
 import Environment
 
-/// Keeps the compactions of a table from filling the disk.
+/// Fits one compaction into the disk space that the ledger allows, and holds its reservation.
 struct CompactionSpace {
+    enum Plan {
+        case merge(IncrementalCompaction)
+        /// One input is first rewritten as small SSTables, which the merge can then free one by one.
+        case split(IncrementalCompaction)
+        /// A task needs the table's exclusive lock, and the compaction has not had its turn.
+        case yielded
+    }
+
+    /// A compaction of this size takes no turn.
+    private static let smallByteCount: Int = 1 << 20
+
     let table: TableStore
     let shard: ShardStore
     let kind: CompactionKind
-    /// The caller of `fitting` must end it.
-    let turn: SpaceQueue.Turn = SpaceQueue.Turn()
+    /// An automatic compaction leaves room for writes, and fails if its inputs have no token in common.
+    let isAutomatic: Bool
+    private(set) var reservation: DiskReservation?
+    /// The live bytes of each input, by generation.
+    private var sizes: [UInt64: Int] = [:]
+    private var pieceByteLimit: Int = .max
 
-    private static let smallByteCount: Int = 1 << 20
-    private static let leastPieceByteCount: Int = 4 << 20
-    /// The backoff delays while recently replaced SSTables of any shard are still being read or removed.
-    static let backoffDelays: [Duration] = [1, 10, 100, 400, 1_500].map { .milliseconds($0) }
-
-    /// Returns a compaction that fits in the free disk space, omitting the largest inputs if necessary.
-    ///
-    /// - Parameter mustOverlap: whether to fail if the remaining SSTables have no token in common.
-    /// - Parameter yields: whether to return nil rather than wait while a task needs the table's exclusive lock.
-    func fitting(_ inputs: [LiveSSTable], mustOverlap: Bool, yields: Bool) async throws(StorageError)
-        -> IncrementalCompaction?
-    {
-        var sizes: [UInt64: Int] = [:]
-        for file in inputs {
-            sizes[file.generation] = file.table.scale(
-                try await file.table.byteCount(in: file.entry.tokens, shard.cache))
-        }
-        // Cleanup on a nearly full disk must have room to rewrite any one SSTable.
-        let limit: Int =
-            sizes.values.reduce(0, +) <= Self.leastPieceByteCount
-            ? .max : max(Self.leastPieceByteCount, try await freeByteCount() / 16 + shard.nodeByteCount / 16)
-        func makeCompaction(_ files: [LiveSSTable]) -> IncrementalCompaction {
-            IncrementalCompaction(files, sizes: sizes, pieceByteLimit: limit, of: table, in: shard)
-        }
-        let whole: IncrementalCompaction = try await allowingForGarbage(makeCompaction(inputs))
-        let needed: Int = whole.neededByteCount
-        func choose(free: Int, besides lent: Int) throws(StorageError) -> IncrementalCompaction {
-            let availableByteCount: Int = SpaceQueue.usable(of: free) + lent
-            if needed <= availableByteCount { return whole }
-            var chosen: [LiveSSTable] = inputs.sorted { ($0.byteCount, $0.generation) < ($1.byteCount, $1.generation) }
-            while chosen.count > 1, makeCompaction(chosen).neededByteCount > availableByteCount {
-                chosen.removeLast()
-            }
-            let depth: Int = mustOverlap ? OverlapSet.depth(chosen.map(\.entry.tokens)) : chosen.count
-            guard depth > 1 else { throw outOfSpaceError(needed: needed, free: free) }
-            return makeCompaction(inputs.filter { file in chosen.contains { $0.generation == file.generation } })
-        }
-        let free: Int = try await freeByteCount(needing: needed)
-        if needed <= Self.smallByteCount { return try choose(free: free, besides: 0) }
-        // What would not fit even after the running compactions must not hold up the queue.
-        let hoped: IncrementalCompaction = try choose(free: free, besides: shard.space.compactions.begunByteCount)
-        guard try await waitForTurn(of: hoped, yields: yields) else { return nil }
-        let left: Int = try await freeByteCount(needing: hoped.neededByteCount)
-        return hoped.neededByteCount <= SpaceQueue.usable(of: left) ? hoped : try choose(free: left, besides: 0)
+    init(_ table: TableStore, _ kind: CompactionKind, isAutomatic: Bool) {
+        (self.table, self.shard, self.kind, self.isAutomatic) = (table, table.shard, kind, isAutomatic)
     }
 
-    /// Measures how much smaller the output will be, if the compaction would otherwise take most of the free space. Each piece is
-    /// still checked at its full size before it is written.
-    private func allowingForGarbage(_ compaction: IncrementalCompaction) async throws(StorageError)
+    /// Returns what fits: all inputs, or else the split of a large one, or else all but the largest.
+    ///
+    /// - Parameter isResumable: whether the caller continues after `.split` and `.yielded`.
+    mutating func plan(_ inputs: [LiveSSTable], isResumable: Bool) async throws(StorageError) -> Plan {
+        for file in inputs { sizes[file.generation] = try await byteCount(of: file, in: file.entry.tokens) }
+        var balance: DiskBalance = try await shard.ledger.measure()
+        pieceByteLimit = balance.pieceByteLimit
+        let whole: IncrementalCompaction = try await allowingForGarbage(compaction(of: inputs), at: balance)
+        balance = try await shard.balance(needing: whole.neededByteCount, of: \.rewriteLimit)
+        if whole.neededByteCount <= Self.smallByteCount { return .merge(try choose(from: whole, at: balance)) }
+        // What would not fit even after the running rewrites must not hold up the queue.
+        balance.freeByteCount += exchange(&balance.returningByteCount, with: 0)
+        let split: IncrementalCompaction? =
+            isResumable && whole.neededByteCount > balance.sharedRewriteLimit
+            ? try await split(of: whole, at: balance) : nil
+        let hoped: IncrementalCompaction = if let split { split } else { try choose(from: whole, at: balance) }
+        guard try await waitForTurn(of: hoped, yields: isResumable) else { return .yielded }
+        balance = try await shard.balance(needing: hoped.neededByteCount, of: \.rewriteLimit)
+        if hoped.neededByteCount <= balance.rewriteLimit { return split == nil ? .merge(hoped) : .split(hoped) }
+        return .merge(try choose(from: whole, at: balance))
+    }
+
+    private func limit(_ balance: DiskBalance) -> Int {
+        isAutomatic ? balance.sharedRewriteLimit : balance.rewriteLimit
+    }
+
+    private func compaction(of files: [LiveSSTable]) -> IncrementalCompaction {
+        IncrementalCompaction(files, sizes: sizes, pieceByteLimit: pieceByteLimit, of: table, in: shard)
+    }
+
+    private func byteCount(of file: LiveSSTable, in tokens: ClosedRange<Token>) async throws(StorageError) -> Int {
+        file.table.scale(try await file.table.byteCount(in: tokens, shard.cache))
+    }
+
+    /// Omits the largest inputs until the rest fits.
+    private func choose(from whole: IncrementalCompaction, at balance: DiskBalance) throws(StorageError)
         -> IncrementalCompaction
     {
-        guard compaction.isInPieces, compaction.neededByteCount > Self.smallByteCount,
-            try await compaction.neededByteCount > freeByteCount() / 2
+        let available: Int = limit(balance)
+        if whole.neededByteCount <= available { return whole }
+        var chosen: [LiveSSTable] = whole.inputs.sorted {
+            ($0.byteCount, $0.generation) < ($1.byteCount, $1.generation)
+        }
+        while chosen.count > 1, compaction(of: chosen).neededByteCount > available { chosen.removeLast() }
+        guard (isAutomatic ? OverlapSet.depth(chosen.map(\.entry.tokens)) : chosen.count) > 1 else {
+            throw shard.shortage(of: .compaction, needing: whole.neededByteCount, available: available)
+        }
+        let generations: Set<UInt64> = Set(chosen.map(\.generation))
+        return compaction(of: whole.inputs.filter { generations.contains($0.generation) })
+    }
+
+    /// Returns the rewrite of the largest input that fits, frees its space, and becomes SSTables of at most half its size.
+    private func split(of whole: IncrementalCompaction, at balance: DiskBalance) async throws(StorageError)
+        -> IncrementalCompaction?
+    {
+        guard whole.inputs.count > 1 else { return nil }
+        let large: [LiveSSTable] = whole.inputs.filter { $0.byteCount > 2 * pieceByteLimit && !$0.isShared }
+        for file in large.sorted(by: { ($1.byteCount, $0.generation) < ($0.byteCount, $1.generation) }) {
+            let split: IncrementalCompaction = compaction(of: [file])
+            guard split.neededByteCount <= limit(balance), await !shard.backups.keeps(file, of: table) else { continue }
+            // A large partition cannot be divided.
+            var largest: Int = 0
+            for tokens in split.pieceTokens { largest = max(largest, try await byteCount(of: file, in: tokens)) }
+            if largest <= file.byteCount / 2 { return split }
+        }
+        return nil
+    }
+
+    /// Measures how much smaller the output will be, if the compaction would otherwise not fit beside the writes. Each piece is
+    /// still checked at its full size before it is written.
+    private func allowingForGarbage(_ compaction: IncrementalCompaction, at balance: DiskBalance)
+        async throws(StorageError) -> IncrementalCompaction
+    {
+        guard compaction.isInPieces, compaction.inputs.count > 1,
+            compaction.neededByteCount > max(Self.smallByteCount, balance.sharedRewriteLimit / 2)
         else { return compaction }
         var measured: IncrementalCompaction = compaction
+        if let known = table.compaction.garbage, known.generations == compaction.inputs.map(\.generation).sorted() {
+            measured.keptShare = min(1, 1.02 - Double(known.garbageByteCount) / Double(max(1, known.byteCount)))
+            return measured
+        }
         do {
-            measured.keptShare = min(1, try await 1.05 - GarbageSurvey(compaction.inputs, of: table).garbageShare())
+            measured.keptShare = min(1, try await 1.02 - GarbageSurvey(compaction.inputs, of: table).garbageShare())
         } catch .damaged {
             // The corruption is reported or skipped when the rows are read.
         }
         return measured
     }
 
-    private func waitForTurn(of compaction: IncrementalCompaction, yields: Bool) async throws(StorageError) -> Bool {
-        let queue: SpaceQueue = shard.space.compactions
-        queue.enqueue(turn, byteCount: compaction.peakByteCount)
-        if queue.begin(turn, freeByteCount: try await freeByteCount()) { return true }
+    private mutating func waitForTurn(of compaction: IncrementalCompaction, yields: Bool) async throws(StorageError)
+        -> Bool
+    {
+        let turn: DiskReservation = shard.ledger.reserve(
+            compaction.peakByteCount, for: .compaction, table: table.displayName)
+        reservation = turn
+        if shard.ledger.begin(turn, at: try await shard.ledger.measure()) { return true }
         try shard.maintenance.compactor.checkIsStillValid(compaction.inputs.map(\.generation), of: table)
         // Operators see a waiting compaction, and they and truncations can cancel it.
         let waiting: ActiveCompaction = ActiveCompaction(
@@ -85,58 +133,26 @@ struct CompactionSpace {
             table.compaction.end(waiting)
             waiting.resumeWaiters()
         }
-        repeat {
-            try await SpaceQueue.pause(shard.host.time)
-            let free: Int = try await freeByteCount()
-            if waiting.isCancelled || shard.isClosed { throw .cancelled }
-            if queue.begin(turn, freeByteCount: free) { return true }
-        } while !(yields && table.compactionLock.isAwaited)
-        return false
+        return try await shard.waitForTurn(of: turn) { [table] () throws(StorageError) in
+            if waiting.isCancelled { throw .cancelled }
+            return yields && table.compactionLock.isAwaited
+        }
     }
 
-    /// Rechecks the free space. A compaction relies on freeing finished inputs, but snapshots, backups and readers may
-    /// pin them.
+    /// Rechecks the free space before a piece. A compaction relies on freeing finished inputs, but snapshots, backups and
+    /// readers may pin them.
     func checkFreeSpace(for compaction: IncrementalCompaction, upTo end: Token, of running: ActiveCompaction)
         async throws(StorageError)
     {
-        shard.space.compactions.resize(turn, to: compaction.peakByteCount)
+        reservation?.resize(to: compaction.peakByteCount, heldByteCount: compaction.heldByteCount)
         guard compaction.isInPieces else { return }
         var needed: Int = 0
         for file in compaction.inputs where file.entry.tokens.lowerBound <= end {
-            needed += file.table.scale(
-                try await file.table.byteCount(in: file.entry.tokens.clamped(to: .minimum...end), shard.cache))
+            needed += try await byteCount(of: file, in: file.entry.tokens.clamped(to: .minimum...end))
         }
         needed = compaction.withIndexes(needed)
-        let free: Int = try await freeByteCount(needing: needed)
+        let available: Int = try await shard.balance(needing: needed, of: \.rewriteLimit).rewriteLimit
         if running.isCancelled { throw .cancelled }
-        if needed > SpaceQueue.usable(of: free) { throw outOfSpaceError(needed: needed, free: free) }
-    }
-
-    private var streamByteCount: Int { shard.space.claimedByteCount }
-
-    private func freeByteCount(needing neededByteCount: Int) async throws(StorageError) -> Int {
-        var free: Int = try await freeByteCount()
-        for pause in Self.backoffDelays
-        where neededByteCount > SpaceQueue.usable(of: free)
-            && (shard.slices.count > 1 || shard.directory.hasRetiredFiles)
-        {
-            do { try await shard.host.time.sleep(for: pause) } catch { throw .cancelled }
-            free = try await freeByteCount()
-        }
-        guard neededByteCount > SpaceQueue.usable(of: free) else { return free }
-        await shard.backups.reclaimDiskSpace(for: neededByteCount + neededByteCount / 8 + streamByteCount)
-        return try await freeByteCount()
-    }
-
-    private func freeByteCount() async throws(StorageError) -> Int {
-        do throws(DiskError) {
-            let free: Int = try await shard.host.disk.freeByteCount(shard.directory.folder)
-            return max(0, free - streamByteCount)
-        } catch { throw StorageError(error) }
-    }
-
-    private func outOfSpaceError(needed: Int, free: Int) -> StorageError {
-        .outOfSpace(
-            "\(shard.directory.folder): compaction needs \(needed) bytes of disk space, but only \(free) are free")
+        if needed > available { throw shard.shortage(of: .compaction, needing: needed, available: available) }
     }
 }

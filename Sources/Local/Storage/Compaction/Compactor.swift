@@ -41,6 +41,8 @@ final class Compactor: @unchecked Sendable {
     func compact(
         _ table: TableStore, _ kind: CompactionKind, choosing choose: ([LiveSSTable]) -> [LiveSSTable]
     ) async throws(StorageError) {
+        shard.ledger.addCompactions(1)
+        defer { shard.ledger.addCompactions(-1) }
         await table.compactionLock.lockExclusive()
         var remaining: [UInt64] = choose(table.compactable).map(\.generation)
         while !table.compaction.isBlocked, !shard.isClosed {
@@ -52,7 +54,7 @@ final class Compactor: @unchecked Sendable {
             var failure: StorageError?
             do throws(StorageError) {
                 // If the compaction stops early, the next iteration continues with the rest of its inputs.
-                if try await compact(claimed, of: table, kind, yieldsToLockWaiters: true) { remaining = [] }
+                if try await compact(claimed, of: table, kind, whenSplit: { remaining += $0 }) { remaining = [] }
             } catch { failure = error }
             table.compaction.unclaim(claimed)
             table.compactionLock.unlockShared()
@@ -77,20 +79,28 @@ final class Compactor: @unchecked Sendable {
     /// - Parameters:
     ///   - generations: identify the inputs. Holding the SSTables themselves would keep them on disk until the end.
     ///   - avoided: tokens that are skipped, along with any corrupt data in their range.
-    ///   - yieldsToLockWaiters: whether to stop after a piece if another task is waiting for the exclusive lock.
     ///   - isAutomatic: whether the scheduler would repeat a compaction that achieved nothing.
     ///   - whenDone: called with the result if the compaction completes.
+    ///   - whenSplit: set if the caller resumes a compaction that has stopped early. It then stops after a piece if another
+    ///     task is waiting for the exclusive lock, and after splitting an input, whose successors this closure receives.
     /// - Returns: whether the compaction completed.
     @discardableResult
     func compact(
         _ generations: [UInt64], of table: TableStore, _ kind: CompactionKind = .compaction,
-        avoiding avoided: TokenRanges? = nil, yieldsToLockWaiters: Bool = false, isAutomatic: Bool = false,
-        whenDone: (CompactionResult) -> Void = { _ in }
+        avoiding avoided: TokenRanges? = nil, isAutomatic: Bool = false,
+        whenDone: (CompactionResult) -> Void = { _ in }, whenSplit: (([UInt64]) -> Void)? = nil
     ) async throws(StorageError) -> Bool {
-        let space: CompactionSpace = CompactionSpace(table: table, shard: shard, kind: kind)
-        defer { shard.space.compactions.end(space.turn) }
-        guard var compaction = try await plan(generations, space, isAutomatic: isAutomatic, yields: yieldsToLockWaiters)
-        else { return false }
+        var space: CompactionSpace = CompactionSpace(table, kind, isAutomatic: isAutomatic)
+        defer { space.reservation?.release() }
+        var compaction: IncrementalCompaction
+        var isSplit: Bool = false
+        switch try await plan(generations, in: &space, isResumable: whenSplit != nil) {
+        case .yielded: return false
+        case .merge(let planned): compaction = planned
+        case .split(let planned): (compaction, isSplit) = (planned, true)
+        }
+        try await shard.willDropForeignRows(of: compaction.inputs, in: table)
+        try checkIsStillValid(compaction.inputs.map(\.generation), of: table)
         let running = ActiveCompaction(
             CompactionRun(inputs: compaction.inputs.map(\.table), avoiding: avoided), kind, id: makeTaskID())
         table.compaction.begin(running)
@@ -99,10 +109,29 @@ final class Compactor: @unchecked Sendable {
             running.resumeWaiters()
         }
         shard.maintenance.scheduler.scheduleReport()
-        let pass: CompactionPass = running.run.begin(compaction.job(appliesOtherTombstones: kind == .garbageCollection))
+        let (result, isComplete): (CompactionResult, Bool) = try await run(
+            &compaction, as: running, in: space, yields: whenSplit != nil && !isSplit)
+        if isComplete { table.counters.compactionCount += 1 }
+        if isSplit { whenSplit?(result.outputs.map(\.generation)) } else if isComplete { whenDone(result) }
+        onCompacted?(CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
+        return isComplete && !isSplit
+    }
+
+    /// Writes and commits the pieces.
+    ///
+    /// - Parameter yields: whether to stop after a piece if another task is waiting for the exclusive lock.
+    private func run(
+        _ compaction: inout IncrementalCompaction, as running: ActiveCompaction, in space: CompactionSpace, yields: Bool
+    ) async throws(StorageError) -> (result: CompactionResult, isComplete: Bool) {
+        let table: TableStore = compaction.table
+        var job: CompactionJob = compaction.job(appliesOtherTombstones: running.kind == .garbageCollection)
+        job.reservation = space.reservation
+        let pass: CompactionPass = running.run.begin(job)
         var result = CompactionResult(of: running.run)
-        try await space.checkFreeSpace(for: compaction, upTo: pass.nextPieceEnd, of: running)
-        while let part = try await pass.next() {
+        var isComplete: Bool = false
+        repeat {
+            try await space.checkFreeSpace(for: compaction, upTo: pass.nextPieceEnd, of: running)
+            guard let part = try await pass.next() else { break }
             let output: LiveSSTable? = try await open(part, of: compaction)
             let isOnlyPiece: Bool = part.isLast && compaction.doneEnd == nil
             if let output {
@@ -116,38 +145,23 @@ final class Compactor: @unchecked Sendable {
             try await replace(&compaction, with: output, after: part)
             if let description = part.output { result.outputs.append(description) }
             table.counters.compactedByteCount += part.output?.byteCount ?? 0
-            if part.isLast { break }
+            isComplete = part.isLast
             // Stopping leaves both the output and its inputs on the disk.
-            if yieldsToLockWaiters, table.compactionLock.isAwaited, await !shard.isDiskShort() {
-                result.count(pass)
-                onCompacted?(
-                    CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
-                return false
-            }
-            try await space.checkFreeSpace(for: compaction, upTo: pass.nextPieceEnd, of: running)
-        }
+            if !isComplete, yields, table.compactionLock.isAwaited, await !shard.isDiskShort() { break }
+        } while !isComplete
         result.count(pass)
-        table.counters.compactionCount += 1
-        whenDone(result)
-        onCompacted?(CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
-        return true
+        return (result, isComplete)
     }
 
-    private func plan(_ generations: [UInt64], _ space: CompactionSpace, isAutomatic: Bool, yields: Bool)
-        async throws(StorageError) -> IncrementalCompaction?
+    private func plan(_ generations: [UInt64], in space: inout CompactionSpace, isResumable: Bool)
+        async throws(StorageError) -> CompactionSpace.Plan
     {
-        let table: TableStore = space.table
-        let compaction: IncrementalCompaction?
         do throws(StorageError) {
-            compaction = try await space.fitting(table.sstables(generations), mustOverlap: isAutomatic, yields: yields)
+            return try await space.plan(space.table.sstables(generations), isResumable: isResumable)
         } catch {
-            try checkIsStillValid(generations, of: table)
+            try checkIsStillValid(generations, of: space.table)
             throw error
         }
-        guard let compaction else { return nil }
-        try await shard.willDropForeignRows(of: compaction.inputs, in: table)
-        try checkIsStillValid(compaction.inputs.map(\.generation), of: table)
-        return compaction
     }
 
     /// Detects a truncation or shutdown during planning, when the compaction is not yet registered for cancellation.
@@ -182,8 +196,7 @@ final class Compactor: @unchecked Sendable {
             throw error
         }
         try await replace(compaction.inputs, with: added, keeping: rest, in: table)
-        compaction.inputs = rest
-        compaction.doneEnd = part.end
+        compaction.advance(past: part, keeping: rest)
     }
 
     /// - Parameter rest: what stays live of the inputs.
@@ -225,9 +238,9 @@ final class Compactor: @unchecked Sendable {
         let share: Double =
             Double(file.table.scale(try await file.table.byteCount(in: kept, shard.cache))) / Double(file.byteCount)
         let byteCount: Int = table.byteCountWithIndexes(of: file)
-        let claim: StreamSpace.Claim = try await shard.space.claim(Int(Double(byteCount) * share * 17 / 16), in: shard)
-        { table.compaction.isBlocked }
-        defer { claim.release() }
+        let reservation: DiskReservation = try await shard.reserve(
+            Int(Double(byteCount) * share * 17 / 16), for: .cleanup, of: table)
+        defer { reservation.release() }
         let options: SSTableWriter.Options = try await table.extractOptions()
         try checkIsStillValid([file.generation], of: table)
         guard table.rangeState.owned == owned else { throw .cancelled }
@@ -243,7 +256,7 @@ final class Compactor: @unchecked Sendable {
         var result: CompactionResult = CompactionResult(of: running.run)
         result.outputs = try await Extraction(source: file.table, outputs: [writer], host: shard.host, loop: shard.loop)
             .run { (byteCount) throws(StorageError) in
-                claim.use(byteCount)
+                reservation.consume(byteCount)
                 running.run.note(writtenByteCount: running.run.doneByteCount + byteCount)
                 try await shard.throttle.spend(byteCount)
                 if running.isCancelled { throw .cancelled }

@@ -34,10 +34,11 @@ struct GarbagePolicy {
     /// - Parameter files: the live SSTables that are not being compacted.
     func plans(_ files: [CompactionCandidate]) -> [CompactionPlan] {
         let plans: [CompactionPlan] = strategy.plans(files, context)
-        // A backlog that is cleared in seconds must not wait for a compaction of the whole table.
-        guard plans.allSatisfy({ $0.depth < GarbagePolicy.backlogDepth }), let plan = garbagePlan(files) else {
-            return plans
-        }
+        // A backlog that is cleared in seconds must not wait for a compaction of the whole table, unless writes need its space.
+        guard
+            plans.allSatisfy({ $0.depth < GarbagePolicy.backlogDepth })
+                || context.garbageLimit < GarbagePolicy.largestLimit / 2, let plan = garbagePlan(files)
+        else { return plans }
         // The strategy's plans need not wait until a survey can start.
         if plan.reason == .survey { return [plan] + plans }
         let taken: Set<UInt64> = Set(plan.generations)

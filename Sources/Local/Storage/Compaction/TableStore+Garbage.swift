@@ -6,7 +6,7 @@ extension TableStore {
     /// Samples SSTables, and records the estimate from which `GarbagePolicy` decides.
     func surveyGarbage(in files: [LiveSSTable]) async throws(StorageError) {
         let share: Double = try await GarbageSurvey(files, of: self).garbageShare()
-        if share > 0 { shard.maintenance.scheduler.noteFreeSpace(try await freeByteCount()) }
+        if share > 0 { shard.maintenance.scheduler.noteBalance(try await shard.ledger.measure()) }
         compaction.garbage = GarbageEstimate(files.map(candidate), share: share, compactionContext)
     }
 
@@ -15,15 +15,8 @@ extension TableStore {
         var addedByteCount: Int = -(compaction.garbage?.garbageByteCount ?? 0)
         for file in files where await shard.backups.keeps(file, of: self) { addedByteCount += file.byteCount }
         guard addedByteCount > 0 else { return false }
-        // The other shards are about to do the same. A quarter of the disk stays free.
-        let free: Int = try await freeByteCount()
-        return addedByteCount * shard.slices.count > free - (free / 4 + shard.nodeByteCount / 4)
-    }
-
-    private func freeByteCount() async throws(StorageError) -> Int {
-        do { return try await shard.host.disk.freeByteCount(shard.directory.folder) } catch {
-            throw StorageError(error)
-        }
+        // The other shards are about to do the same.
+        return try await addedByteCount * shard.slices.count > shard.ledger.measure().duplicableByteCount
     }
 
     /// The garbage that the last survey has found, less what compactions have removed since.

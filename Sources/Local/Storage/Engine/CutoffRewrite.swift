@@ -17,7 +17,9 @@ struct CutoffRewrite {
     private static let stepsPerYield: Int = 64
 
     /// Writes the copy, which no manifest lists yet. Returns nil if it would be empty.
-    func run(for table: TableStore, in shard: ShardStore) async throws(StorageError) -> LiveSSTable? {
+    func run(for table: TableStore, in shard: ShardStore, _ reservation: DiskReservation) async throws(StorageError)
+        -> LiveSSTable?
+    {
         let options = SSTableWriter.Options(
             table: table.definition, format: shard.directory.sstableFormat, stripe: shard.stripe,
             generation: shard.directory.allocateGeneration(),
@@ -26,7 +28,7 @@ struct CutoffRewrite {
             in: shard.directory.folder, disk: shard.host.disk, options: options)
         let description: SSTableDescription?
         do throws(StorageError) {
-            try await copy(to: writer, of: table, nowSeconds: shard.maintenance.compactor.expirySeconds)
+            try await copy(to: writer, reservation, of: table, nowSeconds: shard.maintenance.compactor.expirySeconds)
             description = try await writer.finish()
         } catch {
             await writer.abort()
@@ -41,7 +43,9 @@ struct CutoffRewrite {
         return copy
     }
 
-    private func copy(to writer: SSTableWriter, of table: TableStore, nowSeconds: Int64) async throws(StorageError) {
+    private func copy(to writer: SSTableWriter, _ reservation: DiskReservation, of table: TableStore, nowSeconds: Int64)
+        async throws(StorageError)
+    {
         let source: any SourceCursor = file.table.makeCursor(
             ReadCommand(partitions: .all), cache: nil, avoiding: unreadable)
         let cursor = ReadCursor(sources: [source], isReversed: false)
@@ -85,7 +89,10 @@ struct CutoffRewrite {
                 return
             }
             if table.compaction.isBlocked { throw .cancelled }
-            if writer.needsDrain { try await writer.drain() }
+            if writer.needsDrain {
+                try await writer.drain()
+                reservation.consume(writer.byteCount - reservation.writtenByteCount)
+            }
             if step % CutoffRewrite.stepsPerYield == 0 { await Task.yield() }
         }
     }

@@ -8,7 +8,7 @@ import Environment
 ///     pieces   ├── done ──┼── done ──┼── next ──┼───┤          are then visible only after its end.
 struct IncrementalCompaction {
     private struct Piece {
-        let end: Token
+        let tokens: ClosedRange<Token>
         /// The piece's share of the inputs, assuming evenly distributed partitions.
         let byteCount: Int
         /// The size of the inputs that end in this piece and are not shared with another shard.
@@ -25,8 +25,10 @@ struct IncrementalCompaction {
                     freed += file.byteCount
                 }
             }
-            (end, byteCount, freedByteCount) = (tokens.upperBound, Int(share), freed)
+            (self.tokens, byteCount, freedByteCount) = (tokens, Int(share), freed)
         }
+
+        var end: Token { tokens.upperBound }
     }
 
     /// A tombstone has its coordinator's time, which may be ahead.
@@ -34,9 +36,11 @@ struct IncrementalCompaction {
 
     let table: TableStore
     /// The inputs as they are live now, each restricted to its uncompacted range.
-    var inputs: [LiveSSTable]
+    private(set) var inputs: [LiveSSTable]
     /// The token up to which the compaction is done. Nil at the start.
-    var doneEnd: Token?
+    private(set) var doneEnd: Token?
+    /// The size of the finished pieces, less that of the inputs which they have made obsolete.
+    private(set) var heldByteCount: Int = 0
     private let shard: ShardStore
     /// The token range that the inputs cover together.
     private let span: ClosedRange<Token>
@@ -164,7 +168,15 @@ struct IncrementalCompaction {
         }
     }
 
+    /// - Parameter rest: the result of `rest(after:in:)`.
+    mutating func advance(past part: CompactionPart, keeping rest: [LiveSSTable]) {
+        let replaced: Int = inputs.reduce(0) { $0 + $1.byteCount } - rest.reduce(0) { $0 + $1.byteCount }
+        heldByteCount += (part.output?.byteCount ?? 0) - replaced
+        (inputs, doneEnd) = (rest, part.end)
+    }
+
     var isInPieces: Bool { pieces.count > 1 }
+    var pieceTokens: [ClosedRange<Token>] { pieces.map(\.tokens) }
 
     /// The peak disk space that the compaction needs. Outputs exist before their inputs are deleted, and an input is
     /// deleted only when all its pieces are done.

@@ -128,22 +128,19 @@ final class MemtableFlusher: @unchecked Sendable {
             if failure != nil, await !pauseBeforeRetry() { break }
         }
         isFlushing = false
+        if flushQueue.isEmpty, flushFailure != nil {
+            // A truncation has discarded the memtables that could not be flushed.
+            flushFailure = nil
+            shard.health.setWriteRejection(.shard(shard.index), nil)
+            shard.maintenance.disk.requestRenewal()
+        }
         for entry in flushQueue { entry.memtable.resumeWaiters(flushFailure ?? .closed) }
     }
 
-    /// Reports low disk space if the memtables may not fit.
     private func checkSpace() async {
         // Recreate the reserve that was released on a full disk, once there is space.
         if shard.index == 0 { await SpaceReserve(in: shard.options.dataDirectory, disk: shard.host.disk).fill() }
-        do throws(DiskError) {
-            let free: Int = try await shard.host.disk.freeByteCount(shard.directory.folder)
-            shard.maintenance.scheduler.noteFreeSpace(free)
-            guard free < shard.options.memtableByteCount else { return }
-            shard.health.report(.spaceIsLow(path: shard.directory.folder, freeByteCount: free))
-            await shard.backups.reclaimDiskSpace()
-        } catch {
-            // The next flush will detect the disk problem.
-        }
+        shard.maintenance.disk.requestRenewal()
     }
 
     /// Returns false if there will be no retry. Waiters that arrive during the delay always get an attempt.

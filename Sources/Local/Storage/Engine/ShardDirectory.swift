@@ -8,6 +8,7 @@ final class ShardDirectory: @unchecked Sendable {
     let host: Host
     private let loop: any Loop
     private let cache: BlockCache
+    private let ledger: DiskLedger
     private let tokens: ClosedRange<Token>
     private let stripe: TokenStripe
     /// The path of the shard's directory.
@@ -27,19 +28,20 @@ final class ShardDirectory: @unchecked Sendable {
     private var strays: [UInt64] = []
     /// By path, the open SSTables that are no longer live but may still be read. A file can be open several times.
     private var lingeringIDs: [String: Set<UInt64>] = [:]
-    /// The paths of the SSTables that are no longer live and not removed yet.
-    private var retired: Set<String> = []
+    /// By path, the sizes of the SSTables that are no longer live and not removed yet.
+    private var retired: [String: Int] = [:]
     /// Returns the state of the saved hash trees, which every edit of the manifest records.
     var savedHashes: () -> ShardManifest.HashSave? = { nil }
 
     init(
         folder: String, manifest: ShardManifest, tokens: ClosedRange<Token>, stripe: TokenStripe,
         options: StorageOptions, cache: BlockCache,
-        host: Host, loop: any Loop
+        ledger: DiskLedger, host: Host, loop: any Loop
     ) {
         self.host = host
         self.loop = loop
         self.cache = cache
+        self.ledger = ledger
         self.tokens = tokens
         self.stripe = stripe
         self.folder = folder
@@ -161,8 +163,8 @@ final class ShardDirectory: @unchecked Sendable {
         lingeringIDs[path]?.remove(id)
         guard lingeringIDs[path]?.isEmpty == true else { return }
         lingeringIDs[path] = nil
-        guard retired.contains(path) else { return }
-        defer { retired.remove(path) }
+        guard retired[path] != nil else { return }
+        defer { ledger.addRetired(-(retired.removeValue(forKey: path) ?? 0)) }
         // If this fails, the next start removes the file, because no manifest lists it.
         try? await host.disk.remove(path)
     }
@@ -172,7 +174,11 @@ final class ShardDirectory: @unchecked Sendable {
 
     /// Removes obsolete SSTables once all readers have finished, including those that opened the files earlier.
     func retire(_ files: [LiveSSTable]) {
-        retired.formUnion(files.map(\.table.path))
+        for file in files where retired[file.table.path] == nil {
+            let byteCount: Int = file.table.scale(file.byteCount)
+            retired[file.table.path] = byteCount
+            ledger.addRetired(byteCount)
+        }
         release(files)
     }
 

@@ -7,6 +7,7 @@ import Primitives
 /// `ShardStore.schedule`, which skips the job once the shard is gone.
 final class ShardMaintenance {
     let flusher: MemtableFlusher
+    let disk: DiskBackpressure
     let compactor: Compactor
     let scheduler: CompactionScheduler
     let indexBuilder: SecondaryIndexBuilder
@@ -17,6 +18,7 @@ final class ShardMaintenance {
 
     init(_ shard: ShardStore) {
         self.flusher = MemtableFlusher(shard)
+        self.disk = DiskBackpressure(shard)
         self.compactor = Compactor(shard)
         self.scheduler = CompactionScheduler(shard)
         self.indexBuilder = SecondaryIndexBuilder(shard)
@@ -31,6 +33,7 @@ final class ShardMaintenance {
         // If this fails, the unflushed data is still in the commit log.
         try? await flusher.flushAll()
         await flusher.waitUntilStopped()
+        await disk.stop()
         await scheduler.waitUntilStopped()
         for search in deadRowSearches.values { await search.wait() }
         await indexBuilder.stop()

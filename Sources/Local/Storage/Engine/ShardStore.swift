@@ -44,8 +44,8 @@ public final class ShardStore: @unchecked Sendable {
     let tokens: ClosedRange<Token>
     package let stripe: TokenStripe
     package let slices: ShardSlices
-    /// The disk space that the streams and rewrites of all shards have claimed.
-    let space: StreamSpace
+    /// The same in all shards.
+    package let ledger: DiskLedger
     let sharedFiles: SharedSSTables
     private(set) var tables: [UUID: TableStore] = [:]
     /// Caches the last table lookup, because hashing an ID costs about 5% of a replica write.
@@ -79,12 +79,13 @@ public final class ShardStore: @unchecked Sendable {
     struct Throttles {
         let rates: BackgroundRates
         let reads: ReadScheduler
-        let space: StreamSpace = StreamSpace()
+        let ledger: DiskLedger
         let sharedFiles: SharedSSTables = SharedSSTables()
 
         init(_ options: StorageOptions, _ host: Host) {
             reads = ReadScheduler(byteLimit: options.readByteCount, host: host)
             rates = BackgroundRates(options, host.time)
+            ledger = DiskLedger(directory: options.dataDirectory, disk: host.disk, time: host.time)
         }
     }
 
@@ -99,7 +100,7 @@ public final class ShardStore: @unchecked Sendable {
         self.time = host.time
         self.options = options
         self.rates = throttles.rates
-        self.space = throttles.space
+        self.ledger = throttles.ledger
         self.sharedFiles = throttles.sharedFiles
         self.slices = slices
         self.tokens = slices.tokens(of: index)
@@ -113,7 +114,7 @@ public final class ShardStore: @unchecked Sendable {
                 flushThreshold: options.flushThreshold))
         self.directory = ShardDirectory(
             folder: folder, manifest: manifest, tokens: tokens, stripe: stripe, options: options, cache: cache,
-            host: host, loop: loop)
+            ledger: ledger, host: host, loop: loop)
         self.backups = ShardBackups(shard: index, host: host, options: options, health: health)
         directory.savedHashes = { [unowned self] in
             mustBeOnLoop()
@@ -198,11 +199,11 @@ public final class ShardStore: @unchecked Sendable {
     /// Hot: once per write.
     ///
     /// - Throws: `.overloaded` if the write must wait for admission; the flush error if memory cannot be freed;
-    ///   `.tooLarge`; `.decoding`; `.closed` for a dropped table; or the commit log's error. The mutation is then not
-    ///   applied.
+    ///   `.outOfSpace`; `.tooLarge`; `.decoding`; `.closed` for a dropped table; or the commit log's error. The mutation is
+    ///   then not applied.
     public func apply(_ mutation: RawSpan, to table: TableStore) throws(StorageError) -> LogPosition {
         mustBeOnLoop()
-        if budget.isLimited { try admit(mutation.byteCount) }
+        if budget.isLimited { try admit(mutation, to: table, byteCount: mutation.byteCount) }
         if isClosed || table.isDropped { throw .closed }
         let number: Int = table.counters.writeCount &+ 1
         if RecentRequests.includes(number) { sampleWrite(table.id, mutation) }
@@ -219,7 +220,9 @@ public final class ShardStore: @unchecked Sendable {
         mustBeOnLoop()
         require(directory.manifestFormat >= .records, "a record has several mutations only from formats 5 on")
         let byteCount: Int = writes.reduce(0) { $0 + $1.mutation.count }
-        if budget.isLimited { try admit(byteCount) }
+        if budget.isLimited, let first = writes.first {
+            try admit(first.mutation.span.bytes, to: first.table, byteCount: byteCount)
+        }
         if isClosed || writes.contains(where: { $0.table.isDropped }) { throw .closed }
         do throws(DecodingError) {
             for (mutation, table) in writes {
@@ -259,8 +262,11 @@ public final class ShardStore: @unchecked Sendable {
     }
 
     /// Admission control while writes are limited. If flushes are failing, the write is rejected with the flush error.
+    ///
+    /// - Parameter byteCount: includes the mutations that are derived from this one.
     @inline(never)
-    private func admit(_ byteCount: Int) throws(StorageError) {
+    private func admit(_ mutation: RawSpan, to table: TableStore, byteCount: Int) throws(StorageError) {
+        try maintenance.disk.admit(mutation, to: table)
         if budget.usedByteCount >= budget.memory.throttleByteCount {
             // A flush in progress will free memory, so more small SSTables would not help.
             if maintenance.flusher.flushQueue.isEmpty || budget.usedByteCount >= budget.memory.limitByteCount {
@@ -273,6 +279,7 @@ public final class ShardStore: @unchecked Sendable {
             if budget.usedByteCount >= budget.memory.limitByteCount { throw .overloaded }
         }
         guard !budget.isAdmitted, let bytesPerSecond = budget.bytesPerSecond else { return }
+        if budget.isLimitedOnlyByDisk, maintenance.disk.isExempt(table) { return }
         guard backpressure.admits(byteCount, bytesPerSecond: bytesPerSecond) else { throw .overloaded }
     }
 

@@ -202,7 +202,6 @@ extension StorageEngine {
         let name = "\(id)-\(host.time.monotonicNanoseconds)"
         let files: ImportedFiles = try await .gather(paths, for: name, in: options.dataDirectory, on: host.disk)
         do throws(StorageError) {
-            try await space.leaveReserve(from: ingest)
             for (index, file) in files.files.enumerated() {
                 try await ingest.add(
                     ImportedFiles.File(

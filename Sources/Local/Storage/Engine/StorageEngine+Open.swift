@@ -114,6 +114,7 @@ extension StorageEngine {
 
     /// Replaces the tables that were recreated while the node was down, and starts background work.
     private func begin(_ tables: [TableDefinition], isReplayPending: Bool) async throws(StorageError) {
+        try await onEachShard("check the disk space") { await $0.maintenance.disk.start() }
         let recreated: [TableDefinition] = tables.filter { $0.incarnation > 0 }
         let outdated: [[UUID]] = try await fromEachShard("find predecessors") { shard in
             recreated.filter { shard.holdsPredecessor(of: $0) }.map(\.id)
@@ -245,6 +246,7 @@ extension StorageEngine {
                     at: table.rangeState.lostFiles.map(\.entry.generation), of: table)
             }
             shard.maintenance.scheduler.restartIdleTimer()
+            shard.maintenance.disk.startObserving()
         }
         guard options.isCompactionEnabled, layoutNumber > 1 else { return }
         let work: any BackgroundWork = host.background.run("convert shards", on: host.loops[0]) {

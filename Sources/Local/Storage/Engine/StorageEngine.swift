@@ -64,7 +64,7 @@ public final class StorageEngine: Sendable {
         return chosen.isEmpty ? shards : chosen
     }
 
-    package var space: StreamSpace { shards[0].space }
+    package var ledger: DiskLedger { shards[0].ledger }
 
     /// The disk space reserved for recovering from a full disk.
     package var reserve: SpaceReserve { SpaceReserve(in: options.dataDirectory, disk: host.disk) }

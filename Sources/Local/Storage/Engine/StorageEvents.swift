@@ -72,6 +72,8 @@ package final class StorageHealth: Sendable {
     enum Component: Hashable, Sendable {
         case log
         case shard(Int)
+        /// The `DiskBackpressure` of a shard.
+        case disk(Int)
     }
 
     private struct State: Sendable {

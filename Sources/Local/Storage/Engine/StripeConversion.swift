@@ -35,26 +35,24 @@ struct StripeConversion: Sendable {
             if files.isEmpty { return }
             hasBegun = true
             var (waiting, hasAdvanced): (ArraySlice<SharedFile>, Bool) = (files[...], false)
-            while let first = waiting.first, let free = try? await freeByteCount(needing: first.byteCount / 8 * 9) {
+            while let first = waiting.first, let balance = try? await balance(needing: first.byteCount) {
                 let batch: ArraySlice<SharedFile> = StripeConversion.batch(
-                    of: waiting, byteLimit: min(free / 4, StripeConversion.shardByteLimit * engine.shards.count))
+                    of: waiting,
+                    byteLimit: min(
+                        balance.sharedRewriteLimit / 2, StripeConversion.shardByteLimit * engine.shards.count))
                 waiting = waiting.dropFirst(batch.count)
-                if await convert(Array(batch), freeByteCount: free) { hasAdvanced = true }
+                if await convert(Array(batch), at: balance) { hasAdvanced = true }
             }
             if hasAdvanced { continue }
             do { try await engine.host.time.sleep(for: StripeConversion.retryDelay) } catch { return }
         }
     }
 
-    /// If space is short, waits for the previous batch to be removed, and then evicts safety snapshots.
-    private func freeByteCount(needing byteCount: Int) async throws -> Int {
-        func read() async throws -> Int { try await engine.host.disk.freeByteCount(engine.options.dataDirectory) }
-        for delay in CompactionSpace.backoffDelays {
-            if case let free = try await read(), free >= byteCount { return free }
-            try await engine.host.time.sleep(for: delay)
-        }
-        try await engine.reclaimDiskSpace(for: byteCount)
-        return try await read()
+    private func balance(needing byteCount: Int) async throws(StorageError) -> DiskBalance {
+        let shard: ShardStore = engine.shards[0]
+        return try await LoopCall<DiskBalance>("find the free space", on: shard.loop, of: engine.host) {
+            () throws(StorageError) in try await shard.balance(needing: byteCount, of: \.rewriteLimit)
+        }.value()
     }
 
     private func sharedFiles() async throws(StorageError) -> [SharedFile] {
@@ -92,9 +90,9 @@ struct StripeConversion: Sendable {
     }
 
     /// Returns whether any shard has replaced one of the files.
-    private func convert(_ batch: [SharedFile], freeByteCount: Int) async -> Bool {
+    private func convert(_ batch: [SharedFile], at balance: DiskBalance) async -> Bool {
         let (id, generations): (UUID, Set<UInt64>) = (batch[0].table, Set(batch.map(\.generation)))
-        let needed: Int = batch.reduce(0) { $0 + $1.byteCount } / 16 * 17
+        let needed: Int = batch.reduce(0) { $0 + $1.byteCount }
         let results: [Bool]? = try? await engine.fromEachShardAsync("convert SSTables") {
             (shard) throws(StorageError) -> Bool in
             func chosen(_ files: [LiveSSTable]) -> [LiveSSTable] {
@@ -104,12 +102,13 @@ struct StripeConversion: Sendable {
                 case let count = chosen(table.sstables).count, count > 0
             else { return false }
             do throws(StorageError) {
-                guard needed <= freeByteCount else {
+                guard needed <= balance.rewriteLimit else {
                     throw .outOfSpace(
-                        "\(shard.options.dataDirectory): the conversion of shards needs \(needed) bytes, but only \(freeByteCount) are free"
+                        "\(shard.options.dataDirectory): the conversion of shards needs \(needed) bytes, "
+                            + "but only \(balance.rewriteLimit) are available"
                     )
                 }
-                if freeByteCount < shard.nodeByteCount / 4,
+                if balance.duplicableByteCount < 0,
                     let folder = await shard.backups.folder(withFileOf: batch.map(\.fileByteCount), of: table)
                 {
                     throw .outOfSpace(

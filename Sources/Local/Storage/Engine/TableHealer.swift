@@ -147,15 +147,13 @@ struct TableHealer {
         // The lock comes first, because a cleanup waits for space while it holds it.
         await table.compactionLock.lockExclusive()
         defer { table.compactionLock.unlockExclusive() }
-        let claim: StreamSpace.Claim = try await shard.space.claim(rewrite.file.byteCount, in: shard) {
-            table.compaction.isBlocked
-        }
-        defer { claim.release() }
+        let reservation: DiskReservation = try await shard.reserve(rewrite.file.byteCount, for: .healing, of: table)
+        defer { reservation.release() }
         try await shard.backups.keepRecoverable(old, of: table, for: isCorrupt ? .corrupt : .selfHealing)
         try await shard.directory.renewLossSalts(of: [table])
         let rewritten: [LiveSSTable]
         do throws(StorageError) {
-            rewritten = try await rewrite.run(for: table, in: shard).map { [$0] } ?? []
+            rewritten = try await rewrite.run(for: table, in: shard, reservation).map { [$0] } ?? []
         } catch {
             if case .damaged = error { shard.maintenance.corruption.examineAgain(table) }
             throw error

@@ -42,6 +42,8 @@ public final class TableStore: @unchecked Sendable {
     var frozen: [FrozenMemtable] = []
     /// Sorted by maximum timestamp, newest first.
     private(set) var sstables: [LiveSSTable] = []
+    /// This shard's part of their size.
+    private(set) var sstableByteCount: Int = 0
     /// Whether any of them has hidden rows, which only cursors skip. Hot: once per read.
     private(set) var hasHiddenRows: Bool = false
     private(set) var hiddenTokens: TokenRanges = .none

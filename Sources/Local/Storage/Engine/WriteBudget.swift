@@ -12,6 +12,10 @@ struct WriteBudget {
     private(set) var compactionBackpressure = CompactionBackpressure()
     /// The total size of all mutations since startup.
     private(set) var mutationByteCount = 0
+    /// The value of `mutationByteCount` from which writes must ask `DiskBackpressure`.
+    private var diskCheckByteCount: Int = .max
+    /// The write rate limit while the disk is nearly full.
+    private var diskBytesPerSecond: Double?
     /// Whether the current write has already been admitted by the backpressure queue.
     var isAdmitted = false
 
@@ -22,9 +26,12 @@ struct WriteBudget {
     @inline(__always)
     var usedByteCount: Int { activeByteCount &+ frozenByteCount }
 
-    /// Whether writes must pass admission control, because memory is low or compaction is behind.
+    /// Whether writes must pass admission control, because memory or disk space is low or compaction is behind.
     @inline(__always)
-    var isLimited: Bool { usedByteCount >= memory.throttleByteCount || compactionBackpressure.bytesPerSecond != nil }
+    var isLimited: Bool {
+        usedByteCount >= memory.throttleByteCount || mutationByteCount >= diskCheckByteCount
+            || compactionBackpressure.bytesPerSecond != nil
+    }
 
     /// Whether the active memtables have exceeded the flush threshold.
     @inline(__always)
@@ -32,10 +39,18 @@ struct WriteBudget {
 
     /// The admitted rate in mutation bytes per second, or nil if it is unlimited.
     var bytesPerSecond: Double? {
-        guard let memoryRate = memory.bytesPerSecond(usedByteCount: usedByteCount) else {
-            return compactionBackpressure.bytesPerSecond
-        }
-        return min(memoryRate, compactionBackpressure.bytesPerSecond ?? .infinity)
+        let rate: Double = min(
+            memory.bytesPerSecond(usedByteCount: usedByteCount) ?? .infinity,
+            compactionBackpressure.bytesPerSecond ?? .infinity, diskBytesPerSecond ?? .infinity)
+        return rate.isFinite ? rate : nil
+    }
+
+    var isLimitedOnlyByDisk: Bool {
+        usedByteCount < memory.throttleByteCount && compactionBackpressure.bytesPerSecond == nil
+    }
+
+    mutating func limitForDisk(from mutationByteCount: Int, bytesPerSecond: Double?) {
+        (diskCheckByteCount, diskBytesPerSecond) = (mutationByteCount, bytesPerSecond)
     }
 
     @inline(__always)

@@ -5,7 +5,7 @@ extension ShardStore: IndexingShard {
     package var keepsIndexExpiry: Bool { directory.manifestFormat >= .indexExpiry }
 
     package func requireBuildSpace() async throws(StorageError) {
-        if try await buildSpace() < 0 { throw .outOfSpace(options.dataDirectory) }
+        if try await ledger.measure().growthByteCount < 0 { throw .outOfSpace(options.dataDirectory) }
     }
 
     package func chargeSlice(_ nanoseconds: UInt64, shares: Int, at now: UInt64) -> UInt64 {

@@ -132,16 +132,6 @@ extension ShardStore {
         return try await file.table.byteCount(in: kept, cache) <= file.byteCount / 4 * 3 ? .trim : .hide
     }
 
-    /// Whether the node's SSTables take more space than is free.
-    func isDiskShort() async -> Bool {
-        (try? await host.disk.freeByteCount(options.dataDirectory)) ?? .max < nodeByteCount
-    }
-
-    /// The size of all SSTables of the node, judging by this shard.
-    var nodeByteCount: Int {
-        tables.values.flatMap(\.sstables).reduce(0) { $0 + $1.table.scale($1.byteCount) } * slices.count
-    }
-
     /// Has SSTables with hidden rows cleaned again, because snapshots may have gone or the disk may have filled up.
     func reconsiderHiddenRows(of table: TableStore) {
         table.rangeState.cleanupCandidates.formUnion(

@@ -77,7 +77,7 @@ package final class FileIngest: @unchecked Sendable {
         } catch { throw StorageError(error) }
         checksum = Checksum.crc32c(bytes.span.bytes, seed: checksum)
         byteCount += bytes.count
-        ingest.claim.use(bytes.count)
+        try await ingest.consume(bytes.count, on: ingest.shards[0].shard)
     }
 
     /// Syncs the file, verifies it and checks it against the offer. It becomes live only when the ingest is committed.

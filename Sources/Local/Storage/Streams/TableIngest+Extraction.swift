@@ -71,7 +71,7 @@ extension TableIngest {
                 try await on(shard.index) { (part) throws(StorageError) in try await part.table.extractOptions() })
         }
         let worker: ShardStore = targets[Int(options[0].generation % UInt64(targets.count))]
-        return try await on(worker.index) { [options, host, claim] (_) throws(StorageError) in
+        return try await on(worker.index) { [self, options] (_) throws(StorageError) in
             let outputs: [ExtractWriter] = zip(targets, options).map { shard, options in
                 ExtractWriter(
                     ranges.clamped(to: shard.tokens), shard.stripe, of: source, in: shard.directory.folder,
@@ -80,8 +80,7 @@ extension TableIngest {
             return try await Extraction(source: source, outputs: outputs, host: host, loop: worker.loop).run {
                 (byteCount) throws(StorageError) in
                 if worker.isClosed { throw .closed }
-                claim.use(byteCount)
-                try await claim.checkFreeSpace(of: worker)
+                try await consume(byteCount, on: worker)
             }
         }
     }

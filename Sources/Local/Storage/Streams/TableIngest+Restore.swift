@@ -27,7 +27,10 @@ extension TableIngest {
             if isRestored { try await file.verifyChecksums() }
             let owners: [ShardIngest] = shards.filter { $0.shard.stripe.contains(file.statistics.stripe) }
             if let tokens = file.tokens, wanted.contains(tokens), file.restriction == nil, !owners.isEmpty {
-                if isRestored { try await SSTable.relabel(source.path, as: tableID, on: host.disk) }
+                if isRestored {
+                    try await SSTable.relabel(source.path, as: tableID, on: host.disk)
+                    reservation.consume(file.byteCount)
+                }
                 for owner in owners {
                     try await on(owner.shard.index) { (part) throws(StorageError) in try await part.link([source]) }
                 }
@@ -58,7 +61,11 @@ extension TableIngest {
             while !rows.isAtEnd {
                 if Task.isCancelled { throw .cancelled }
                 let chunk: [UInt8] = try await rows.next(byteCount: TableIngest.chunkByteCount)
-                _ = try await on(shard.index) { (_) throws(StorageError) in try await writer.add(chunk) }
+                try await on(shard.index) { [self] (_) throws(StorageError) in
+                    let before: Int = writer.storedByteCount
+                    _ = try await writer.add(chunk)
+                    try await consume(writer.storedByteCount - before, on: shard)
+                }
             }
             try await on(shard.index) { (part) throws(StorageError) in
                 try await writer.interrupt()

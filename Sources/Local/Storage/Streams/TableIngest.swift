@@ -31,12 +31,13 @@ package final class TableIngest: Sendable {
     package var shardIndices: [Int] { shards.map(\.shard.index) }
     /// Whether the formats allow an `Extraction`.
     package var copiesBlocks: Bool { shards.allSatisfy(\.copiesBlocks) }
-    let claim: StreamSpace.Claim = StreamSpace.Claim()
+    let reservation: DiskReservation
 
     private init(
         _ tableID: UUID, _ tokens: TokenRanges, _ origin: FileOrigin, _ slices: ShardSlices, _ shards: [ShardIngest],
         host: Host
     ) {
+        self.reservation = shards[0].shard.ledger.reserve(0, for: .ingest, table: shards[0].tableName)
         self.tokens = tokens
         self.origin = origin
         self.tableID = tableID
@@ -90,14 +91,13 @@ package final class TableIngest: Sendable {
     package func addRows(
         _ chunk: [UInt8], on shard: Int, omitsSuperseded: Bool = false
     ) async throws(StorageError) -> (position: StreamPosition?, isLast: Bool, rowCount: Int) {
-        try await on(shard) { [claim] (part) throws(StorageError) in
-            try await claim.checkFreeSpace(of: part.shard)
+        try await on(shard) { [self] (part) throws(StorageError) in
             guard let rows = part.rows else { throw .closed }
             let before: Int = rows.rowCount
             let storedBefore: Int = rows.storedByteCount
             let own: ShardCapture? = omitsSuperseded ? try await part.ownRows(in: rows.ranges) : nil
             let isLast: Bool = try await rows.add(chunk, omittingRowsSupersededBy: own)
-            claim.use(rows.storedByteCount - storedBefore)
+            try await consume(rows.storedByteCount - storedBefore, on: part.shard)
             return (rows.position, isLast, rows.rowCount - before)
         }
     }
@@ -150,7 +150,7 @@ package final class TableIngest: Sendable {
     /// Makes all ingested SSTables live, atomically per shard. A crash may leave them live on only some shards, in
     /// which case all the data is fetched again.
     package func commit() async throws(StorageError) -> Outcome {
-        defer { claim.release() }
+        defer { reservation.release() }
         // An ingest that started during a truncation may be valid on only some shards.
         var outcome: Outcome = try await check()
         guard outcome == .live else {
@@ -176,7 +176,7 @@ package final class TableIngest: Sendable {
 
     /// Discards all ingested data.
     package func abort() async {
-        claim.release()
+        reservation.release()
         for index in shardIndices {
             // The closure never throws.
             try? await on(index) { (part) throws(StorageError) in await part.discardAll(except: []) }
@@ -205,6 +205,7 @@ final class ShardIngest: @unchecked Sendable {
     let table: TableStore
     let fileByteCountLimit: Int
     let copiesBlocks: Bool
+    let tableName: String
     private let truncationCount: Int
     var rows: RowIngest?
     /// The SSTables that a comparison reads instead of the current ones.
@@ -220,6 +221,7 @@ final class ShardIngest: @unchecked Sendable {
         self.shard = shard
         self.table = table
         self.fileByteCountLimit = fileByteCountLimit
+        self.tableName = table.displayName
         self.copiesBlocks = shard.directory.copiesBlocks
         self.truncationCount = table.counters.truncationCount
     }

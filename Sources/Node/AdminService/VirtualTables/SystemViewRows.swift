@@ -45,6 +45,7 @@ struct SystemViewRows: Sendable {
             case "thread_pools": return try await statistics.stages().map { SystemViewRows.row($0) }
             case "sstable_tasks": return try await taskRows()
             case "compaction_state": return try await compactionRows()
+            case "disk_ledger": return try await DiskLedgerRows.rows(of: source.current().services.engine.ledger)
             case "cql_metrics": return SystemViewRows.statementRows(try await statistics.requests())
             case "batch_metrics": return SystemViewRows.batchRows(try await statistics.requests())
             case "repair_status": return try repairs.repairRows()

@@ -7,7 +7,6 @@ struct CopySalvage {
     let task: NodeTask
     let table: UUID
     let copy: BackupPart.Table
-    let space: DiskAllowance
 
     /// The tokens of a corrupt SSTable are divided into this many parts, and those that fail again, up to `depth` times.
     private static let partCount: Int = 8
@@ -34,7 +33,7 @@ struct CopySalvage {
         var failed: [TokenRanges] = []
         for part in parts {
             do {
-                try await ReplicaDownload(task: task, table: table, copy: copy, neededTokens: part, space: space).load([
+                try await ReplicaDownload(task: task, table: table, copy: copy, neededTokens: part).load([
                     file
                 ])
             } catch is ReplicaDownload.CorruptObject { failed.append(part) }

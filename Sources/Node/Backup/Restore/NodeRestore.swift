@@ -21,7 +21,7 @@ struct NodeRestore {
     private let source: RestoreSource
     private let ledger: RestoreStaging.Ledger
     private let division: DownloadDivision
-    private let space: DiskAllowance
+    private var space: DiskLedger { task.context.engine.ledger }
     /// The nodes that have all of their parts. Nil in the first task.
     private let ready: [NodeID]?
     private var tables: [(definition: TableDefinition, source: UUID, tokens: TokenRanges)] = []
@@ -55,10 +55,7 @@ struct NodeRestore {
         let input: JSONRecord = try JSONRecord(task.input)
         self.task = task
         self.source = try await NodeRestore.source(of: task)
-        let fresh: DiskAllowance = try await DiskAllowance(task.context)
         self.ledger = try task.context.staging.ledger(of: task.job.id)
-        self.space = ledger.space ?? fresh
-        ledger.space = space
         self.division = try DownloadDivision(json: task.input["division"])
         self.ready = input["division"] == nil ? [] : input["ready"] == nil ? nil : try input.nodes("ready")
         let share: JSONRecord = try JSONRecord(task.input["tokens"])
@@ -177,7 +174,7 @@ struct NodeRestore {
             do {
                 let startByteCount: Int = task.throttle.acquiredByteCount
                 try await ReplicaDownload(
-                    task: task, table: table, copy: copy, neededTokens: neededTokens, space: space
+                    task: task, table: table, copy: copy, neededTokens: neededTokens
                 ).load(files)
                 try await context.staging.noteLoaded([(node, neededTokens)], of: table, job: task.job.id)
                 ledger.downloadedByteCount &+= task.throttle.acquiredByteCount - startByteCount
@@ -204,7 +201,7 @@ struct NodeRestore {
                     ledger.loaded[table.id]?[part.node] ?? .none)
                 intact.append(
                     copy.complete.subtracting(
-                        try await CopySalvage(task: task, table: table.id, copy: copy, space: space).load(wanted)))
+                        try await CopySalvage(task: task, table: table.id, copy: copy).load(wanted)))
             }
             let lost: TokenRanges = try source.contents.manifest.coverage(of: original.keyspace).uncovered(by: intact)
                 .intersection(uncovered)

@@ -18,7 +18,7 @@ struct ReplicaDownload: Sendable {
     /// The table in the backup.
     let copy: BackupPart.Table
     let neededTokens: TokenRanges
-    let space: DiskAllowance
+    private var space: DiskLedger { task.context.engine.ledger }
 
     /// The number of concurrent SSTable downloads.
     private static let width: Int = 3

@@ -25,7 +25,6 @@ package final class RestoreStaging: @unchecked Sendable {
         var corrupt: [String: String] = [:]
         var archiveWarnings: [String] = []
         var downloadedByteCount: Int = 0
-        var space: DiskAllowance?
         /// An unfinished replay, and the tokens that it covers.
         var replay: (tokens: [UUID: TokenRanges], progress: ArchivePlan.Progress)?
         /// By staging table, the tokens that a salvage has handled, and those of them that may lack rows.

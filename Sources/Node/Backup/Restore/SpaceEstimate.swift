@@ -5,17 +5,16 @@ import Environment
 import Primitives
 import Storage
 
-extension DiskAllowance {
-    init(_ context: BackupContext) async throws {
-        try await self.init(context.host.disk, directory: context.engine.options.dataDirectory)
-    }
+extension DiskLedger {
+    /// The bytes that a restore may still add.
+    func available() async throws(StorageError) -> Int { try await measure().growthByteCount }
 
     /// Fails a restore that would take the reserve.
     func require(_ byteCount: Int) async throws {
-        guard case let available = try await available(), available < byteCount else { return }
+        guard case let balance = try await measure(), balance.growthByteCount < byteCount else { return }
         throw BackupError.invalid(
-            "The data directory has \(available + reserve) bytes free, and \(reserve) are kept for the writes of clients. "
-                + "Free disk space, and run the restore again."
+            "The data directory has \(balance.freeByteCount) bytes free, and \(balance.freeByteCount - balance.growthByteCount) "
+                + "are kept for the writes of clients and for compaction. Free disk space, and run the restore again."
         )
     }
 }
@@ -37,15 +36,14 @@ struct SpaceEstimate {
             + (further > 0
                 ? ", and up to about \(NumberText.byteCount(further)) for archived writes, views and indexes" : "")
             + ". It has \(NumberText.byteCount(available &+ reserve)) free, "
-            + "and keeps \(NumberText.byteCount(reserve)) for the writes of clients."
+            + "and keeps \(NumberText.byteCount(reserve)) for the writes of clients and for compaction."
     }
 
     /// Performs a task with the input of a `NodeRestore`, before any table is staged.
     init(_ task: NodeTask) async throws {
-        let (source, space): (RestoreSource, DiskAllowance) = (
-            try await NodeRestore.source(of: task), try await DiskAllowance(task.context)
-        )
-        (available, reserve) = (try await space.available(), space.reserve)
+        let source: RestoreSource = try await NodeRestore.source(of: task)
+        let balance: DiskBalance = try await task.context.engine.ledger.measure()
+        (available, reserve) = (balance.growthByteCount, balance.freeByteCount - balance.growthByteCount)
         let division: DownloadDivision = try DownloadDivision(json: task.input["division"])
         var archivedShare: Double = 0
         for table in source.catalog.tables {

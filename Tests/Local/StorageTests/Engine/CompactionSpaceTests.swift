@@ -104,7 +104,7 @@ import Testing
                     await table.compactionLock.lockExclusive()
                 }
                 let isDone = try await table.shard.maintenance.compactor.compact(
-                    generations, of: table, yieldsToLockWaiters: true)
+                    generations, of: table, whenSplit: { _ in })
                 #expect(!isDone)
                 table.compactionLock.unlockExclusive()
                 await waiter.wait()

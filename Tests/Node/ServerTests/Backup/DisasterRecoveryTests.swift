@@ -41,7 +41,7 @@ struct DisasterRecoveryTests {
             }
             try await test.backUp()
             let disk = test.nodes[0].machine.disk
-            disk.faults.capacityByteCount = disk.usedByteCount + 1_200_000
+            disk.faults.capacityByteCount = disk.usedByteCount + 1_100_000
             test.objects.intercept = { $0.key.hasSuffix(".sst") ? .refusal : nil }
             let plan = try await test.restore(.keyspace("k")) { ($0.overwrites, $0.isDryRun) = (true, true) }
             #expect(plan.message.hasPrefix("The restore does not fit."))
