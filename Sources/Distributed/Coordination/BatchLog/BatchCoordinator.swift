@@ -120,7 +120,8 @@ package final class BatchCoordinator: @unchecked Sendable {
             do throws(ReplicationError) {
                 plan = try view.plan(for: write.replication, write.token)
             } catch { throw .unavailable(level, required: 1, alive: 0) }
-            if let shortage = plan.writeRule(level).shortage(alive: plan.writable(view.liveness)) {
+            let alive: UInt64 = view.writable(of: plan, for: write.mutation.span.bytes)
+            if let shortage = plan.writeRule(level).shortage(alive: alive) {
                 throw .unavailable(level, required: shortage.required, alive: shortage.alive)
             }
         }

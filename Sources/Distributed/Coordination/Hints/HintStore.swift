@@ -57,6 +57,7 @@ package final class HintStore: @unchecked Sendable {
     private let bufferLimit: Int
     private let isClosed = Atomic<Bool>(false)
     private let isRefusing: Atomic<Bool> = Atomic(false)
+    private let isDiskFull: Atomic<Bool> = Atomic(false)
     private let windowMicroseconds: Atomic<Int64>
     private let createdCount = Atomic<Int>(0)
     private let refusedCount = Atomic<Int>(0)
@@ -180,6 +181,7 @@ package final class HintStore: @unchecked Sendable {
     ) throws(HintRejection) {
         if isClosed.load(ordering: .relaxed) || isRefusing.load(ordering: .relaxed) { throw .closed }
         if !isInherited, !target.isEnabled.load(ordering: .relaxed) { throw .disabled }
+        if !isInherited, isDiskFull.load(ordering: .relaxed) { throw .disk("the disk is full") }
         let outageStart: Int64 = target.outageStart.load(ordering: .relaxed)
         if !isInherited, outageStart != .max, created &- outageStart > windowMicroseconds.load(ordering: .relaxed) {
             throw .windowPassed
@@ -305,6 +307,9 @@ package final class HintStore: @unchecked Sendable {
     private func noteDown(_ id: NodeID) {
         _ = target(id).outageStart.min(time.wallMicroseconds, ordering: .relaxed)
     }
+
+    /// While the node refuses writes for lack of space, new hints must not take what is kept for compaction.
+    package func setDiskFull(_ isFull: Bool) { isDiskFull.store(isFull, ordering: .relaxed) }
 
     /// Starts or stops rejecting all new hints, even inherited ones. The next `flush` includes all that were accepted.
     package func setRefusing(_ isRefusing: Bool) {

@@ -2,7 +2,7 @@ package import Cluster
 package import DataModel
 package import Environment
 package import Primitives
-package import Storage
+import Storage
 
 /// The table options that affect reads.
 package struct ReadPolicy: Sendable, Hashable {

@@ -1,6 +1,7 @@
 public import Cluster
 public import DataModel
 import Environment
+import Storage
 
 /// One shard's view of a replica set: this node's position in it, and what each consistency level requires.
 ///
@@ -163,6 +164,13 @@ public final class ReplicaPlan {
         return up.writable
     }
 
+    /// Like `writable`, but a deletion goes to all replicas that are up, because one with a nearly full disk still takes it.
+    @inline(__always)
+    package func writable(_ liveness: Liveness, isDeletion: @autoclosure () -> Bool) -> UInt64 {
+        let positions: UInt64 = writable(liveness)
+        return positions == up.alive || !isDeletion() ? positions : up.alive
+    }
+
     /// The positions of the replicas that are up. Hot: once per request.
     public func alive(_ liveness: Liveness) -> UInt64 {
         if up.version != liveness.version { refreshLiveness(at: liveness) }
@@ -202,4 +210,9 @@ extension ClusterView {
 
     @inline(never)
     func writable(of plan: ReplicaPlan) -> UInt64 { plan.writable(liveness) }
+
+    @inline(never)
+    func writable(of plan: ReplicaPlan, for mutation: RawSpan) -> UInt64 {
+        plan.writable(liveness, isDeletion: ShardStore.onlyDeletes(mutation))
+    }
 }

@@ -89,7 +89,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         if ticket.schemaEpoch != nil, let table { try checkSchema(mutation, table, ticket, level, kind) }
         let plan: ReplicaPlan = plan.placement == view.placementEpoch ? plan : renewed(plan, mutation)
         let rule: ConsistencyRequirement = plan.writeRule(level)
-        let alive: UInt64 = view.writable(of: plan)
+        let alive: UInt64 = view.writable(of: plan, for: mutation)
         if level != .any, let shortage = rule.shortage(alive: alive) {
             throw CoordinationFailure.unavailable(level, required: shortage.required, alive: shortage.alive)
         }
@@ -118,7 +118,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         ])
         let operation: WriteOperation = begin(
             mutation, ticket, plan, rule, .all, .simple, timeoutMilliseconds, observer, tag: tag, nil)
-        let alive: UInt64 = view.writable(of: plan)
+        let alive: UInt64 = view.writable(of: plan, for: mutation)
         for position in 0..<min(plan.set.count, ConsistencyRequirement.maximumReplicaCount) {
             let bit: UInt64 = 1 << UInt64(position)
             if positions & bit == 0 {
@@ -169,7 +169,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         {
             operation.confirm(plan.localPosition)
         }
-        writeToPeers(mutation, plan, view.writable(of: plan), operation, timeoutMilliseconds)
+        writeToPeers(mutation, plan, view.writable(of: plan, for: mutation), operation, timeoutMilliseconds)
     }
 
     /// Replans a request that waited during a ring change. No write may start with an old placement after the node has

@@ -36,6 +36,11 @@ struct PartitionWork: Sendable {
         }
     }
 
+    var onlyDeletes: Bool {
+        guard let mutation else { return steps.allSatisfy { $0.plan.kind == .delete } }
+        return ShardStore.onlyDeletes(mutation.span.bytes)
+    }
+
     var needsRead: Bool { table.hasChangeImages || dependsOnStoredRows }
     /// Whether building the mutation requires a read.
     var dependsOnStoredRows: Bool { steps.contains { $0.plan.needsRead } }

@@ -248,14 +248,17 @@ final class ShardWriter: @unchecked Sendable {
     func checkLiveReplicas(_ workItems: [PartitionWork], _ level: Consistency) throws {
         guard level != .any else { return }
         for index in workItems.indices {
-            try checkLiveReplicas(of: placements.replicaPlan(of: workItems[index].table, workItems[index].token), level)
+            try checkLiveReplicas(
+                of: placements.replicaPlan(of: workItems[index].table, workItems[index].token), level,
+                isDeletion: workItems[index].onlyDeletes)
         }
     }
 
-    func checkLiveReplicas(of plan: ReplicaPlan, _ level: Consistency) throws {
-        guard level != .any,
-            let shortage = plan.writeRule(level).shortage(alive: plan.writable(coordination.view.liveness))
-        else { return }
+    func checkLiveReplicas(of plan: ReplicaPlan, _ level: Consistency, isDeletion: @autoclosure () -> Bool = false)
+        throws
+    {
+        let alive: UInt64 = plan.writable(coordination.view.liveness, isDeletion: isDeletion())
+        guard level != .any, let shortage = plan.writeRule(level).shortage(alive: alive) else { return }
         throw CQLError.unavailable(level, required: shortage.required, alive: shortage.alive)
     }
 

@@ -10,7 +10,7 @@ extension StorageError: CustomStringConvertible {
         case .logFailed(let reason): "the commit log failed: \(reason)"
         case .tooLarge(let byteCount, let limit):
             "a mutation of \(byteCount) bytes is larger than the maximum of \(limit)"
-        case .overloaded: "memtable space is exhausted or the view update backlog is full; try again later"
+        case .overloaded: "memtable or disk space is running out, or the view update backlog is full; try again later"
         case .closed: "the node is stopping"
         case .cancelled: "the work was cancelled"
         case .decoding(let reason): "bytes could not be decoded (\(reason))"

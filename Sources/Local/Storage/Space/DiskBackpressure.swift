@@ -19,6 +19,8 @@ final class DiskBackpressure: @unchecked Sendable {
     private unowned let shard: ShardStore
     private var pressure: DiskBalance.Pressure = .none
     private var refusal: StorageError?
+    /// Whether writes wait at the floor for a compaction.
+    private var isPaused: Bool = false
     /// These three are values of `WriteBudget.mutationByteCount`.
     private var (renewalByteCount, creditEndByteCount, flushedByteCount): (Int, Int, Int) = (.max, .max, 0)
     private var hasUnflushedDeletions: Bool = false
@@ -53,8 +55,9 @@ final class DiskBackpressure: @unchecked Sendable {
         #endif
         guard shard.budget.mutationByteCount >= renewalByteCount || refusal != nil else { return }
         if isExempt(table) { return }
+        if isPaused, ShardStore.onlyDeletes(mutation) { return }
         if let refusal {
-            guard pressure != .full, DiskBackpressure.onlyDeletes(mutation) else { throw refusal }
+            guard pressure != .full, ShardStore.onlyDeletes(mutation) else { throw refusal }
             hasUnflushedDeletions = true
         }
         guard shard.budget.mutationByteCount >= renewalByteCount else { return }
@@ -67,25 +70,11 @@ final class DiskBackpressure: @unchecked Sendable {
 
     func isExempt(_ table: TableStore) -> Bool {
         let keyspace: String = table.definition.keyspace
+        // A suspect may be the only trace of a refused view update. Their number is bounded.
+        if keyspace == "system", table.definition.name == "view_suspects" { return true }
         return (keyspace == "system" || keyspace.hasPrefix("system_"))
             && table.memtables.reduce(table.sstableByteCount) { $0 + $1.byteCount }
                 < DiskBackpressure.systemTableByteLimit
-    }
-
-    /// A malformed mutation is no deletion.
-    private static func onlyDeletes(_ mutation: RawSpan) -> Bool {
-        func hasValues(_ row: RawSpan) throws(DecodingError) -> Bool {
-            var reader: RowReader = try RowReader(row)
-            if reader.marker != nil { return true }
-            while let cell = try reader.next() { if !cell.flags.contains(.tombstone) { return true } }
-            return false
-        }
-        do throws(DecodingError) {
-            var reader: MutationReader = try MutationReader(mutation)
-            if !reader.staticRow.isEmpty, try hasValues(reader.staticRow) { return false }
-            while let row = try reader.nextRow() { if try hasValues(row.body) { return false } }
-            return true
-        } catch { return false }
     }
 
     func requestRenewal() {
@@ -122,14 +111,15 @@ final class DiskBackpressure: @unchecked Sendable {
         }
     }
 
-    /// If the memtables may not fit, this warns and evicts automatic snapshots.
+    /// If writes are limited or the memtables may not fit, this warns and evicts automatic snapshots.
     private func measure() async throws(StorageError) -> DiskBalance {
         let balance: DiskBalance = try await shard.settledBalance(needing: 1, of: \.writableByteCount)
-        guard balance.writableByteCount < shard.options.memtableByteCount, shard.ledger.takeEvictionTurn() else {
-            return balance
-        }
+        guard balance.pressure != .none || balance.writableByteCount < shard.options.memtableByteCount,
+            shard.ledger.takeEvictionTurn()
+        else { return balance }
         shard.health.report(.spaceIsLow(path: shard.ledger.directory, freeByteCount: balance.freeByteCount))
-        await shard.backups.reclaimDiskSpace(for: balance.floorByteCount)
+        await shard.backups.reclaimDiskSpace(
+            for: balance.floorByteCount + (balance.pressure == .slowed ? balance.throttledByteCount : 0))
         return try await shard.ledger.measure()
     }
 
@@ -154,7 +144,7 @@ final class DiskBackpressure: @unchecked Sendable {
 
     private func adopt(_ balance: DiskBalance) {
         pressure = balance.pressure
-        let isPaused: Bool = pressure == .slowed && balance.writableByteCount <= 0
+        isPaused = pressure == .slowed && balance.writableByteCount <= 0
         let credit: Int = isPaused ? 0 : max(0, share(of: balance) - unflushedByteCount)
         renewalByteCount = shard.budget.mutationByteCount + credit / 2
         creditEndByteCount = shard.budget.mutationByteCount + credit

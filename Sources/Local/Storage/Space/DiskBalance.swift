@@ -77,9 +77,12 @@ package struct DiskBalance: Sendable, Equatable {
     /// Whether the SSTables take more space than is free.
     var isShort: Bool { freeByteCount < tableByteCount }
 
+    /// The space above the floor in which writes are throttled while a compaction runs.
+    var throttledByteCount: Int { min(diskByteCount / 16, 4 * floorByteCount) }
+
     package var pressure: Pressure {
         let writable: Int = writableByteCount
-        if awaitsCompaction, writable < diskByteCount / 16 { return .slowed }
+        if awaitsCompaction, writable < throttledByteCount { return .slowed }
         if writable > 0 { return .none }
         return writable + floorByteCount / 4 > 0 && freeByteCount > rewriteByteCount ? .onlyDeletions : .full
     }

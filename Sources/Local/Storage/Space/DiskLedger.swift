@@ -49,7 +49,7 @@ package final class DiskLedger: Sendable {
     }
 
     /// For how long writes wait at the floor before they are refused.
-    private static let patienceNanoseconds: UInt64 = 30_000_000_000
+    private static let patienceNanoseconds: UInt64 = 10_000_000_000
     private static let evictionIntervalNanoseconds: UInt64 = 10_000_000_000
     /// Smaller SSTables do not raise the floor.
     private static let smallSSTableByteCount: Int = 4 << 20

@@ -175,7 +175,9 @@ extension NodeStart {
     func watchStorage(_ services: Node.Services) {
         watchGuardrails(services)
         storage.whenLost { services.healer.begin($0) }
-        storage.whenRefusing(services.engine.health) { [condition = services.condition] reason in
+        storage.whenRefusing(services.engine.health) {
+            [condition = services.condition, hints = services.hints] reason in
+            if case .outOfSpace? = reason { hints.setDiskFull(true) } else { hints.setDiskFull(false) }
             condition.note(.writes, reason.map { "rejects writes: \(StorageFailure.message($0))" })
         }
         let (host, die): (Host, (@Sendable () -> Void)?) = (self.host, self.die)
