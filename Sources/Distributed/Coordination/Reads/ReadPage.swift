@@ -76,7 +76,7 @@ package struct PageRequest: Sendable, Hashable {
 
     /// The command for a replica's cursor.
     package func command(for table: TableStore) -> ReadCommand {
-        command.withLazyRanges(clipsRanges && table.mayClipRanges)
+        command.paged(rowCount: rowLimit, hasLazyRanges: clipsRanges && table.mayClipRanges)
     }
 }
 

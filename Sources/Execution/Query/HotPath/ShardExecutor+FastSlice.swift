@@ -52,7 +52,7 @@ extension ShardExecutor {
         guard let hasMore = drive(run, cursor, request, turnLimit: isLocalRead ? turns.local : turns.compared) else {
             cursor.abandon()
             // Only a task loads several blocks at once.
-            if cursor.missingBlockCount > 1 { return .notFast }
+            if cursor.loadsSeveralBlocks { return .notFast }
             // Repeating a long read would cost more than a task.
             if cursor.needsDisk, store.loader.hasMissingBlock, run.rows.count < 64 << 10 { return .blocked }
             statement.pages.recordMiss()
@@ -104,11 +104,13 @@ extension ShardExecutor {
             (slices, page.resuming) = (plan.rest(of: slices, after: state.rowMark), state)
         }
         guard (1...1_024).contains(slices.count) else { return nil }
+        let pageSize: Int = Int(request.parameters.pageSize)
+        let rowCount: Int = pageSize > 0 ? min(limit, pageSize) : limit
         return (
             ReadCommand(
                 partitions: .one(token: token, key: key), slices: slices, isReversed: plan.isReversed,
                 columns: statement.fetchedColumnIDs
-            ).withLazyRanges(), page
+            ).paged(rowCount: rowCount), page
         )
     }
 

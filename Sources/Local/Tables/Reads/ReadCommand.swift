@@ -63,6 +63,8 @@ public struct ReadCommand: Sendable, Hashable {
     public var columns: [UInt16]?
     /// Whether range tombstones are read only as far as the rows (`PartitionRanges`). It is not sent to replicas.
     package var readsRangesLazily: Bool = false
+    /// How many rows the caller wants, or 0 if that is unknown. It only guides read-ahead, and is not sent either.
+    package var expectedRowCount: Int = 0
 
     public init(
         partitions: PartitionRange, slices: [ClusteringSlice] = [.everything],
@@ -75,9 +77,12 @@ public struct ReadCommand: Sendable, Hashable {
         self.columns = columns
     }
 
-    /// Returns the same read, with or without `readsRangesLazily`. One row has too few range tombstones to matter.
-    package consuming func withLazyRanges(_ isLazy: Bool = true) -> ReadCommand {
-        readsRangesLazily = isLazy && !isSingleRow
+    /// Returns the same read, for a caller that stops after a page.
+    ///
+    /// - Parameter hasLazyRanges: is ignored for one row, which has too few range tombstones to matter.
+    package consuming func paged(rowCount: Int, hasLazyRanges: Bool = true) -> ReadCommand {
+        expectedRowCount = rowCount
+        readsRangesLazily = hasLazyRanges && !isSingleRow
         return self
     }
 

@@ -148,8 +148,8 @@ public final class ReadCursor {
 
     /// Whether `load` will read from the disk.
     package var needsDisk: Bool { !blocked.isEmpty }
-    /// How many blocks `load` will read concurrently.
-    package var missingBlockCount: Int { blocked.count }
+    /// Whether `load` will read several blocks concurrently.
+    package var loadsSeveralBlocks: Bool { blocked.count > 1 || blocked.contains { cursors[$0].loadsSeveralBlocks } }
 
     /// Loads the missing blocks or yields. Call it after `.blocked`.
     public func load() async throws(StorageError) {

@@ -9,6 +9,7 @@ import Environment
 ///                          ├─ 2 ─┤ ├─ 4 ─┤         another
 ///
 /// An SSTable with a static row, or a partition or range tombstone, is in no chain, because those are needed before the first row.
+/// When the chain waits for the disk, it also loads the SSTables that the read is likely to reach.
 package final class SSTableChain: SourceCursor {
     /// With fewer SSTables, opening all is cheaper than sorting them.
     package static var leastSSTableCount: Int { internalLimit(4, small: 2) }
@@ -26,7 +27,17 @@ package final class SSTableChain: SourceCursor {
     /// A copy, because the SSTable that had it first is released.
     private var keyBytes = UnsafeMutableRawBufferPointer(start: nil, count: 0)
     package private(set) var token: Token = .minimum
-    package private(set) var openedCount: Int = 1
+    /// The cursors of the first SSTables in `unopened`, each with the result of its last `nextPartition`.
+    private var ahead: [(cursor: SSTableCursor, step: SourceStep)] = []
+    /// What `nextPartition` has returned for `current` while that was ahead.
+    private var pendingStep: SourceStep?
+    private var reachedCount: Int = 1
+    /// The rows that the read wants beyond those that the reached SSTables have for an average partition.
+    private var wantedRowCount: Int
+    /// Cleared after an error, which must fail the read only if it reaches that SSTable.
+    private var loadsAhead: Bool = true
+
+    package var openedCount: Int { reachedCount + ahead.count }
 
     /// Returns as few sources as together read one partition from some SSTables.
     package static func sources(of tables: [SSTable], _ command: ReadCommand, _ cache: BlockCache) -> [any SourceCursor]
@@ -66,6 +77,7 @@ package final class SSTableChain: SourceCursor {
         self.cache = cache
         self.current = tables[0].makeCursor(command, cache: cache)
         self.unopened = tables.dropFirst()
+        self.wantedRowCount = command.expectedRowCount - tables[0].rowsPerPartition
     }
 
     deinit { keyBytes.deallocate() }
@@ -110,17 +122,45 @@ package final class SSTableChain: SourceCursor {
     package func skipDeadRows(upTo bound: [UInt8], isReversed: Bool) {
         deadBound = bound
         current.skipDeadRows(upTo: bound, isReversed: isReversed)
+        let count: Int = unopened.count
         unopened = unopened.drop { (table: SSTable) in
             table.firstClustering(!isReversed).withUnsafeBytes { !isLive($0, bound) }
         }
+        ahead.removeFirst(min(ahead.count, count - unopened.count))
     }
 
-    package func load() async throws(StorageError) { try await current.load() }
+    package var loadsSeveralBlocks: Bool { likelyCount > 0 }
+
+    /// How many further SSTables the read is likely to reach. One that has outrun the estimate doubles its SSTables.
+    private var likelyCount: Int {
+        guard loadsAhead else { return 0 }
+        var (count, rowCount): (Int, Int) = (0, wantedRowCount)
+        for table in unopened.prefix(ReadCursor.loadLimit - 1) where rowCount > 0 {
+            (count, rowCount) = (count + 1, rowCount - table.rowsPerPartition)
+        }
+        return max(count, reachedCount > 3 ? min(reachedCount, unopened.count, ReadCursor.loadLimit - 1) : 0)
+    }
+
+    package func load() async throws(StorageError) {
+        for table in unopened.prefix(likelyCount).dropFirst(ahead.count) {
+            ahead.append((table.makeCursor(command, cache: cache), .blocked))
+        }
+        guard !ahead.isEmpty else { return try await current.load() }
+        do throws(StorageError) {
+            for index in ahead.indices where ahead[index].step == .blocked {
+                ahead[index].step = try ahead[index].cursor.nextPartition()
+            }
+            try await ReadCursor.load(together: [current] + ahead.filter { $0.step == .blocked }.map(\.cursor))
+        } catch {
+            (ahead, loadsAhead) = ([], false)
+            try await current.load()
+        }
+    }
 
     /// Advances to the next SSTable that has the partition, beginning with the current one.
     private func enter() throws(StorageError) -> SourceStep {
         while true {
-            let step: SourceStep = try current.nextPartition()
+            let step: SourceStep = if let known = pendingStep.take() { known } else { try current.nextPartition() }
             isEntered = step == .ready
             guard step == .end, try openNext() else { return step }
         }
@@ -130,9 +170,15 @@ package final class SSTableChain: SourceCursor {
         guard let table = unopened.popFirst() else { return false }
         // The node has given up the partition since the read began, and the rest of it would be missing.
         if table.hiddenTokens?.contains(command.partitions.start.token) == true { throw .cancelled }
-        current = table.makeCursor(command, cache: cache)
+        if ahead.isEmpty {
+            current = table.makeCursor(command, cache: cache)
+        } else {
+            let next: (cursor: SSTableCursor, step: SourceStep) = ahead.removeFirst()
+            (current, pendingStep) = (next.cursor, next.step == .blocked ? nil : next.step)
+        }
         isEntered = false
-        openedCount += 1
+        reachedCount += 1
+        wantedRowCount -= table.rowsPerPartition
         return true
     }
 
@@ -147,6 +193,8 @@ extension SSTable {
     fileprivate var hasOnlyRows: Bool {
         deletions == nil && statistics.staticRowCount == 0 && toleratedCorruption == nil && hiddenTokens == nil
     }
+
+    fileprivate var rowsPerPartition: Int { max(1, statistics.rowCount / max(1, statistics.partitionCount)) }
 
     fileprivate func firstClustering(_ isReversed: Bool) -> [UInt8] {
         isReversed ? statistics.maxClustering : statistics.minClustering

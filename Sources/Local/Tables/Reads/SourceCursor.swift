@@ -84,6 +84,8 @@ package protocol SourceCursor: AnyObject {
 
     /// Loads the missing block after `.blocked`. The caller then repeats the blocked call.
     func load() async throws(StorageError)
+    /// Whether `load` will also read blocks that are needed only later.
+    var loadsSeveralBlocks: Bool { get }
 }
 
 extension SourceCursor {
@@ -99,6 +101,7 @@ extension SourceCursor {
     package func skipRows(before bound: [UInt8]) {}
     package func skipRows(from bound: [UInt8]) {}
     package var openedCount: Int { 1 }
+    package var loadsSeveralBlocks: Bool { false }
     package var hasMoreRanges: Bool { false }
     package func nextRanges() throws(StorageError) -> Bool { true }
 }

@@ -76,7 +76,7 @@ import Testing
                     try Self.write(100 + 6 * number + 2 * source, deleting: 1, at: 2, to: table)
                 }
             }
-            let command = ReadCommand(partitions: Self.partition, isReversed: isReversed).withLazyRanges()
+            let command = ReadCommand(partitions: Self.partition, isReversed: isReversed).paged(rowCount: 20)
             let first = try await Self.page(command, of: table, limit: 20, inBatches: true)
             #expect(first.rows.count == 20 && first.ranges.isEmpty && first.loadedCount == 3)
             #expect(try await Self.page(command, of: table, limit: 21).ranges.count == 30_000)
@@ -126,7 +126,8 @@ import Testing
             let command = ReadCommand(
                 partitions: partition, slices: round < 6 ? [.everything] : slices, isReversed: random.chance(0.5))
             let limit = [1, 1 + number(below: 200), .max][round % 3]
-            let lazy = try await page(command.withLazyRanges(), of: table, limit: limit, inBatches: random.chance(0.5))
+            let lazy = try await page(
+                command.paged(rowCount: 20), of: table, limit: limit, inBatches: random.chance(0.5))
             let eager = try await page(command, of: table, limit: limit)
             if lazy.rows != eager.rows || lazy.ranges != eager.ranges { count += 1 }
         }
@@ -134,16 +135,16 @@ import Testing
     }
 
     /// Each SSTable is large enough to have its filter and its index on the disk.
-    @Test func aColdPartitionInEightSSTablesWaitsForTheDiskThreeTimes() throws {
+    @Test(arguments: [false, true]) func aColdPartitionInEightSSTablesWaitsForTheDiskThreeTimes(isChain: Bool) throws {
         let engine = Self.engine()
         try engine.run { test in
             let table = try #require(test.engine.shards[0].table(EngineChange.table))
             for row: UInt8 in 0..<8 {
-                // The first and the last row keep the SSTables from forming a chain.
-                for number in [0, 1 + Int(row), 100] { try Self.write(number, at: 1, to: table) }
-                for other in 256..<8_000 {
+                for number in isChain ? [] : [0, 10 << 16] { try Self.write(number, at: 1, to: table) }
+                for other in 0..<8_000 {
                     let change = EngineChange(
-                        key: [UInt8(other >> 8), UInt8(other & 255)], kind: .insert(row: row, value: 100, ttl: 0),
+                        key: other == 0 ? Self.key : [UInt8(other >> 8), UInt8(other & 255)],
+                        kind: .insert(row: row, value: 100, ttl: 0),
                         timestamp: 1, nowSeconds: 1)
                     _ = try table.shard.apply(change.encoded().span.bytes, to: table)
                 }
@@ -156,8 +157,9 @@ import Testing
             disk.faults.cacheMissProbability = 1
             disk.faults.latency = SimulatedLatency(minimum: .milliseconds(10), maximum: .milliseconds(10))
             let start = test.host.time.monotonicNanoseconds
-            let page = try await Self.page(ReadCommand(partitions: Self.partition), of: table, limit: .max)
-            #expect(page.rows.count == 10 && table.sstables.count == 8)
+            let page = try await Self.page(
+                ReadCommand(partitions: Self.partition).paged(rowCount: 100), of: table, limit: .max)
+            #expect(page.rows.count == (isChain ? 8 : 10) && table.sstables.count == 8)
             #expect((test.host.time.monotonicNanoseconds - start) / 10_000_000 <= 3)
         }
     }

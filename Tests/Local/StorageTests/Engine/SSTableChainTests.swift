@@ -2,6 +2,7 @@ import DataModel
 import Environment
 import Glibc
 import Primitives
+import SimulatedHost
 import TestSupport
 import Testing
 
@@ -32,7 +33,10 @@ import Testing
     }
 
     @Test(arguments: seeds(10, long: 100)) func chainsReturnWhatAScanReturns(seed: UInt64) throws {
-        try RestartedEngine().run { test in
+        var engine = RestartedEngine()
+        engine.options.blockCacheByteCount = 0
+        engine.machine.disk.faults.cacheMissProbability = seed % 2 == 0 ? 0 : 0.7
+        try engine.run { test in
             let count = try await Self.differenceCount(test, seed: seed)
             #expect(count == 0)
         }
@@ -79,6 +83,7 @@ import Testing
             let key = [UInt8(round % 3)]
             let expected = try await test.visible(command, now: 0)[key]
             command.partitions = .one(token: Token(ofKey: key.span.bytes), key: key)
+            command.expectedRowCount = 10 * round
             if try await test.visible(command, now: 0)[key] != expected { count += 1 }
         }
         return count
