@@ -1,3 +1,4 @@
+import CQL
 import DataModel
 import Environment
 import Primitives
@@ -18,20 +19,23 @@ import Testing
             try await nodes.letTimePass(.seconds(30))
             for index in 0..<3 {
                 let disk = nodes[index].machine.disk
-                let stored = try await nodes[index].perform { try await $0.services.engine.ledger.measure() }
-                disk.faults.capacityByteCount = disk.usedByteCount + stored.tableByteCount / 16
-                _ = try await nodes[index].perform { try await $0.services.engine.ledger.measure() }
+                var free = 4 << 20
+                repeat {
+                    free -= 32 << 10
+                    disk.faults.capacityByteCount = disk.usedByteCount + free
+                } while try await nodes[index].perform({ try await $0.services.engine.ledger.measure().pressure })
+                    == .none
             }
             try await nodes.letTimePass(.seconds(15))
-            await #expect(throws: (any Error).self) {
+            await #expect(throws: CQLError.self) {
                 try await nodes.query("INSERT INTO k.large (id, v) VALUES (0, 'x')")
             }
             #expect(try await nodes[0].perform { await $0.services.hints.currentCounters().created } == 0)
-            for id in 0..<100 { try await nodes.query("DELETE FROM k.large WHERE id = \(id)", .all) }
-            try await nodes.query("DELETE FROM k.large WHERE id IN (100, 101, 102)", .all)
+            for id in 0..<100 { try await nodes.query("DELETE FROM k.large WHERE id = \(id)", at: 0, .all) }
+            try await nodes.query("DELETE FROM k.large WHERE id IN (100, 101, 102)", at: 0, .all)
             for index in 0..<3 { nodes[index].machine.disk.faults.capacityByteCount = nil }
             try await nodes.letTimePass(.seconds(10))
-            try await nodes.query("INSERT INTO k.large (id, v) VALUES (0, 'x')", .all)
+            try await nodes.query("INSERT INTO k.large (id, v) VALUES (0, 'x')", at: 0, .all)
             #expect(try await nodes.count("k.large", .one) == 98)
         }
     }
