@@ -11,6 +11,7 @@ import scyllapy
 from cassandra.query import SimpleStatement
 
 import connections
+from martlet_node import MartletNode
 
 VALUES = {
     "bigint": [-(2**63), 2**63 - 1],
@@ -28,6 +29,22 @@ VALUES = {
     "set<text>": [{"a", "b"}],
     "map<text, int>": [{"a": 1, "b": 2}],
 }
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    """A node without the tables of other files, because scyllapy cannot parse a schema that has vectors."""
+    own = MartletNode(tmp_path_factory.mktemp("drivers")).start()
+    yield own
+    own.stop()
+
+
+@pytest.fixture(scope="module")
+def session(node):
+    with connections.connected(node) as own:
+        own.execute(connections.CREATE_KEYSPACE)
+        own.set_keyspace(connections.KEYSPACE)
+        yield own
 
 
 def comparable(value):
