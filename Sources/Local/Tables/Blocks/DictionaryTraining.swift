@@ -7,12 +7,13 @@ internal import Primitives
 /// dictionary, and the other half measure the saving. This costs a few milliseconds of CPU time, once per SSTable.
 package struct DictionaryTraining {
     /// The uncompressed SSTable size at which the dictionary is trained. Smaller SSTables would save too little.
-    static let startByteCount: Int = 16 << 20
+    static let startByteCount: Int = 2 << 20
     /// Larger blocks are not sampled, because zstd finds their repetitions without a dictionary.
     private static let sampleByteCountLimit: Int = 64 << 10
     private static let sampleCount: Int = 32
-    /// The total size of the block fragments in a dictionary.
-    private static let contentByteCount: Int = 16 << 10
+    /// The total size of the block fragments in a dictionary. Fragments this large save nearly as much as those that
+    /// zstd's own trainer selects, which would block the event loop for longer.
+    private static let contentByteCount: Int = 60 << 10
     /// The dictionary must shrink blocks by at least 1/30.
     private static let maximumSizeRatio: Double = 29.0 / 30
 
