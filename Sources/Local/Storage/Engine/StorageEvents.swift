@@ -33,6 +33,8 @@ package enum StorageEvent: Sendable, Equatable {
     /// The rewrite of the SSTables that shards share has begun or, with 0 bytes, ended.
     case convertingShards(byteCount: Int)
     case spaceIsLow(path: String, freeByteCount: Int)
+    /// The free space cannot be determined, so nothing keeps writes from filling the disk.
+    case spaceIsUnknown(path: String, StorageError)
     /// Writes are rejected from now on, for the given reason.
     case writesRejected(StorageError)
     /// Writes are accepted again.
@@ -55,7 +57,7 @@ package enum StorageEvent: Sendable, Equatable {
         case .backupFailed: .backup
         case .logFailed: .log
         case .sstableQuarantined, .restoredFromCopy: .damage
-        case .spaceIsLow: .space
+        case .spaceIsLow, .spaceIsUnknown: .space
         case .writesRejected: .refusal
         case .writesThrottled: .slowdown
         case .scrubberFailed: .patrol

@@ -34,7 +34,7 @@ final class DiskBackpressure: @unchecked Sendable {
         self.shard = shard
     }
 
-    /// Obtains the first credit, before any write. If the disk cannot tell, the first renewal tries again.
+    /// Obtains the first credit, before any write. If the disk cannot tell, the first renewal tries again and reports it.
     func start() async {
         if let balance = try? await shard.ledger.measure() { adopt(balance) }
     }
@@ -104,6 +104,7 @@ final class DiskBackpressure: @unchecked Sendable {
             shard.maintenance.scheduler.noteBalance(balance)
         } catch {
             // A disk that cannot report its space is no reason to stop writes. If it fails them, the flush says so.
+            if !shard.isClosed { shard.health.report(.spaceIsUnknown(path: shard.ledger.directory, error)) }
             creditEndByteCount = .max
             renewalByteCount = shard.budget.mutationByteCount + DiskBackpressure.leastShareByteCount
             if refusal == nil { shard.budget.limitForDisk(from: renewalByteCount, bytesPerSecond: nil) }

@@ -94,6 +94,7 @@ final class StorageWatch: Sendable {
             logLimited(
                 .warning, "The disk is nearly full", key: "space \(path)",
                 ["data.directory": "\(path)", "free.bytes": "\(free)"])
+        case .spaceIsUnknown(let path, let error): logUnknownSpace(path, error)
         case .writesRejected(let reason): state.withLock { $0.whenRefusing }?(reason)
         case .writesAccepted: state.withLock { $0.whenRefusing }?(nil)
         case .writesThrottled(let shard, let count):
@@ -129,6 +130,12 @@ final class StorageWatch: Sendable {
                 "Repaired a corrupt SSTable without data loss",
                 metadata: ["sstable.path": "\(file.path)", "table.name": "\(file.name)"])
         }
+    }
+
+    private func logUnknownSpace(_ path: String, _ error: StorageError) {
+        logLimited(
+            .warning, "The free disk space is unknown, so writes may fill the disk; check the file system",
+            key: "unknown space \(path)", ["data.directory": "\(path)", "reason": "\(StorageFailure.message(error))"])
     }
 
     private func logQuarantine(_ file: QuarantinedSSTable) {
