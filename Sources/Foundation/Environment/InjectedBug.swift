@@ -77,6 +77,7 @@ package enum InjectedBug: String, CaseIterable, Sendable {
     case keepGarbage = "keep-garbage"
     case readRangesLate = "read-ranges-late"
     case writesTakeFloor = "writes-take-floor"
+    case trustElementBehindGap = "trust-element-behind-gap"
     case chainOverlappingSSTables = "chain-overlapping-sstables"
 
     /// The enabled bug. Set only by the simulator, on its single thread, before a simulation starts.
@@ -162,6 +163,7 @@ package enum InjectedBug: String, CaseIterable, Sendable {
         case .writesTakeFloor: "writes take the disk space that is kept for compaction"
         case .readRangesLate: "a lazy read returns rows before it has read the range tombstones that cover them"
         case .keepGarbage: "overwritten and deleted data never starts a compaction"
+        case .trustElementBehindGap: "an element keeps a large row alive although its tombstone was not read"
         case .chainOverlappingSSTables: "a read takes SSTables one after another although their rows overlap"
         case .copyIsNewWrite: "a driver's second copy of a serial write gets a new timestamp"
         }

@@ -178,7 +178,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
             guard let table = replica.store.table(id) else { return .unknownTable }
             let frame = RowDigest.Frame(columns: columns, nowSeconds: now, graceStart: graceStart)
             let found: SingleRowResult = try table.readRow(
-                token: token, key: key, clustering: clustering, columns: columns, scratch: &row)
+                token: token, key: key, clustering: clustering, columns: columns, at: now, scratch: &row)
             let shadow: Deletion = replica.store.lastShadow
             let position: LogPosition = replica.store.lastReadPosition
             switch found {

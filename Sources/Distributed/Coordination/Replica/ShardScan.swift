@@ -24,6 +24,8 @@ package final class ShardScan: @unchecked Sendable {
         /// It skips the rest of a partition after this many live rows.
         package var liveRowCount: Int = .max
         package var prefilter: ScanBuffer.Prefilter?
+        /// Nil for whole rows.
+        package var selection: CellSelection?
         /// Throws to stop the shards.
         package var check: @Sendable () throws -> Void = {}
         package var trace: RequestTrace?
@@ -139,7 +141,7 @@ package final class ShardScan: @unchecked Sendable {
     private func fill(_ buffer: ScanBuffer, _ part: ReadCommand, on replica: ReplicaShard) async throws {
         guard let store = replica.store.table(table) else { throw ReplicaError.unknownTable(table) }
         reader.trace?.addSSTables([part], of: store)
-        let cursor: ReadCursor = store.cursor(part)
+        let cursor: ReadCursor = store.cursor(part, selecting: store.hasLargeRows ? reader.selection : nil)
         do {
             try await buffer.fill(from: cursor, rejecting: reader.prefilter, permit: reader.permit, check: reader.check)
             cursor.recordCompletion(rows: buffer.rowCount - buffer.deadRowCount, tombstones: buffer.deadRowCount)

@@ -252,9 +252,9 @@ final class RowProjection {
             guard row.column < values.count else { continue }
             values[row.column] = Value(start: row.value, byteCount: row.valueByteCount, generation: generation)
         }
-        // Without a row marker, all its cells may belong to dropped columns.
+        // Without a row marker, all its cells may belong to dropped columns. The last value is of a selected one.
         guard row.isAtEnd,
-            row.hasMarker
+            row.hasMarker || values[values.count &- 1].generation == generation && values.count > 1
                 || outputs.contains(where: { $0.source == .cell && values[Int($0.column)].generation == generation })
         else { return false }
         for index in outputs.indices {

@@ -1,5 +1,6 @@
 import DataModel
 public import Primitives
+import Storage
 
 /// The value of one column in a decoded row.
 public struct SlotValue: Sendable {
@@ -31,6 +32,8 @@ public final class RowSlots {
     public private(set) var isLive = false
     /// The count of `RowTombstones`.
     public private(set) var tombstoneCount = 0
+    /// The elements to decode, by slot, or empty for all.
+    var wanted: [CellSelection.Part] = []
     private let graceSeconds: Int64
     private let columns: [CompiledColumn]
     private let slotByID: [Int]
@@ -95,7 +98,8 @@ public final class RowSlots {
             if hasReaddedColumns, cell.timestamp <= columns[slot].droppedAt { continue }
             isLive = true
             if cell.flags.contains(.path) {
-                try add(cell, slot, span)
+                let path = span.extracting(cell.pathOffset..<(cell.pathOffset &+ cell.pathByteCount))
+                if wanted.isEmpty || wanted[slot].contains(path) { try add(cell, slot, span) }
             } else {
                 values[slot] = SlotValue(
                     offset: cell.valueOffset, byteCount: cell.valueByteCount, isAssembled: false,

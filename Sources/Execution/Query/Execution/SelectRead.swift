@@ -333,6 +333,7 @@ final class SelectRead: @unchecked Sendable {
         var reader: ShardScan.Reader = ShardScan.Reader()
         reader.trace = trace
         reader.permit = run.permit
+        reader.selection = run.selection
         reader.check = { [self] in
             try cancellation?.check()
             if deadline.hasPassed(host.time) { throw timeout }

@@ -91,6 +91,7 @@ package final class SelectRun: @unchecked Sendable {
                 ? .max : min(pageSize > 0 ? pageSize : .max, SelectRun.maximumInnerPageSize))
         self.resumedKey = resuming.flatMap { $0.rowMark.isEmpty ? nil : $0.partitionKey }
         if plan.isAggregate { self.group = RowGroup(plan, bindings) }
+        if plan.skipsElements { selectElements() }
     }
 
     /// Resets the run for another request. The plan must not sort.
@@ -101,6 +102,7 @@ package final class SelectRun: @unchecked Sendable {
             bindings.values = values
             filters = PreparedFilters(plan.restrictions.filters, bindings)
             prefilter = RowPrefilter(plan.restrictions.filters, bindings)
+            if plan.bindsElements { selectElements() }
         }
         limits = PageLimits(
             pageSize: group != nil && plan.groupColumnCount == 0 ? .max : page.pageSize, pageByteCount: .max,

@@ -382,7 +382,8 @@ final class ShardReader: @unchecked Sendable {
         var parts: [PartitionPart] = []
         for commandIndex in commandIndexes {
             let run: SelectRun = read.run.makePart()
-            let cursor: ReadCursor = table.cursor(read.commands[commandIndex].paged(rowCount: run.rowCountToFetch))
+            let cursor: ReadCursor = table.cursor(
+                read.commands[commandIndex].paged(rowCount: run.rowCountToFetch), selecting: run.selection(in: table))
             let isCut: Bool
             do {
                 isCut = try await read.drive(run, cursor, on: loop) || run.isDone || run.isFull
@@ -409,7 +410,8 @@ final class ShardReader: @unchecked Sendable {
             throw CQLError.invalid(message: "table \(plan.table.name) does not exist")
         }
         trace?.addSSTables([command], of: table)
-        let cursor: ReadCursor = table.cursor(command.paged(rowCount: run.rowCountToFetch))
+        let cursor: ReadCursor = table.cursor(
+            command.paged(rowCount: run.rowCountToFetch), selecting: run.selection(in: table))
         let isFull: Bool = try await read.drive(
             run, cursor, on: loop, endsInside: endsInside)
         try await waitUntilDurable(read, cursor.lastPosition)

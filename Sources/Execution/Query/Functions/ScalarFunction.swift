@@ -11,6 +11,9 @@ package struct ScalarFunction: Sendable {
     package let returnType: CQLType
     /// Whether the function only copies parts of its arguments, which `WorkMeter` counts as less than a conversion.
     let isAccessor: Bool
+    /// Whether the result depends only on the elements of its first argument whose keys lie between its second argument
+    /// and its last.
+    let selectsElements: Bool
     /// The function without metering.
     let body: Body
     /// The user-defined function that it calls.
@@ -18,12 +21,13 @@ package struct ScalarFunction: Sendable {
 
     package init(
         _ name: String, _ argumentTypes: [CQLType], returns returnType: CQLType, isAccessor: Bool = false,
-        body: @escaping Body
+        selectsElements: Bool = false, body: @escaping Body
     ) {
         self.name = name
         self.argumentTypes = argumentTypes
         self.returnType = returnType
         self.isAccessor = isAccessor
+        self.selectsElements = selectsElements
         self.body = body
     }
 

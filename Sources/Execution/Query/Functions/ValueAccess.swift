@@ -40,7 +40,7 @@ extension ScalarFunction {
         _ type: CQLType, _ key: CQLType, _ value: CQLType, _ name: String
     ) -> ScalarFunction {
         let form = ByteComparableEncoding(key)
-        return ScalarFunction("element", [type, key], returns: value, isAccessor: true) {
+        return ScalarFunction("element", [type, key], returns: value, isAccessor: true, selectsElements: true) {
             arguments, _ throws(CQLError) in
             guard let lookupKey = arguments[1] else { throw nullKeyError("element", name) }
             guard let bytes = arguments[0] else { return nil }
@@ -50,7 +50,7 @@ extension ScalarFunction {
 
     private static func setElement(_ type: CQLType, _ element: CQLType, _ name: String) -> ScalarFunction {
         let form = ByteComparableEncoding(element)
-        return ScalarFunction("element", [type, element], returns: element, isAccessor: true) {
+        return ScalarFunction("element", [type, element], returns: element, isAccessor: true, selectsElements: true) {
             arguments, _ throws(CQLError) in
             guard let lookupKey = arguments[1] else { throw nullKeyError("element", name) }
             guard let bytes = arguments[0] else { return nil }
@@ -82,7 +82,9 @@ extension ScalarFunction {
         switch type {
         case .map(let key, _, _):
             let form = ByteComparableEncoding(key)
-            return ScalarFunction("slice", [type, key, key], returns: type.frozen, isAccessor: true) {
+            return ScalarFunction(
+                "slice", [type, key, key], returns: type.frozen, isAccessor: true, selectsElements: true
+            ) {
                 arguments, _ throws(CQLError) in
                 if hasNullBound(arguments) { throw nullKeyError("slice", name) }
                 guard let bytes = arguments[0] else { return nil }
@@ -91,7 +93,9 @@ extension ScalarFunction {
             }
         case .set(let element, _):
             let form = ByteComparableEncoding(element)
-            return ScalarFunction("slice", [type, element, element], returns: type.frozen, isAccessor: true) {
+            return ScalarFunction(
+                "slice", [type, element, element], returns: type.frozen, isAccessor: true, selectsElements: true
+            ) {
                 arguments, _ throws(CQLError) in
                 if hasNullBound(arguments) { throw nullKeyError("slice", name) }
                 guard let bytes = arguments[0] else { return nil }

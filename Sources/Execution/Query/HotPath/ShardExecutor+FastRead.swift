@@ -30,23 +30,26 @@ extension ShardExecutor {
         guard plan.canReadLocally(at: level) else {
             return try readWithPeers(statement, request, plan, token, observer)
         }
-        let result: SingleRowResult = try readRow(statement, token)
+        let now: Int64? = statement.store.hasLargeRows ? time.wallMicroseconds : nil
+        let result: SingleRowResult = try readRow(statement, token, at: now.map { $0 / 1_000_000 } ?? .max)
         guard mayRespond(result, request) else { return outcome(ofDeclined: result) }
         guard store.isLastReadDurable else {
             return try replyWhenDurable(store.lastReadPosition, request, plan, observer) {
-                try respond(result, statement, request, now: nil, into: &$0)
+                try respond(result, statement, request, now: now, into: &$0)
             }
         }
-        try respond(result, statement, request, now: nil, into: &output)
+        try respond(result, statement, request, now: now, into: &output)
         return .replied
     }
 
     @inline(__always)
-    private func readRow(_ statement: FastStatement, _ token: Token) throws(StorageError) -> SingleRowResult {
+    private func readRow(_ statement: FastStatement, _ token: Token, at nowSeconds: Int64) throws(StorageError)
+        -> SingleRowResult
+    {
         let buffers: FastBuffers = self.buffers
         return try statement.store.readRow(
             token: token, key: buffers.key.span, clustering: buffers.clustering.span,
-            columns: statement.fetchedColumnIDs,
+            columns: statement.fetchedColumnIDs, at: nowSeconds,
             scratch: &buffers.row)
     }
 
@@ -124,12 +127,12 @@ extension ShardExecutor {
         guard group.isMet(by: alive) else {
             throw CQLError.unavailable(level, required: group.needed, alive: (alive & group.members).nonzeroBitCount)
         }
-        let result: SingleRowResult = try readRow(statement, token)
+        let nowMicroseconds: Int64 = time.wallMicroseconds
+        let now: Int64 = nowMicroseconds / 1_000_000
+        let result: SingleRowResult = try readRow(statement, token, at: now)
         guard mayRespond(result, request) else { return outcome(ofDeclined: result) }
         guard !store.isLastReadNeverDurable, let pending = coordination.rowReads.take() else { return .notFast }
         let buffers: FastBuffers = self.buffers
-        let nowMicroseconds: Int64 = time.wallMicroseconds
-        let now: Int64 = nowMicroseconds / 1_000_000
         let frame = RowDigest.Frame(
             columns: statement.comparedColumns, nowSeconds: now,
             graceStart: statement.table.definition.options.graceStart(at: now))

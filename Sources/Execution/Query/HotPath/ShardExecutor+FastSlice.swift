@@ -44,10 +44,10 @@ extension ShardExecutor {
         if plan.localPosition < 0 {
             return ReplicaFetcher(executor: self).fetchPage(statement, request, plan, command, page, observer)
         }
-        let cursor: ReadCursor = statement.store.cursor(command)
         lendRows(to: run)
         defer { reclaimRows(from: run) }
         run.restart(page, nowMicroseconds: time.wallMicroseconds)
+        let cursor: ReadCursor = statement.store.cursor(command, selecting: run.selection(in: statement.store))
         let turns: (local: Int, compared: Int) = ShardExecutor.sliceTurnLimit
         guard let hasMore = drive(run, cursor, request, turnLimit: isLocalRead ? turns.local : turns.compared) else {
             cursor.abandon()

@@ -125,6 +125,11 @@ package final class SelectPlan: Sendable {
     package let plainColumns: [CompiledColumn]?
     /// The IDs of the static and regular columns to read, ascending, or nil for all.
     package let fetchedColumnIDs: [UInt16]?
+    /// Nil if every cell is needed.
+    let cells: SelectedCells?
+    /// Whether some elements are not decoded, and whether bound values decide which.
+    let skipsElements: Bool
+    let bindsElements: Bool
     /// Whether every live row is returned, in read order. `countsEveryRow` is whether every live row is only counted.
     let returnsEveryRow: Bool
     let countsEveryRow: Bool
@@ -201,6 +206,13 @@ package final class SelectPlan: Sendable {
         self.masked = masked
         // A ranking reveals about as much as a restriction, and a score reveals term frequencies in the unmasked text.
         let ranked: [CompiledColumn] = (order.indexes + textCalls.scores.map(\.index)).map(\.column)
+        let cells: SelectedCells? = SelectedCells(
+            outputs.map(\.selector) + aggregates.compactMap(\.argument),
+            and: restrictions.filters.map(\.column) + ranked,
+            of: table)
+        (self.cells, self.skipsElements, self.bindsElements) = (
+            cells, cells?.skipsElements == true, cells?.usesMarkers == true
+        )
         self.restrictedMasks =
             table.hasMasks
             ? table.columns(among: restrictions.columns(of: table) + ranked).filter { $0.mask != nil } : []

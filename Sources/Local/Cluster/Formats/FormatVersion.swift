@@ -81,6 +81,8 @@ package struct FormatVersion: RawRepresentable, Hashable, Comparable, Sendable, 
     package static let localIndexes = FormatVersion(rawValue: 16)
     /// Index entries have an expiry, and searches have the time of their read.
     package static let indexExpiry = FormatVersion(rawValue: 16)
+    /// SSTables store the large values and collections of rows separately.
+    package static let largeRows = FormatVersion(rawValue: 16)
 
     /// The newest version that this release supports.
     package static let newest = FormatVersion(rawValue: 16)

@@ -121,7 +121,8 @@ package struct IndexFileWriter {
     func write(
         as name: String, _ fill: (SSTableWriter) async throws(StorageError) -> Void
     ) async throws(StorageError) -> SSTable {
-        var options = SSTableWriter.Options(table: table.definition, generation: generation, expectedPartitionCount: 1)
+        var options = SSTableWriter.Options(
+            table: table.definition, format: .packed, generation: generation, expectedPartitionCount: 1)
         options.name = name
         options.createdSeconds = shard.host.time.wallSeconds
         let writer: SSTableWriter = try await SSTableWriter.create(

@@ -22,14 +22,24 @@ extension TableStore {
     /// Hot: once per single-row request. It does not allocate.
     ///
     /// - Parameters:
-    ///   - columns: the IDs of the requested columns, ascending; nil for all.
+    ///   - columns: the IDs of the requested columns, ascending; nil for all. Other columns may be missing,
+    ///     outdated or empty.
     ///   - scratch: the buffer for merging several versions of the row. Do not modify it while the result is in use.
     public func readRow(
         token: Token, key: RawSpan, clustering: RawSpan, columns: [UInt16]?, scratch: inout ByteWriter
     ) throws(StorageError) -> SingleRowResult {
+        try readRow(token: token, key: key, clustering: clustering, columns: columns, at: .max, scratch: &scratch)
+    }
+
+    /// - Parameter nowSeconds: when the caller evaluates the row, so that expiring cells can prove a large one live.
+    package func readRow(
+        token: Token, key: RawSpan, clustering: RawSpan, columns: [UInt16]?, at nowSeconds: Int64,
+        scratch: inout ByteWriter
+    ) throws(StorageError) -> SingleRowResult {
         try key.withUnsafeBytes { (key) throws(StorageError) in
             try clustering.withUnsafeBytes { (clustering) throws(StorageError) in
-                let target = RowReadTarget(token: token, key: key, clustering: clustering, columns: columns)
+                let target = RowReadTarget(
+                    token: token, key: key, clustering: clustering, columns: columns, nowSeconds: nowSeconds)
                 return try read(target, &scratch)
             }
         }
@@ -40,7 +50,7 @@ extension TableStore {
         token: Token, key: RawSpan, scratch: inout ByteWriter
     ) throws(StorageError) -> SingleRowResult {
         try key.withUnsafeBytes { (key) throws(StorageError) in
-            try read(RowReadTarget(token: token, key: key, clustering: nil, columns: nil), &scratch)
+            try read(RowReadTarget(token: token, key: key, clustering: nil, columns: nil, nowSeconds: .max), &scratch)
         }
     }
 
@@ -107,6 +117,7 @@ extension TableStore {
             guard try lookUp(into: sstable, target, shard, fileCount, &versions) else { return needsCursor() }
             fileCount += 1
         }
+        if hasLargeRows, try !decidesLiveness(versions, fileCount, target) { return needsCursor() }
         shard.lastFileCount = fileCount
         counters.recordFilterPasses(fileCount, falsePositiveCount: versions.falsePositiveCount)
         shard.lastShadow = versions.shadow
@@ -117,6 +128,23 @@ extension TableStore {
         for index in 0..<versions.count { try shard.rows.fold.add(versions.rows[index]) }
         let row: UnsafeRawBufferPointer = try shard.rows.fold.finish()
         return row.isEmpty ? .none : .row(row)
+    }
+
+    /// Returns false if the row's liveness depends on elements that the lookups have left out.
+    @inline(never)
+    private func decidesLiveness(_ versions: RowVersions, _ fileCount: Int, _ target: RowReadTarget)
+        throws(StorageError) -> Bool
+    {
+        let gaps: [RowGap] = shard.rows.lookups.prefix(fileCount).compactMap(\.gap)
+        guard !gaps.isEmpty, let columns = target.columns else { return true }
+        let selection: CellSelection = CellSelection(wholeColumns: columns, nowSeconds: target.nowSeconds)
+        shard.rows.fold.begin(shadow: versions.shadow)
+        for index in 0..<versions.count { try shard.rows.fold.add(versions.rows[index]) }
+        if try shard.rows.fold.finish(decidedBy: selection, gaps: gaps) != nil {
+            return true
+        }
+        shard.cache.missing = nil
+        return false
     }
 
     /// Undoes the read count, because the cursor counts the read.
@@ -132,7 +160,8 @@ extension TableStore {
         let outcome: RowLookup.Outcome
         if let clustering = target.clustering {
             outcome = try table.find(
-                token: target.token, key: target.key, clustering: clustering, cache: shard.cache,
+                token: target.token, key: target.key, clustering: clustering, columns: target.columns,
+                cache: shard.cache,
                 into: &shard.rows.lookups[index])
         } else {
             outcome = try table.findHeader(
@@ -162,6 +191,7 @@ private struct RowReadTarget {
     let key: UnsafeRawBufferPointer
     let clustering: UnsafeRawBufferPointer?
     let columns: [UInt16]?
+    let nowSeconds: Int64
 }
 
 /// The versions of a row found so far, and the newest deletion that covers it.

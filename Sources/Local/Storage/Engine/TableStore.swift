@@ -46,6 +46,8 @@ public final class TableStore: @unchecked Sendable {
     private(set) var sstableByteCount: Int = 0
     /// Whether any of them has hidden rows, which only cursors skip. Hot: once per read.
     private(set) var hasHiddenRows: Bool = false
+    /// Whether a `CellSelection` can save reads anything.
+    package private(set) var hasLargeRows: Bool = false
     private(set) var hiddenTokens: TokenRanges = .none
     /// Every change invalidates the compaction requests, which depend on it.
     var rangeState = TableRangeState() {
@@ -167,6 +169,7 @@ public final class TableStore: @unchecked Sendable {
             largestByteCount: sstables.lazy.map(byteCountWithIndexes).max() ?? 0)
         hiddenTokens = TokenRanges(sstables.filter(\.hasHiddenRows).flatMap(\.entry.discarded.runs))
         hasHiddenRows = !hiddenTokens.isEmpty
+        hasLargeRows = sstables.contains { $0.table.chunks != nil }
         sstables.sort { left, right in
             left.maximumTimestamp != right.maximumTimestamp
                 ? left.maximumTimestamp > right.maximumTimestamp : left.generation > right.generation
@@ -186,15 +189,15 @@ public final class TableStore: @unchecked Sendable {
     // MARK: Reads
 
     /// Starts a read that merges all memtables and SSTables of the table.
-    package func cursor(_ command: ReadCommand) -> ReadCursor {
-        cursor(command, startReadMeter(command))
+    package func cursor(_ command: ReadCommand, selecting selection: CellSelection? = nil) -> ReadCursor {
+        cursor(command, selection, startReadMeter(command))
     }
 
     /// Whether all nodes end the range tombstones of a page with its last row, so that their digests agree (format 16).
     package var mayClipRanges: Bool { shard.directory.manifestFormat >= .indexExpiry }
 
     /// Starts an internal read, which is not counted in the statistics.
-    package func unmeteredCursor(_ command: ReadCommand) -> ReadCursor { cursor(command, nil) }
+    package func unmeteredCursor(_ command: ReadCommand) -> ReadCursor { cursor(command, nil, nil) }
 
     /// Reads the memtables, and only those healthy SSTables whose tombstones can shadow a timestamp.
     package func cursor(_ command: ReadCommand, shadowing timestamp: Int64) -> ReadCursor {
@@ -213,7 +216,7 @@ public final class TableStore: @unchecked Sendable {
         return ReadCursor(sources: sources, isReversed: command.isReversed)
     }
 
-    private func cursor(_ command: ReadCommand, _ meter: ReadMeter?) -> ReadCursor {
+    private func cursor(_ command: ReadCommand, _ selection: CellSelection?, _ meter: ReadMeter?) -> ReadCursor {
         shard.mustBeOnLoop()
         var sources: [any SourceCursor] = []
         if let memtable { sources.append(memtable.makeCursor(command)) }
@@ -222,23 +225,25 @@ public final class TableStore: @unchecked Sendable {
         let candidates: [LiveSSTable] = sstables.filter { $0.canHold(command, shard.cache) }
         guard candidates.count > 1, let columns = earlyStopColumns(command) else {
             if candidates.count >= SSTableChain.leastSSTableCount, case .one = command.partitions {
-                sources += SSTableChain.sources(of: candidates.map(\.table), command, shard.cache)
+                sources += SSTableChain.sources(of: candidates.map(\.table), command, selecting: selection, shard.cache)
             } else {
-                for sstable in candidates { sources.append(sstable.table.makeCursor(command, cache: shard.cache)) }
+                for sstable in candidates {
+                    sources.append(sstable.table.makeCursor(command, selecting: selection, cache: shard.cache))
+                }
             }
             return ReadCursor(
                 sources: sources, isReversed: command.isReversed, meter: meter, dead: dead,
-                hasLazyRanges: command.readsRangesLazily)
+                hasLazyRanges: command.readsRangesLazily, selection: selection)
         }
         let cache: BlockCache = shard.cache
         let stages: [StagedSources.Stage] = candidates.map { sstable in
             StagedSources.Stage(maximumTimestamp: sstable.maximumTimestamp) {
-                sstable.table.makeCursor(command, cache: cache)
+                sstable.table.makeCursor(command, selecting: selection, cache: cache)
             }
         }
         return ReadCursor(
             sources: sources, isReversed: command.isReversed, later: StagedSources(stages, columns: columns),
-            meter: meter)
+            meter: meter, selection: selection)
     }
 
     /// The tokens for which this shard has lost, or may have lost, data of the table.

@@ -17,6 +17,10 @@ final class ExtractWriter {
     private let output: BlockOutput
     private let rows: BlockTreeWriter
     private let deletions: BlockTreeWriter
+    private lazy var chunks = BlockTreeWriter(
+        output: output, format: .packed, blockByteCount: options.blockByteCount, hasRows: false)
+    /// Finishes the tree of the rows on first use.
+    private lazy var rowsTree: (root: BlockLocation, height: UInt8) = rows.finish()
     private let filter: FilterWriter?
     /// Contains the tokens of all partitions so far.
     private var tokens: ClosedRange<Token>?
@@ -54,25 +58,38 @@ final class ExtractWriter {
     func adopt(_ part: PartitionFilter, for span: ClosedRange<UInt64>) { filter?.adopt(part, for: span, output) }
 
     /// Adds a verified block whose partitions are all wanted.
-    func copy(_ stored: UnsafeRawBufferPointer, _ entry: Extraction.Entry, areRows: Bool) {
-        (areRows ? rows : deletions).copy(stored, entry.separator)
-        guard areRows else { return }
+    func copy(_ stored: UnsafeRawBufferPointer, _ entry: Extraction.Entry, to tree: Extraction.Tree) {
+        writer(of: tree).copy(stored, entry.separator)
+        guard tree == .rows else { return }
         copiedByteCount += stored.count
         include(entry.tokens)
     }
 
     /// Adds the wanted partitions of a block.
-    func add(_ block: Block, _ entry: Extraction.Entry, areRows: Bool) {
+    func add(_ block: Block, _ entry: Extraction.Entry, to tree: Extraction.Tree) {
         for index in 0..<block.segmentCount {
             let token: Token = Token(ordinal: block.ordinal(index))
             guard stripe?.contains(token) ?? true, ranges.contains(token) else { continue }
             let segment: BlockSegment = block.segment(index)
-            (areRows ? rows : deletions).copy(segment, token.ordinal, leading: index == 0 ? entry.separator : nil)
-            guard areRows else { continue }
+            writer(of: tree).copy(segment, token.ordinal, leading: index == 0 ? entry.separator : nil)
+            guard tree == .rows else { continue }
             filter?.insert(token.ordinal, output)
             decoded.partitionCount += segment.flags.contains(.continuesBefore) ? 0 : 1
             decoded.rowCount += segment.rowCount
             include(token...token)
+        }
+    }
+
+    /// Writes the last block of rows. Size estimates rely on all of them preceding the chunks.
+    func finishRows() {
+        if tokens != nil { _ = rowsTree }
+    }
+
+    private func writer(of tree: Extraction.Tree) -> BlockTreeWriter {
+        switch tree {
+        case .rows: rows
+        case .deletions: deletions
+        case .chunks: chunks
         }
     }
 
@@ -116,15 +133,18 @@ final class ExtractWriter {
     }
 
     private func writeTail(_ statistics: SSTableStatistics, _ dictionary: [UInt8]?) {
-        let rowsTree: (root: BlockLocation, height: UInt8) = rows.finish()
+        finishRows()
         let deletionsTree: (root: BlockLocation, height: UInt8)? = deletions.isEmpty ? nil : deletions.finish()
+        let chunksTree: (root: BlockLocation, height: UInt8)? =
+            source.chunks == nil || chunks.isEmpty ? nil : chunks.finish()
         var section: ByteWriter = ByteWriter(capacity: 1_024)
         statistics.writePacked(to: &section)
-        let footer: SSTableFooter = SSTableFooter(
+        var footer: SSTableFooter = SSTableFooter(
             format: .packed, dictionary: dictionary?.withUnsafeBytes { output.append($0) }, dataRoot: rowsTree.root,
             deletionsRoot: deletionsTree?.root, filter: filter?.finish(into: output),
             statistics: section.withUnsafeBytes { output.appendPlain($0) }, dataHeight: rowsTree.height,
             deletionsHeight: deletionsTree?.height ?? 0)
+        if let chunksTree { footer.addChunks(chunksTree) }
         footer.write(to: &output.pending, at: output.offset)
     }
 
@@ -137,7 +157,12 @@ final class ExtractWriter {
         }
         let copied: Double = Double(copiedByteCount) / Double(source.byteCount)
         let all: Double = max(1, Double(result.partitionCount) + Double(result.rowCount))
-        result.scale(by: min(1, copied + Double(decoded.partitionCount + decoded.rowCount) / all))
+        // Chunks take most of the space of large rows, whether the blocks of their heads were copied or decoded.
+        let share: Double =
+            source.chunks == nil
+            ? copied + Double(decoded.partitionCount + decoded.rowCount) / all
+            : Double(output.offset) / Double(source.byteCount)
+        result.scale(by: min(1, share))
         if copiedByteCount == 0 { (result.partitionCount, result.rowCount) = decoded }
         (result.firstToken, result.lastToken, result.firstKey, result.lastKey) = (
             tokens.lowerBound, tokens.upperBound, [], []

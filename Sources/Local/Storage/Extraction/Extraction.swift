@@ -21,6 +21,8 @@ struct Extraction {
         var bytes: Range<Int> { location.offset..<(location.offset + location.storedByteCount) }
     }
 
+    enum Tree { case rows, deletions, chunks }
+
     /// Blocks that one read fetches.
     private struct Group {
         var bytes: Range<Int>
@@ -45,8 +47,12 @@ struct Extraction {
     /// - Parameter pace: called with the size of each read. It may wait, or throw to stop.
     func run(_ pace: (Int) async throws(StorageError) -> Void) async throws(StorageError) -> [SSTableDescription?] {
         do throws(StorageError) {
-            try await copy(source.rows, areRows: true, pace)
-            if let deletions = source.deletions { try await copy(deletions, areRows: false, pace) }
+            try await copy(source.rows, as: .rows, pace)
+            if let deletions = source.deletions { try await copy(deletions, as: .deletions, pace) }
+            if let chunks = source.chunks {
+                for output in outputs { output.finishRows() }
+                try await copy(chunks, as: .chunks, pace)
+            }
             let dictionary: [UInt8]? = try await source.readDictionary()
             var results: [SSTableDescription?] = []
             for output in outputs { results.append(try await output.finish(dictionary: dictionary)) }
@@ -57,23 +63,23 @@ struct Extraction {
         }
     }
 
-    private func copy(_ tree: BlockTree, areRows: Bool, _ pace: (Int) async throws(StorageError) -> Void)
+    private func copy(_ tree: BlockTree, as kind: Tree, _ pace: (Int) async throws(StorageError) -> Void)
         async throws(StorageError)
     {
-
         var groups: [Group] = []
         try await collect(below: tree.root, height: tree.height, through: source.statistics.lastToken, &groups)
         var reads: ReadAhead = ReadAhead(groups.map(\.bytes), of: source, host: host, loop: loop)
         var filter: SourceFilter = SourceFilter(
-            of: source, for: areRows ? groups.flatMap(\.entries).map(\.tokens).filter { owner(ofAll: $0) != nil } : [],
+            of: source,
+            for: kind == .rows ? groups.flatMap(\.entries).map(\.tokens).filter { owner(ofAll: $0) != nil } : [],
             host: host, loop: loop)
         for group in groups {
             let bytes: [UInt8] = try await reads.next()
             for (index, entry) in group.entries.enumerated() {
                 let owner: ExtractWriter? = owner(ofAll: entry.tokens)
-                if let owner, areRows { try await filter.give(entry.tokens, to: owner) }
+                if let owner, kind == .rows { try await filter.give(entry.tokens, to: owner) }
                 try add(
-                    entry, from: bytes, at: entry.location.offset - group.bytes.lowerBound, to: owner, areRows: areRows)
+                    entry, from: bytes, at: entry.location.offset - group.bytes.lowerBound, to: owner, in: kind)
                 if index % Extraction.blocksPerYield == 0 { await Task.yield() }
             }
             for output in outputs where output.needsDrain { try await output.drain() }
@@ -83,7 +89,7 @@ struct Extraction {
 
     private func owner(ofAll tokens: ClosedRange<Token>) -> ExtractWriter? { outputs.first { $0.wantsAll(tokens) } }
 
-    private func add(_ entry: Entry, from bytes: [UInt8], at start: Int, to owner: ExtractWriter?, areRows: Bool)
+    private func add(_ entry: Entry, from bytes: [UInt8], at start: Int, to owner: ExtractWriter?, in tree: Tree)
         throws(StorageError)
     {
         try bytes.span.bytes.withUnsafeBytes { (all) throws(StorageError) in
@@ -95,7 +101,7 @@ struct Extraction {
                 #endif
                 let block: Block = try source.decode(stored, at: entry.location.offset, decompressor)
                 for output in outputs where output.wantsSome(entry.tokens) {
-                    output.add(block, entry, areRows: areRows)
+                    output.add(block, entry, to: tree)
                 }
                 return
             }
@@ -103,7 +109,7 @@ struct Extraction {
                 throw source.reportCorruption(
                     BlockCorruption(offset: entry.location.offset, reason: "the checksum of a block does not match"))
             }
-            owner.copy(stored, entry, areRows: areRows)
+            owner.copy(stored, entry, to: tree)
         }
     }
 
@@ -211,5 +217,5 @@ extension FilterParts {
 
 extension SSTable {
     /// Whether its blocks, index and filter can be taken over as they are.
-    var isExtractable: Bool { format == .packed && toleratedCorruption == nil && lostInSalvage.isEmpty }
+    var isExtractable: Bool { format >= .packed && toleratedCorruption == nil && lostInSalvage.isEmpty }
 }

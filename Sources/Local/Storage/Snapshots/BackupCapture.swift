@@ -79,19 +79,14 @@ package struct CheckedFileReader {
     private let file: BackupCapture.File
     private var scanner: BlockScanner
     private var offset: Int = 0
-    private var fetcher: BlockFetcher
-    private var indexCursor: BlockIndexCursor
-    /// The data block that the index cursor has reached.
-    private var upcoming: BlockLocation?
-    private var hasMoreIndexEntries: Bool = true
+    private var trees: [TreeBlocks]
 
     private static let bytesPerYield: Int = 128 << 10
 
     package init(_ file: BackupCapture.File) {
         self.file = file
         self.scanner = BlockScanner(file.captured.table.file, format: file.captured.table.format)
-        self.fetcher = BlockFetcher(file.captured.table, cache: nil, isScan: false)
-        self.indexCursor = BlockIndexCursor(file.captured.table.rows)
+        self.trees = file.captured.table.trees.map { TreeBlocks($0, of: file.captured.table) }
     }
 
     /// Returns up to `count` more bytes, or nil at the end.
@@ -122,8 +117,40 @@ package struct CheckedFileReader {
 
     /// Data blocks, which make up most of the file, are located through the index. Other blocks are found by scanning.
     private mutating func nextPart() async throws(StorageError) -> BlockScanner.Part? {
+        for index in trees.indices {
+            guard let byteCount = await trees[index].byteCount(ofBlockAt: scanner.offset) else { continue }
+            return try await scanner.next(ofSize: byteCount)
+        }
+        return try await scanner.next()
+    }
+
+    private func report(at offset: Int, _ reason: String) -> StorageError {
+        let error: StorageError = .damaged(file: file.captured.table.path, offset: offset, reason: reason)
+        file.shard.loop.execute { [file] in
+            guard let table = file.shard.table(file.table) else { return }
+            file.shard.maintenance.corruption.corruptionFound(in: file.generation, of: table, error)
+        }
+        return error
+    }
+}
+
+/// Follows the data blocks of one tree through its file.
+private struct TreeBlocks {
+    private var fetcher: BlockFetcher
+    private var indexCursor: BlockIndexCursor
+    /// The data block that the index cursor has reached.
+    private var upcoming: BlockLocation?
+    private var hasMoreIndexEntries: Bool = true
+
+    init(_ tree: BlockTree, of table: SSTable) {
+        self.fetcher = BlockFetcher(table, cache: nil, isScan: false)
+        self.indexCursor = BlockIndexCursor(tree)
+    }
+
+    /// Returns nil if none of its blocks starts there. Offsets must ascend.
+    mutating func byteCount(ofBlockAt offset: Int) async -> Int? {
         let start: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
-        while hasMoreIndexEntries, (upcoming?.offset ?? -1) < scanner.offset {
+        while hasMoreIndexEntries, (upcoming?.offset ?? -1) < offset {
             do throws(StorageError) {
                 switch upcoming == nil
                     ? try indexCursor.seek(0, start, start, &fetcher) : try indexCursor.next(&fetcher)
@@ -137,16 +164,6 @@ package struct CheckedFileReader {
                 hasMoreIndexEntries = false
             }
         }
-        guard let upcoming, upcoming.offset == scanner.offset else { return try await scanner.next() }
-        return try await scanner.next(ofSize: upcoming.storedByteCount)
-    }
-
-    private func report(at offset: Int, _ reason: String) -> StorageError {
-        let error: StorageError = .damaged(file: file.captured.table.path, offset: offset, reason: reason)
-        file.shard.loop.execute { [file] in
-            guard let table = file.shard.table(file.table) else { return }
-            file.shard.maintenance.corruption.corruptionFound(in: file.generation, of: table, error)
-        }
-        return error
+        return upcoming?.offset == offset ? upcoming?.storedByteCount : nil
     }
 }

@@ -26,7 +26,11 @@ extension TableIngest {
         do throws(StorageError) {
             if isRestored { try await file.verifyChecksums() }
             let owners: [ShardIngest] = shards.filter { $0.shard.stripe.contains(file.statistics.stripe) }
-            if let tokens = file.tokens, wanted.contains(tokens), file.restriction == nil, !owners.isEmpty {
+            // After a rollback, the previous release must be able to read it.
+            let isReadable: Bool = try await on(shards[0].shard.index) {
+                file.format <= max(.packed, $0.shard.directory.sstableFormat)
+            }
+            if let tokens = file.tokens, wanted.contains(tokens), file.restriction == nil, !owners.isEmpty, isReadable {
                 if isRestored {
                     try await SSTable.relabel(source.path, as: tableID, on: host.disk)
                     reservation.consume(file.byteCount)
@@ -34,7 +38,7 @@ extension TableIngest {
                 for owner in owners {
                     try await on(owner.shard.index) { (part) throws(StorageError) in try await part.link([source]) }
                 }
-            } else if copiesBlocks, file.isExtractable {
+            } else if copiesBlocks, file.isExtractable, isReadable {
                 try await extract(wanted, from: file)
             } else if let tokens = file.tokens {
                 for part in shards { try await rewrite(file, wanted.clamped(to: tokens), on: part.shard) }

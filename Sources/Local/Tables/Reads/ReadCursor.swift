@@ -52,6 +52,8 @@ public final class ReadCursor {
     var sources: [Source]
     /// Sources of a single-row read that are opened only if the newer ones do not determine the result.
     private(set) var stagedSources: StagedSources?
+    /// Nil if the sources return whole rows.
+    let selection: CellSelection?
     /// Nil if the read is not measured.
     private let meter: (any ReadObserver)?
     /// The number of SSTables that contained none of the requested partitions.
@@ -59,7 +61,7 @@ public final class ReadCursor {
     /// The sources that are waiting for a block.
     var blocked: [Int] = []
     /// Indices of the sources that have the current partition; empty between partitions.
-    private(set) var active = SourceIndices()
+    private(set) var active: SourceIndices
     private(set) var isInPartition = false
     private var isRowCurrent = false
     private var shadowedRowCount = 0
@@ -106,16 +108,23 @@ public final class ReadCursor {
 
     package init(
         sources: [any SourceCursor], isReversed: Bool, later: StagedSources? = nil, meter: (any ReadObserver)?,
-        dead: DeadRows? = nil, hasLazyRanges: Bool = false
+        dead: DeadRows? = nil, hasLazyRanges: Bool = false, selection: CellSelection? = nil
     ) {
+        self.selection = selection
         self.hasLazyRanges = hasLazyRanges
         self.meter = meter
         self.dead = dead
         self.cursors = sources
         self.sources = Array(repeating: Source(), count: sources.count)
         self.isReversed = isReversed
+        let capacity: Int = sources.count + (later?.remainingCount ?? 0)
+        self.indexMemory = .allocate(capacity: 2 * capacity)
+        self.active = SourceIndices(indexMemory, capacity: capacity)
+        self.rowSources = SourceIndices(indexMemory + capacity, capacity: capacity)
         self.stagedSources = later
     }
+
+    deinit { indexMemory.deallocate() }
 
     /// Advances to the next partition or row.
     public func step() throws(StorageError) -> Step {
@@ -136,6 +145,11 @@ public final class ReadCursor {
             }
             guard try advancePartitions() else { return .blocked }
             guard enterNextPartition() else { return .end }
+            if selection != nil, try !settleStaticRow() {
+                active.removeAll()
+                isInPartition = false
+                continue
+            }
             try mergePartition()
             return .partition
         }
@@ -309,7 +323,9 @@ public final class ReadCursor {
     }
 
     /// Indices of the sources that have the current row.
-    private(set) var rowSources = SourceIndices()
+    private(set) var rowSources: SourceIndices
+    /// One allocation for both lists of indices.
+    private let indexMemory: UnsafeMutablePointer<Int>
 
     /// Merges the next row. Returns false if it is fully shadowed or the partition has ended.
     private func mergeNextRow() throws(StorageError) -> Bool {
@@ -319,9 +335,10 @@ public final class ReadCursor {
             return false
         }
         clustering = sources[first].clustering
-        isRowCurrent = true
         var shadow: Deletion = partitionDeletion
         if let ranges { shadow = shadow.merged(with: ranges.merged.covering(clustering)) }
+        if selection != nil, try !settleRow(under: shadow) { return false }
+        isRowCurrent = true
         if rowSources.count == 1, shadow.isNone {
             row = sources[first].body
             return true

@@ -66,6 +66,18 @@ package struct RowFold: ~Copyable {
         return current
     }
 
+    /// Like `finish`, for versions with gaps. Returns nil if the row's liveness depends on what they lack.
+    package mutating func finish(decidedBy selection: CellSelection, gaps: [RowGap]) throws(StorageError)
+        -> UnsafeRawBufferPointer?
+    {
+        let row: UnsafeRawBufferPointer = try finish()
+        do throws(DecodingError) {
+            return try selection.decidesLiveness(of: row, under: shadow, gaps: gaps) ? row : nil
+        } catch {
+            throw .decoding(error)
+        }
+    }
+
     /// Makes the buffer just written the current version. The next merge writes to the other buffer.
     private mutating func swapBuffers() {
         if isFirstNext {

@@ -15,6 +15,7 @@ package final class SSTableChain: SourceCursor {
     package static var leastSSTableCount: Int { internalLimit(4, small: 2) }
 
     private let command: ReadCommand
+    private let selection: CellSelection?
     private let cache: BlockCache
     /// In the direction of the read.
     private var unopened: ArraySlice<SSTable>
@@ -40,15 +41,16 @@ package final class SSTableChain: SourceCursor {
     package var openedCount: Int { reachedCount + ahead.count }
 
     /// Returns as few sources as together read one partition from some SSTables.
-    package static func sources(of tables: [SSTable], _ command: ReadCommand, _ cache: BlockCache) -> [any SourceCursor]
-    {
+    package static func sources(
+        of tables: [SSTable], _ command: ReadCommand, selecting selection: CellSelection?, _ cache: BlockCache
+    ) -> [any SourceCursor] {
         var sources: [any SourceCursor] = []
         var plain: [SSTable] = []
         for table in tables {
             if table.hasOnlyRows {
                 plain.append(table)
             } else {
-                sources.append(table.makeCursor(command, cache: cache))
+                sources.append(table.makeCursor(command, selecting: selection, cache: cache))
             }
         }
         let isReversed: Bool = command.isReversed
@@ -63,7 +65,9 @@ package final class SSTableChain: SourceCursor {
         }
         for chain in chains {
             sources.append(
-                chain.count == 1 ? chain[0].makeCursor(command, cache: cache) : SSTableChain(chain, command, cache))
+                chain.count == 1
+                    ? chain[0].makeCursor(command, selecting: selection, cache: cache)
+                    : SSTableChain(chain, command, selection, cache))
         }
         return sources
     }
@@ -72,10 +76,11 @@ package final class SSTableChain: SourceCursor {
         isReversed ? ByteOrder.precedes(right, left) : ByteOrder.precedes(left, right)
     }
 
-    private init(_ tables: [SSTable], _ command: ReadCommand, _ cache: BlockCache) {
+    private init(_ tables: [SSTable], _ command: ReadCommand, _ selection: CellSelection?, _ cache: BlockCache) {
         self.command = command
+        self.selection = selection
         self.cache = cache
-        self.current = tables[0].makeCursor(command, cache: cache)
+        self.current = tables[0].makeCursor(command, selecting: selection, cache: cache)
         self.unopened = tables.dropFirst()
         self.wantedRowCount = command.expectedRowCount - tables[0].rowsPerPartition
     }
@@ -116,6 +121,8 @@ package final class SSTableChain: SourceCursor {
     package func addRows(to batch: RowBatch, before bound: RowBound) -> Bool {
         current.addRows(to: batch, before: bound)
     }
+    package func gap(inStaticRow isStatic: Bool) -> RowGap? { current.gap(inStaticRow: isStatic) }
+    package func narrowGap(inStaticRow isStatic: Bool) { current.narrowGap(inStaticRow: isStatic) }
     package func skipRows(before bound: [UInt8]) { current.skipRows(before: bound) }
     package func skipRows(from bound: [UInt8]) { current.skipRows(from: bound) }
 
@@ -129,7 +136,7 @@ package final class SSTableChain: SourceCursor {
         ahead.removeFirst(min(ahead.count, count - unopened.count))
     }
 
-    package var loadsSeveralBlocks: Bool { likelyCount > 0 }
+    package var loadsSeveralBlocks: Bool { likelyCount > 0 || current.loadsSeveralBlocks }
 
     /// How many further SSTables the read is likely to reach. One that has outrun the estimate doubles its SSTables.
     private var likelyCount: Int {
@@ -143,7 +150,7 @@ package final class SSTableChain: SourceCursor {
 
     package func load() async throws(StorageError) {
         for table in unopened.prefix(likelyCount).dropFirst(ahead.count) {
-            ahead.append((table.makeCursor(command, cache: cache), .blocked))
+            ahead.append((table.makeCursor(command, selecting: selection, cache: cache), .blocked))
         }
         guard !ahead.isEmpty else { return try await current.load() }
         do throws(StorageError) {
@@ -171,7 +178,7 @@ package final class SSTableChain: SourceCursor {
         // The node has given up the partition since the read began, and the rest of it would be missing.
         if table.hiddenTokens?.contains(command.partitions.start.token) == true { throw .cancelled }
         if ahead.isEmpty {
-            current = table.makeCursor(command, cache: cache)
+            current = table.makeCursor(command, selecting: selection, cache: cache)
         } else {
             let next: (cursor: SSTableCursor, step: SourceStep) = ahead.removeFirst()
             (current, pendingStep) = (next.cursor, next.step == .blocked ? nil : next.step)

@@ -78,6 +78,11 @@ package protocol SourceCursor: AnyObject {
     /// The row's body; valid as long as `clustering`.
     var row: UnsafeRawBufferPointer { get }
 
+    /// Where the current row or static row lacks elements because of a `CellSelection`, or nil if it has all.
+    func gap(inStaticRow isStatic: Bool) -> RowGap?
+    /// Makes the next call of `nextRow`, or of `nextPartition`, return the same row with more elements.
+    func narrowGap(inStaticRow isStatic: Bool)
+
     /// The highest commit log position of the data read so far. The data is durable once the commit log is synced up to
     /// it.
     var lastPosition: LogPosition { get }
@@ -102,6 +107,8 @@ extension SourceCursor {
     package func skipRows(from bound: [UInt8]) {}
     package var openedCount: Int { 1 }
     package var loadsSeveralBlocks: Bool { false }
+    package func gap(inStaticRow isStatic: Bool) -> RowGap? { nil }
+    package func narrowGap(inStaticRow isStatic: Bool) {}
     package var hasMoreRanges: Bool { false }
     package func nextRanges() throws(StorageError) -> Bool { true }
 }

@@ -1,15 +1,15 @@
-/// A list of indexes into a read's sources.
+import Primitives
+
+/// A list of indexes into a read's sources, in memory that its cursor owns.
 ///
 /// Hot: cleared and refilled for every row. An array would perform a uniqueness check each time.
 struct SourceIndices: ~Copyable {
-    private var storage = UnsafeMutablePointer<Int>.allocate(capacity: 8)
-    private var capacity = 8
+    private let storage: UnsafeMutablePointer<Int>
+    private let capacity: Int
     private(set) var count = 0
 
-    init() {}
-
-    deinit {
-        storage.deallocate()
+    init(_ storage: UnsafeMutablePointer<Int>, capacity: Int) {
+        (self.storage, self.capacity) = (storage, capacity)
     }
 
     /// Valid until the next change.
@@ -20,17 +20,8 @@ struct SourceIndices: ~Copyable {
 
     @inline(__always)
     mutating func append(_ index: Int) {
-        if count == capacity { grow() }
+        require(count < capacity, "a list has each source at most once")
         unsafe storage[count] = index
         count &+= 1
-    }
-
-    @inline(never)
-    private mutating func grow() {
-        capacity *= 2
-        let larger = UnsafeMutablePointer<Int>.allocate(capacity: capacity)
-        unsafe larger.initialize(from: storage, count: count)
-        storage.deallocate()
-        storage = larger
     }
 }

@@ -39,6 +39,8 @@ package struct StagedSources {
         self.cellTimestamps = [Int64](repeating: .min, count: columns.count)
     }
 
+    var remainingCount: Int { stages.count }
+
     /// Records the timestamps and tombstones that a source has for the row.
     mutating func observe(_ source: any SourceCursor, hasRow: Bool) throws(StorageError) {
         deletion = deletion.merged(with: source.partitionDeletion)

@@ -5,6 +5,7 @@ internal import Primitives
 enum BlockContents: Equatable {
     case rows
     case deletions
+    case chunks
     case index
     /// Rows or tombstones. Only the rows of the same partitions can decide which.
     case undecided
@@ -14,8 +15,13 @@ enum BlockContents: Equatable {
     ///
     ///     rows        static row and tombstone flags · bodies are rows, at least 9 bytes
     ///     deletions   partition tombstones · bodies are range ends with a deletion, at least 17 bytes
+    ///     chunks      bodies start with FF
     ///     index       no flags · bodies are locations before the block, 2 to 9 bytes
     init(_ block: Block, at offset: Int) {
+        if block.firstPosition?.body.first == RowHead.chunkMark {
+            self = .chunks
+            return
+        }
         var candidates = Candidates(offset: offset)
         for index in 0..<block.segmentCount {
             candidates.examine(at: block.segment(index))
@@ -57,6 +63,7 @@ enum BlockContents: Equatable {
 
     private static func isRow(_ body: UnsafeRawBufferPointer) -> Bool {
         do throws(DecodingError) {
+            if RowHead.isHead(body) { return try RowHead(body).chunkCount > 0 }
             var reader = try RowReader(unsafe RawSpan(_unsafeBytes: body))
             while try reader.next() != nil {}
             return true

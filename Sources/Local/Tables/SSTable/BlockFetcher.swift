@@ -6,10 +6,10 @@ internal import Primitives
 /// other block is recorded as missing until `load` reads it.
 package struct BlockFetcher {
     private static let firstReadAhead: Int = 32 * 1_024
-    private static let largestReadAhead: Int = 256 * 1_024
+    static let largestReadAhead: Int = 256 * 1_024
 
     let table: SSTable
-    private let cache: BlockCache?
+    let cache: BlockCache?
     private var missing: BlockLocation?
     /// The Bloom filter part that must be read, and the one that was read last, whose filter is nil if corrupt.
     private var missingPart: BlockLocation?
@@ -107,11 +107,17 @@ package struct BlockFetcher {
     }
 
     /// Reads the missing block, with read-ahead.
-    package mutating func load() async throws(StorageError) {
+    ///
+    /// - Parameter wantedByteCount: how much the caller is going to need from there on.
+    package mutating func load(atLeast wantedByteCount: Int = 0) async throws(StorageError) {
         cache?.missing = nil
         if let missingPart { return try await load(part: missingPart) }
         guard let location = missing else { return }
-        let count: Int = min(max(location.storedByteCount, readAheadByteCount), table.byteCount - location.offset)
+        // Blocks of heads lie far apart, with chunks between them.
+        let isFar: Bool = table.chunks != nil && location.offset - readAheadOffset > 2 * readAheadByteCount
+        if isFar, readAheadByteCount > 0 { readAheadByteCount = BlockFetcher.firstReadAhead / 4 }
+        let count: Int = min(
+            max(location.storedByteCount, readAheadByteCount, wantedByteCount), table.byteCount - location.offset)
         let bytes: [UInt8] = try await read(count, at: location)
         guard bytes.count >= location.storedByteCount else {
             let corruption = BlockCorruption(offset: location.offset, reason: "the file ends inside a block")

@@ -1,7 +1,7 @@
 internal import DataModel
 package import Primitives
 
-/// The output stream that both trees of an SSTable share. Blocks are appended in the order in which they fill up.
+/// The output stream that all trees of an SSTable share. Blocks are appended in the order in which they fill up.
 package final class BlockOutput {
     /// Bytes not yet written to disk.
     package var pending = ByteWriter(capacity: 64 * 1_024)
@@ -77,6 +77,10 @@ package final class BlockTreeWriter {
     private let output: BlockOutput
     private let format: SSTableFormat
     private let blockByteCount: Int
+    /// The size at which a block ends between two rows.
+    private var rowsByteCount: Int
+    /// The size of the chunks that belong to the block being filled.
+    private var chunksByteCount: Int = 0
     /// The size on disk at which a block of small partitions should end, or nil to fill every block.
     private let storedByteTarget: Int?
     /// The size at which a block ends between two partitions.
@@ -104,6 +108,7 @@ package final class BlockTreeWriter {
     ) {
         self.storedByteTarget = storedByteTarget
         self.partitionsByteCount = blockByteCount
+        self.rowsByteCount = blockByteCount
         self.output = output
         self.format = format
         self.blockByteCount = blockByteCount
@@ -131,8 +136,24 @@ package final class BlockTreeWriter {
         }
     }
 
+    /// Starts a partition with its first row, so that no segment is empty.
+    func beginPartition(
+        _ ordinal: UInt64, _ key: [UInt8], firstRow clustering: UnsafeRawBufferPointer, _ body: UnsafeRawBufferPointer
+    ) {
+        beginPartition(
+            ordinal, key, flags: [], deletion: .none, staticRow: UnsafeRawBufferPointer(start: nil, count: 0))
+        data.addRow(clustering, body)
+    }
+
+    /// Counts the chunks of the row that was just added. A block ends once it stands for a megabyte of them, because
+    /// size estimates and samples go by the offsets of blocks.
+    func countChunks(byteCount: Int) {
+        chunksByteCount += byteCount
+        if chunksByteCount >= 1 << 20 { (rowsByteCount, partitionsByteCount) = (0, 0) }
+    }
+
     func addRow(_ clustering: UnsafeRawBufferPointer, _ body: UnsafeRawBufferPointer) {
-        if data.byteCount >= blockByteCount {
+        if data.byteCount >= rowsByteCount {
             finishDataBlock(continues: true)
             separator = Separator(ordinal: ordinal, key: key, clustering: [UInt8](clustering))
             key.withUnsafeBytes {
@@ -199,6 +220,7 @@ package final class BlockTreeWriter {
             return output.appendData(bytes, isPacked: format != .first)
         }
         blockCount += 1
+        (chunksByteCount, rowsByteCount, partitionsByteCount) = (0, blockByteCount, blockByteCount)
         if let storedByteTarget {
             partitionsByteCount = min(blockByteCount, storedByteTarget * memoryByteCount / location.storedByteCount)
         }

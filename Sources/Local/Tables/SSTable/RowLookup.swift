@@ -24,6 +24,11 @@ public struct RowLookup {
     public fileprivate(set) var staticRow = UnsafeRawBufferPointer(start: nil, count: 0)
     package fileprivate(set) var rowBlock: Block?
     fileprivate var staticBlock: Block?
+    /// Backs the row or the static row, if that is large.
+    fileprivate var assembled: AssembledRow?
+
+    /// Where the row lacks elements of columns that were not requested.
+    package var gap: RowGap? { assembled?.gap }
 
     public init() {}
 
@@ -35,6 +40,7 @@ public struct RowLookup {
         staticRow = UnsafeRawBufferPointer(start: nil, count: 0)
         rowBlock = nil
         staticBlock = nil
+        if assembled != nil { assembled = nil }
     }
 }
 
@@ -42,10 +48,18 @@ extension SSTable {
     /// Looks up one row and the tombstones that cover it.
     ///
     /// Hot: once per SSTable per point read, unless `mightContain` ruled it out. It does not allocate if the blocks are
-    /// cached.
+    /// cached and the row is not large.
     public func find(
         token: Token, key: UnsafeRawBufferPointer, clustering: UnsafeRawBufferPointer, cache: BlockCache,
         into lookup: inout RowLookup
+    ) throws(StorageError) -> RowLookup.Outcome {
+        try find(token: token, key: key, clustering: clustering, columns: nil, cache: cache, into: &lookup)
+    }
+
+    /// - Parameter columns: those whose values are needed, as in a `CellSelection`, or nil for all.
+    package func find(
+        token: Token, key: UnsafeRawBufferPointer, clustering: UnsafeRawBufferPointer, columns: [UInt16]?,
+        cache: BlockCache, into lookup: inout RowLookup
     ) throws(StorageError) -> RowLookup.Outcome {
         lookup.reset()
         let ordinal: UInt64 = token.ordinal
@@ -55,6 +69,10 @@ extension SSTable {
         if let body = segment.exact(clustering) {
             lookup.row = body
             lookup.rowBlock = block
+            if RowHead.isHead(body) {
+                guard let row = try assemble(body, of: ordinal, key, columns, cache) else { return .blocked }
+                (lookup.row, lookup.assembled) = (row.bytes, row)
+            }
         }
         guard segment.flags.contains(.hasDeletions) else { return .present }
         return try findDeletions(ordinal, key, clustering, cache, &lookup)
@@ -72,8 +90,27 @@ extension SSTable {
         let segment: BlockSegment = block.segment(index)
         lookup.staticRow = segment.staticRow
         lookup.staticBlock = block
+        if RowHead.isHead(segment.staticRow) {
+            guard let row = try assemble(segment.staticRow, of: ordinal, key, nil, cache) else { return .blocked }
+            (lookup.staticRow, lookup.assembled) = (row.bytes, row)
+        }
         guard segment.flags.contains(.hasDeletions) else { return .present }
         return try findDeletions(ordinal, key, start, cache, &lookup)
+    }
+
+    /// Returns nil if a chunk is not in memory, or the row is so large that a cursor has to count its memory.
+    @inline(never)
+    private func assemble(
+        _ head: UnsafeRawBufferPointer, of ordinal: UInt64, _ key: UnsafeRawBufferPointer, _ columns: [UInt16]?,
+        _ cache: BlockCache
+    ) throws(StorageError) -> AssembledRow? {
+        let assembler = RowAssembler(
+            self, selecting: columns.map { CellSelection(wholeColumns: $0) }, cache: cache, isScan: false)
+        try assembler.begin(head, of: ordinal, key)
+        if try assembler.resume() { return assembler.row }
+        // A cursor reads several chunks at once.
+        if !assembler.lacksOneChunk { cache.missing = nil }
+        return nil
     }
 
     @inline(never)

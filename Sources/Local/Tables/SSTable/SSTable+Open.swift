@@ -64,9 +64,13 @@ extension SSTable {
         if let root = footer.deletionsRoot {
             deletions = BlockTree(root: try await metadata.readBlock(root), height: footer.deletionsHeight)
         }
+        var chunks: BlockTree?
+        if let root = footer.chunksRoot {
+            chunks = BlockTree(root: try await metadata.readBlock(root), height: footer.chunksHeight)
+        }
         return SSTable(
             path: path, file: file, format: footer.format, clip: clip, statistics: statistics, rows: rows,
-            deletions: deletions, filter: filter, dictionary: try await metadata.readDictionary(),
+            deletions: deletions, chunks: chunks, filter: filter, dictionary: try await metadata.readDictionary(),
             toleratedCorruption: toleratedCorruption)
     }
 

@@ -11,8 +11,8 @@ package struct SalvagedTable: Sendable {
 }
 
 extension SSTable {
-    /// Opens an SSTable whose footer, root or index is corrupt. It scans for blocks, classifies them as rows or
-    /// tombstones, and builds new indexes in memory.
+    /// Opens an SSTable whose footer, root or index is corrupt. It scans for blocks, classifies them by their
+    /// contents, and builds new indexes in memory.
     ///
     /// It needs memory of about 1% of the file size. It takes as long as reading the file, plus about half a second per
     /// corrupt MiB.
@@ -48,10 +48,11 @@ extension SSTable {
         guard let trees = scan.makeTrees() else { return nil }
         let statistics: SSTableStatistics =
             scan.statistics ?? SSTableStatistics(unknownOf: tableID, byteCount: file.byteCount)
+        let isPacked: Bool = scan.statistics?.encodingVersion == SSTableStatistics.packedVersion
         let table = SSTable(
-            path: path, file: file,
-            format: scan.statistics?.encodingVersion == SSTableStatistics.packedVersion ? .packed : .first,
-            clip: clip, statistics: statistics, rows: trees.rows, deletions: trees.deletions, filter: .none,
+            path: path, file: file, format: scan.hasLargeRows ? .split : isPacked ? .packed : .first,
+            clip: clip, statistics: statistics, rows: trees.rows, deletions: trees.deletions, chunks: trees.chunks,
+            filter: .none,
             dictionary: scan.dictionary, lostInSalvage: trees.lost)
         return SalvagedTable(table: table, lost: trees.lost.clamped(to: clip))
     }
@@ -134,6 +135,10 @@ struct SalvageScan {
     /// found.
     private var deletedOrdinals: [UInt64] = []
     private var foundOrdinals: [UInt64] = []
+    /// For each ordinal with large rows, how many more chunks their heads list than were found.
+    private var missingChunkCounts: [UInt64: Int] = [:]
+
+    var hasLargeRows: Bool { !missingChunkCounts.isEmpty }
 
     /// - Parameter dictionary: the SSTable's compression dictionary, if known.
     init(tableID: UUID, dictionary: BlockDictionary?) {
@@ -193,6 +198,14 @@ struct SalvageScan {
             for index in 0..<block.segmentCount where block.segment(index).flags.contains(.hasDeletions) {
                 deletedOrdinals.append(block.ordinal(index))
             }
+            for index in 0..<block.segmentCount {
+                let count: Int = block.segment(index).chunkCount
+                if count > 0 { missingChunkCounts[block.ordinal(index), default: 0] += count }
+            }
+        case .chunks:
+            for index in 0..<block.segmentCount {
+                missingChunkCounts[block.ordinal(index), default: 0] -= block.segment(index).rowCount
+            }
         case .deletions: foundOrdinals += (0..<block.segmentCount).map { block.ordinal($0) }
         }
         blocks.append(FoundBlock(block, contents, at: location))
@@ -209,7 +222,7 @@ struct SalvageScan {
     // MARK: Trees
 
     /// Returns nil if there are no rows.
-    mutating func makeTrees() -> (rows: BlockTree, deletions: BlockTree?, lost: TokenRanges)? {
+    mutating func makeTrees() -> (rows: BlockTree, deletions: BlockTree?, chunks: BlockTree?, lost: TokenRanges)? {
         let guesses: [Int] = classifyUndecided()
         if isComplete {
             holes = []
@@ -224,14 +237,22 @@ struct SalvageScan {
         for block in rows { rowsTree.add(block) }
         var deletionsTree = RebuiltTree(holes: holes, isEveryHoleLoss: false)
         for block in deletions { deletionsTree.add(block) }
-        var lost: [ClosedRange<Token>] = []
+        var chunksTree = RebuiltTree(holes: holes, isEveryHoleLoss: false)
+        for block in blocks where block.contents == .chunks { chunksTree.add(block) }
+        var lost: [ClosedRange<Token>] = missingChunkCounts.filter { $0.value != 0 }.keys.sorted().map {
+            Token(ordinal: $0)...Token(ordinal: $0)
+        }
         let found: Set<UInt64> = Set(foundOrdinals)
         for ordinal in deletedOrdinals where !found.contains(ordinal) {
             lost.append(Token(ordinal: ordinal)...Token(ordinal: ordinal))
         }
         guard let rowsRoot = rowsTree.finish() else { return nil }
         let deletionsRoot: BlockTree? = deletionsTree.finish()
-        return (rowsRoot, deletionsRoot, TokenRanges(lost + rowsTree.lost + deletionsTree.lost))
+        let chunksRoot: BlockTree? = chunksTree.finish()
+        return (
+            rowsRoot, deletionsRoot, chunksRoot,
+            TokenRanges(lost + rowsTree.lost + deletionsTree.lost + chunksTree.lost)
+        )
     }
 
     /// Classifies the ambiguous blocks. A block holds tombstones if all its partitions are flagged as having some.
@@ -249,7 +270,7 @@ struct SalvageScan {
         return guesses
     }
 
-    /// Whether the counts found match the statistics, which means that the holes contained no data blocks.
+    /// Whether the counts found match the statistics, which means that the holes contained no rows or tombstones.
     private var isComplete: Bool {
         guard let statistics else { return false }
         if let count = statistics.extractedBlockCount {

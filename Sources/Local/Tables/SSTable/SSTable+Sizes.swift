@@ -10,11 +10,15 @@ extension SSTable {
         if tokens.upperBound < first || tokens.lowerBound > last { return 0 }
         var fetcher: BlockFetcher = BlockFetcher(self, cache: cache, isScan: false)
         do throws(StorageError) {
-            let start: Int = try await offset(before: tokens.lowerBound.ordinal, &fetcher)
-            let end: Int = try await offset(after: tokens.upperBound, &fetcher)
-            let dataByteCount: Int = try await offset(after: .maximum, &fetcher)
+            var wantedByteCount: Int = try await distance(across: tokens, in: rows, &fetcher)
+            var dataByteCount: Int = try await offset(after: .maximum, in: rows, &fetcher)
+            // Chunks lie between the blocks of rows, unless they were copied from another SSTable.
+            if let chunks, try await offset(before: 0, in: chunks, &fetcher) >= dataByteCount {
+                wantedByteCount += try await distance(across: tokens, in: chunks, &fetcher)
+                dataByteCount = try await offset(after: .maximum, in: chunks, &fetcher)
+            }
             return dataByteCount > 0
-                ? Int(Double(byteCount) * min(1, Double(max(0, end - start)) / Double(dataByteCount))) : byteCount
+                ? Int(Double(byteCount) * min(1, Double(wantedByteCount) / Double(dataByteCount))) : byteCount
         } catch .damaged {
             // The corruption is reported or skipped when the rows are read.
             return byteCount
@@ -30,8 +34,8 @@ extension SSTable {
     /// Returns a scan that starts with the data block at a fraction of the visible bytes, or nil if there is no block.
     package func scan(fromFraction fraction: Double, _ cache: BlockCache) async throws(StorageError) -> ReadCommand? {
         var fetcher = BlockFetcher(self, cache: cache, isScan: false)
-        let start: Int = try await offset(before: clip.lowerBound.ordinal, &fetcher)
-        let end: Int = try await offset(after: clip.upperBound, &fetcher)
+        let start: Int = try await offset(before: clip.lowerBound.ordinal, in: rows, &fetcher)
+        let end: Int = try await offset(after: clip.upperBound, in: rows, &fetcher)
         var indexCursor = BlockIndexCursor(rows)
         while true {
             switch try indexCursor.seek(offset: start + Int(Double(end - start) * fraction), &fetcher) {
@@ -60,13 +64,24 @@ extension SSTable {
             firstPartitionSlices: [ClusteringSlice(start: clustering, end: ClusteringBound.afterEverything)])
     }
 
-    private func offset(after token: Token, _ fetcher: inout BlockFetcher) async throws(StorageError) -> Int {
-        try await offset(before: token == .maximum ? .max : token.ordinal + 1, &fetcher)
+    private func distance(across tokens: ClosedRange<Token>, in tree: BlockTree, _ fetcher: inout BlockFetcher)
+        async throws(StorageError) -> Int
+    {
+        let start: Int = try await offset(before: tokens.lowerBound.ordinal, in: tree, &fetcher)
+        return max(0, try await offset(after: tokens.upperBound, in: tree, &fetcher) - start)
+    }
+
+    private func offset(after token: Token, in tree: BlockTree, _ fetcher: inout BlockFetcher)
+        async throws(StorageError) -> Int
+    {
+        try await offset(before: token == .maximum ? .max : token.ordinal + 1, in: tree, &fetcher)
     }
 
     /// Returns the end offset of the data blocks that start with a smaller ordinal.
-    private func offset(before ordinal: UInt64, _ fetcher: inout BlockFetcher) async throws(StorageError) -> Int {
-        var indexCursor: BlockIndexCursor = BlockIndexCursor(rows)
+    private func offset(before ordinal: UInt64, in tree: BlockTree, _ fetcher: inout BlockFetcher)
+        async throws(StorageError) -> Int
+    {
+        var indexCursor: BlockIndexCursor = BlockIndexCursor(tree)
         let start: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
         while true {
             switch try indexCursor.seek(ordinal, start, start, &fetcher) {

@@ -8,12 +8,25 @@ extension SSTable {
     ///
     /// - Throws: errors other than corruption, such as a disk failure or a closed file.
     package func findUnreadableTokens() async throws(StorageError) -> TokenRanges {
-        var lost: TokenRanges = try await findUnreadableTokens(rows)
+        var lost: TokenRanges = lostInSalvage
         if let deletions { lost = lost.union(try await findUnreadableTokens(deletions)) }
-        return lost.union(lostInSalvage).clamped(to: clip)
+        var lostChunks: TokenRanges = .none
+        if let chunks { lostChunks = try await findUnreadableTokens(chunks) }
+        // Between two blocks of chunks there may be many partitions without large rows, which have lost nothing.
+        var incomplete: [ClosedRange<Token>] = []
+        let lostRows: TokenRanges = try await findUnreadableTokens(rows) { (block: Block) in
+            for index in 0..<(lostChunks.isEmpty ? 0 : block.segmentCount) {
+                let token = Token(ordinal: block.ordinal(index))
+                guard lostChunks.contains(token), block.segment(index).chunkCount > 0 else { continue }
+                incomplete.append(token...token)
+            }
+        }
+        return lost.union(lostRows).union(TokenRanges(incomplete)).clamped(to: clip)
     }
 
-    private func findUnreadableTokens(_ tree: BlockTree) async throws(StorageError) -> TokenRanges {
+    private func findUnreadableTokens(_ tree: BlockTree, readable: (Block) -> Void = { _ in })
+        async throws(StorageError) -> TokenRanges
+    {
         var fetcher = BlockFetcher(self, cache: nil, isScan: true)
         var indexCursor = BlockIndexCursor(tree)
         let start = UnsafeRawBufferPointer(start: nil, count: 0)
@@ -42,6 +55,7 @@ extension SSTable {
                 continue
             }
             let block: Block? = try await block(at: indexCursor, &fetcher)
+            if let block { readable(block) }
             if let block, let firstLost = corruptionStart {
                 // A partition that continues from a corrupt block is lost entirely.
                 let next: UInt64 = block.ordinal(0)

@@ -10,7 +10,13 @@ extension SSTable {
     package func verify() async throws(StorageError) {
         try await verifyFilter()
         var rowsCheck = TreeCheck(table: self)
-        try await verify(rows, &rowsCheck) { (body) throws(StorageError) in try self.verifyRow(body) }
+        var chunkCount: Int = 0
+        try await verify(rows, &rowsCheck) { (body) throws(StorageError) in chunkCount += try self.verifyRow(body) }
+        var chunksCheck = TreeCheck(table: self)
+        if let chunks { try await verify(chunks, &chunksCheck) { _ in } }
+        guard chunksCheck.rowCount == chunkCount else {
+            throw .damaged(file: path, offset: 0, reason: "a part of a large row is missing")
+        }
         var deletionsCheck = TreeCheck(table: self)
         if let deletions {
             try await verify(deletions, &deletionsCheck) { (body) throws(StorageError) in
@@ -30,8 +36,7 @@ extension SSTable {
     /// - Throws: `.damaged` at the first mismatch.
     package func verifyChecksums() async throws(StorageError) {
         try await verifyFilter()
-        try await verifyChecksums(of: rows)
-        if let deletions { try await verifyChecksums(of: deletions) }
+        for tree in trees { try await verifyChecksums(of: tree) }
     }
 
     private func verifyChecksums(of tree: BlockTree) async throws(StorageError) {
@@ -98,10 +103,13 @@ extension SSTable {
         }
     }
 
-    private func verifyRow(_ body: UnsafeRawBufferPointer) throws(StorageError) {
+    /// Returns the number of chunks that belong to the row.
+    private func verifyRow(_ body: UnsafeRawBufferPointer) throws(StorageError) -> Int {
         do throws(DecodingError) {
+            if RowHead.isHead(body) { return try RowHead(body).chunkCount }
             var reader = try RowReader(unsafe RawSpan(_unsafeBytes: body))
             while try reader.next() != nil {}
+            return 0
         } catch {
             throw .damaged(file: path, offset: 0, reason: "a row cannot be decoded")
         }

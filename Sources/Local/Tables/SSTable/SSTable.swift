@@ -21,6 +21,8 @@ public final class SSTable: Sendable {
     package let rows: BlockTree
     /// The tree of partition and range tombstones. Nil if there are none.
     package let deletions: BlockTree?
+    /// The tree of the large values and collections that were cut from rows. Nil if there are none.
+    package let chunks: BlockTree?
     package let format: SSTableFormat
     /// The zstd compression dictionary, if any.
     package let dictionary: BlockDictionary?
@@ -45,7 +47,8 @@ public final class SSTable: Sendable {
     package init(
         path: String, file: any DiskFile, format: SSTableFormat, clip: ClosedRange<Token>,
         statistics: SSTableStatistics,
-        rows: BlockTree, deletions: BlockTree?, filter: StoredFilter, dictionary: BlockDictionary?,
+        rows: BlockTree, deletions: BlockTree?, chunks: BlockTree? = nil, filter: StoredFilter,
+        dictionary: BlockDictionary?,
         toleratedCorruption: StorageError? = nil, lostInSalvage: TokenRanges = .none
     ) {
         self.format = format
@@ -60,6 +63,7 @@ public final class SSTable: Sendable {
         self.file = file
         self.rows = rows
         self.deletions = deletions
+        self.chunks = chunks
         switch filter {
         case .none: (self.filter, self.filterParts) = (nil, nil)
         case .unpartitioned(let filter): (self.filter, self.filterParts) = (filter, nil)
@@ -112,9 +116,13 @@ public final class SSTable: Sendable {
         hasHidden.store(true, ordering: .releasing)
     }
 
-    /// Whether rewriting the SSTable would upgrade its format.
+    /// All its trees, starting with that of the rows.
+    package var trees: [BlockTree] { [rows, deletions, chunks].compactMap(\.self) }
+
+    /// Whether rewriting the SSTable is certain to upgrade its format.
     package func isOlder(than format: SSTableFormat) -> Bool {
-        self.format < format || self.format == .first && statistics.encodingVersion != SSTableStatistics.currentVersion
+        self.format < min(format, .packed)
+            || self.format == .first && statistics.encodingVersion != SSTableStatistics.currentVersion
     }
 
     /// The token range of the visible partitions, or nil if there are none.
@@ -124,7 +132,7 @@ public final class SSTable: Sendable {
 
     /// The memory held by the open SSTable, excluding cached blocks.
     package var residentByteCount: Int {
-        filterByteCount + rows.root.byteCount + (deletions?.root.byteCount ?? 0) + (dictionary?.byteCount ?? 0)
+        trees.reduce(filterByteCount) { $0 + $1.root.byteCount } + (dictionary?.byteCount ?? 0)
     }
 
     /// The Bloom filter's share of `residentByteCount`.
@@ -205,9 +213,10 @@ public final class SSTable: Sendable {
     ///
     /// - Parameter avoided: tokens to skip, along with any corruption in them. Only for full scans.
     package func makeCursor(
-        _ command: ReadCommand, cache: BlockCache?, avoiding avoided: TokenRanges? = nil, in stripe: TokenStripe? = nil
+        _ command: ReadCommand, selecting selection: CellSelection? = nil, cache: BlockCache?,
+        avoiding avoided: TokenRanges? = nil, in stripe: TokenStripe? = nil
     ) -> SSTableCursor {
-        SSTableCursor(self, command, cache: cache, avoiding: avoided, in: stripe)
+        SSTableCursor(self, command, selecting: selection, cache: cache, avoiding: avoided, in: stripe)
     }
 
     /// Registers an observer for the first corruption that a read finds. It may be called on any thread.

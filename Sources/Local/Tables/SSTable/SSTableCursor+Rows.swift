@@ -17,6 +17,12 @@ extension SSTableCursor {
         case fetchAdjacent
         /// Steps through the current segment.
         case step
+        /// The current body is the head of a large row.
+        case head
+        /// Fetches the chunks of that row.
+        case chunks
+        /// Like `step`, after a large row.
+        case assembled
         case done
     }
 
@@ -29,7 +35,9 @@ extension SSTableCursor {
         while true {
             switch rowStage {
             case .done: return .end
-            case .step:
+            case .head: try beginLargeRow()
+            case .chunks: return try assembleRow() ? .ready : .blocked
+            case .step, .assembled:
                 if command.isReversed ? stepBackwards() : stepForwards() { return .ready }
             case .slice:
                 if command.isReversed ? beginSliceBackwards() : beginSliceForwards() { return .ready }
@@ -64,6 +72,8 @@ extension SSTableCursor {
     }
 
     package func addRows(to batch: RowBatch, before bound: RowBound) -> Bool {
+        // A large row may have a gap, and the next one reuses its memory.
+        if rowStage == .assembled { return true }
         let isUnbounded: Bool = !command.isReversed && slices[sliceIndex].isOpenEnded && bound.clustering == nil
         while let clustering = batch.copyKey(rows.clustering),
             batch.add(clustering: clustering, body: rows.body, before: bound)
@@ -77,7 +87,7 @@ extension SSTableCursor {
     package var maximumTimestamp: Int64 { table.statistics.maxTimestamp }
 
     package func skipRows(before bound: [UInt8]) {
-        guard !command.isReversed, case .step = rowStage else { return }
+        guard !command.isReversed, rowStage == .step || rowStage == .assembled else { return }
         while sliceIndex < slices.count, !ByteOrder.precedes(bound, slices[sliceIndex].end) { sliceIndex += 1 }
         rowStage = sliceIndex < slices.count ? .slice : .done
         if sliceIndex < slices.count, ByteOrder.precedes(slices[sliceIndex].start, bound) {
@@ -86,7 +96,7 @@ extension SSTableCursor {
     }
 
     package func skipRows(from bound: [UInt8]) {
-        guard command.isReversed, case .step = rowStage else { return }
+        guard command.isReversed, rowStage == .step || rowStage == .assembled else { return }
         while sliceIndex >= 0, !ByteOrder.precedes(slices[sliceIndex].start, bound) { sliceIndex -= 1 }
         rowStage = sliceIndex >= 0 ? .slice : .done
         if sliceIndex >= 0, ByteOrder.precedes(bound, slices[sliceIndex].end) { slices[sliceIndex].end = bound }
@@ -115,6 +125,14 @@ extension SSTableCursor {
         return next.segment(index)
     }
 
+    /// Returns false if the row that was reached is only a head.
+    @inline(__always)
+    private func acceptRow() -> Bool {
+        let isHead: Bool = RowHead.isHead(rows.body)
+        rowStage = isHead ? .head : .step
+        return !isHead
+    }
+
     private var segment: BlockSegment? { block?.segment(segmentIndex) }
 
     // MARK: Forward
@@ -139,8 +157,7 @@ extension SSTableCursor {
     private func acceptForwards() -> Bool {
         let clustering: UnsafeRawBufferPointer = rows.clustering
         if slices[sliceIndex].end.withUnsafeBytes({ ByteOrder.compare(clustering, $0) < 0 }) {
-            rowStage = .step
-            return true
+            return acceptRow()
         }
         sliceIndex += 1
         rowStage = .slice
@@ -175,8 +192,7 @@ extension SSTableCursor {
     private func acceptBackwards() -> Bool {
         let clustering: UnsafeRawBufferPointer = rows.clustering
         if slices[sliceIndex].start.withUnsafeBytes({ ByteOrder.compare(clustering, $0) >= 0 }) {
-            rowStage = .step
-            return true
+            return acceptRow()
         }
         sliceIndex -= 1
         rowStage = .slice

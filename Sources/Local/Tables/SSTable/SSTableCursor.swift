@@ -28,6 +28,10 @@ package final class SSTableCursor: SourceCursor {
         case header
         /// Fetches the partition's tombstones.
         case deletions
+        /// The static row is the head of a large row.
+        case staticHead
+        /// Fetches the chunks of that row.
+        case staticChunks
         /// The cursor is on a partition.
         case ready
         case ended
@@ -43,7 +47,7 @@ package final class SSTableCursor: SourceCursor {
     let table: SSTable
     let command: ReadCommand
     var fetcher: BlockFetcher
-    private var stage: PartitionStage = .seek
+    var stage: PartitionStage = .seek
     var indexCursor: BlockIndexCursor
     /// The data block that `indexCursor` points to.
     var location = BlockLocation(offset: 0, storedByteCount: 0)
@@ -53,7 +57,7 @@ package final class SSTableCursor: SourceCursor {
     /// Whether `indexCursor` has moved away from `block`.
     var hasLeftBlock = false
     private var isPastStart = false
-    private let isOnePartition: Bool
+    let isOnePartition: Bool
     private let fullySelectedTokens: (after: Token, before: Token)?
     /// The tokens to skip, along with any corruption in them.
     private let avoided: TokenRanges?
@@ -65,7 +69,7 @@ package final class SSTableCursor: SourceCursor {
     package private(set) var token: Token = .minimum
     package private(set) var key = UnsafeRawBufferPointer(start: nil, count: 0)
     package var partitionDeletion: Deletion = .none
-    package private(set) var staticRow = UnsafeRawBufferPointer(start: nil, count: 0)
+    package internal(set) var staticRow = UnsafeRawBufferPointer(start: nil, count: 0)
     package var rangeDeletions: [RangeDeletion] = []
     private var keyBlock: Block?
     private var staticBlock: Block?
@@ -81,10 +85,17 @@ package final class SSTableCursor: SourceCursor {
     /// Created at the first partition that has tombstones.
     private(set) var deletions: DeletionsCursor?
 
+    /// Nil if large rows are read whole.
+    let selection: CellSelection?
+    /// Created at the first large row and the first large static row.
+    var rowAssembler: RowAssembler?
+    var staticAssembler: RowAssembler?
+
     init(
-        _ table: SSTable, _ command: ReadCommand, cache: BlockCache?, avoiding avoided: TokenRanges? = nil,
-        in stripe: TokenStripe? = nil
+        _ table: SSTable, _ command: ReadCommand, selecting selection: CellSelection?, cache: BlockCache?,
+        avoiding avoided: TokenRanges?, in stripe: TokenStripe?
     ) {
+        self.selection = selection
         self.avoided = avoided
         self.skipped = SkippedTokens(in: table, command.partitions, avoided: avoided, wanted: stripe)
         self.table = table
@@ -112,7 +123,7 @@ package final class SSTableCursor: SourceCursor {
 
     package func load() async throws(StorageError) {
         do throws(StorageError) {
-            try await fetcher.load()
+            if let blockedAssembler { try await blockedAssembler.load() } else { try await fetcher.load() }
         } catch .damaged where avoided != nil {
             // The step that needs the block fails again and handles the corruption.
         }
@@ -162,7 +173,8 @@ package final class SSTableCursor: SourceCursor {
         switch stage {
         case .seek, .advance: first = indexCursor.skipUnreadableBlock()
         case .fetch: first = indexCursor.ordinal ?? 0
-        case .checkFilter, .scan, .leap, .skip, .header, .deletions, .ready, .ended: throw reason
+        case .checkFilter, .scan, .leap, .skip, .header, .deletions, .staticHead, .staticChunks, .ready, .ended:
+            throw reason
         }
         skippedCorruption = skippedCorruption ?? (first, reason)
         stage = .advance
@@ -221,7 +233,9 @@ package final class SSTableCursor: SourceCursor {
             case .header: if try !fetchHeader() { return .blocked }
             case .deletions:
                 if try !fetchDeletions() { return .blocked }
-                stage = .ready
+                stage = stageAfterDeletions
+            case .staticHead: try beginLargeStaticRow()
+            case .staticChunks: if try !assembleStaticRow() { return .blocked }
             }
         }
     }
@@ -409,13 +423,15 @@ package final class SSTableCursor: SourceCursor {
     private func beginDeletions(of segment: BlockSegment) {
         guard segment.flags.contains(.hasDeletions) else {
             deletions?.end()
-            stage = .ready
+            stage = stageAfterDeletions
             return
         }
         if deletions == nil { deletions = DeletionsCursor(table, command) }
         deletions?.begin(slices)
         stage = .deletions
     }
+
+    private var stageAfterDeletions: PartitionStage { RowHead.isHead(staticRow) ? .staticHead : .ready }
 
     func missingPartitionError() -> StorageError {
         .damaged(file: table.path, offset: location.offset, reason: "an index leads to a block without the partition")

@@ -2,15 +2,16 @@ package import Primitives
 
 /// The footer of an SSTable, which locates its parts (docs/formats/sstable.md, Footer).
 ///
-///     footer := [dictionary ·] data root · deletions root · filter · statistics
+///     footer := [chunks root ·] [dictionary ·] data root · deletions root · filter · statistics
 ///                                                                        each: offset u64 · stored byte count u32
-///               · data height u8 · deletions height u8 · zero u16 · version u32 · CRC-32C u32 · magic u64
+///               · data height u8 · deletions height u8 · chunks height u8 · zero u8
+///               · version u32 · CRC-32C u32 · magic u64
 ///
 /// An absent part has a byte count of 0. The checksum covers the footer's own offset and its preceding fields, so a
-/// truncated or extended file is detected. The first format has no dictionary.
+/// truncated or extended file is detected. The first format has no dictionary, and only the third has chunks.
 package struct SSTableFooter: Equatable {
     /// The largest footer size of any format.
-    static let largestByteCount: Int = 80
+    static let largestByteCount: Int = 92
     private static let locationByteCount: Int = 12
     /// "MRTLTSST".
     static let magic: UInt64 = 0x4D52_544C_5453_5354
@@ -23,6 +24,8 @@ package struct SSTableFooter: Equatable {
     package var statistics: BlockLocation
     package var dataHeight: UInt8
     package var deletionsHeight: UInt8
+    package var chunksRoot: BlockLocation?
+    package var chunksHeight: UInt8 = 0
 
     package init(
         format: SSTableFormat, dictionary: BlockLocation? = nil, dataRoot: BlockLocation,
@@ -41,8 +44,13 @@ package struct SSTableFooter: Equatable {
 
     var byteCount: Int { SSTableFooter.byteCount(format) }
 
+    /// Adds a chunks tree, which needs the third format.
+    package mutating func addChunks(_ tree: (root: BlockLocation, height: UInt8)) {
+        (format, chunksRoot, chunksHeight) = (.split, tree.root, tree.height)
+    }
+
     static func byteCount(_ format: SSTableFormat) -> Int {
-        format == .first ? largestByteCount - locationByteCount : largestByteCount
+        largestByteCount - locationByteCount * Int(SSTableFormat.split.rawValue - format.rawValue)
     }
 }
 
@@ -50,14 +58,16 @@ extension SSTableFooter {
     package func write(to writer: inout ByteWriter, at offset: Int) {
         let start: Int = writer.count
         let none = BlockLocation(offset: 0, storedByteCount: 0)
-        let first: [BlockLocation] = format == .first ? [] : [dictionary ?? none]
+        let first: [BlockLocation] =
+            (format < .split ? [] : [chunksRoot ?? none]) + (format == .first ? [] : [dictionary ?? none])
         for location in first + [dataRoot, deletionsRoot ?? none, filter ?? none, statistics] {
             writer.write(UInt64(location.offset))
             writer.write(UInt32(truncatingIfNeeded: location.storedByteCount))
         }
         writer.write(dataHeight)
         writer.write(deletionsHeight)
-        writer.write(UInt16(0))
+        writer.write(chunksHeight)
+        writer.write(UInt8(0))
         writer.write(format.rawValue)
         let sum: UInt32 = writer.withUnsafeBytes { bytes in
             BlockEnvelope.checksum(of: UnsafeRawBufferPointer(rebasing: bytes[start...]), at: offset)
@@ -99,6 +109,7 @@ extension SSTableFooter {
         do throws(DecodingError) {
             var reader = ByteReader(bytes.span.bytes)
             self.format = format
+            self.chunksRoot = format < .split ? nil : try SSTableFooter.readLocation(&reader)
             self.dictionary = format == .first ? nil : try SSTableFooter.readLocation(&reader)
             let dataRoot: BlockLocation? = try SSTableFooter.readLocation(&reader)
             self.deletionsRoot = try SSTableFooter.readLocation(&reader)
@@ -106,7 +117,9 @@ extension SSTableFooter {
             let statistics: BlockLocation? = try SSTableFooter.readLocation(&reader)
             self.dataHeight = try reader.readUInt8()
             self.deletionsHeight = try reader.readUInt8()
+            self.chunksHeight = try reader.readUInt8()
             guard let dataRoot, let statistics, heights.contains(dataHeight),
+                chunksRoot == nil || heights.contains(chunksHeight),
                 deletionsRoot == nil || heights.contains(deletionsHeight)
             else { throw .invalid(offset: reader.offset, what: "a footer that lacks a part") }
             self.dataRoot = dataRoot

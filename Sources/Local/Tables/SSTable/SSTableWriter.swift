@@ -83,6 +83,11 @@ package final class SSTableWriter {
     private let output: BlockOutput
     private let rows: BlockTreeWriter
     private let deletions: BlockTreeWriter
+    /// Created for the first large row.
+    private var largeRows: LargeRowWriter?
+    /// The size from which rows are split, or `.max` if the format does not allow it.
+    private let largeRowByteCount: Int
+    private let blockByteCount: Int
     private let filter: FilterWriter?
     /// The unpartitioned Bloom filter of the first format.
     private let unpartitionedFilter: PartitionFilter?
@@ -94,6 +99,8 @@ package final class SSTableWriter {
     private var key: [UInt8] = []
     private var partitionDeletion: Deletion = .none
     private var staticRow: [UInt8] = []
+    /// What was cut from the static row.
+    private var staticChunksByteCount: Int = 0
     private var isInPartition = false
     private var hasRowsSegment = false
     private var hasRangeDeletions = false
@@ -120,7 +127,9 @@ package final class SSTableWriter {
         self.disk = disk
         self.file = file
         self.path = directory + "/" + (options.name ?? SSTableName.file(options.generation))
-        self.format = options.format
+        self.format = min(options.format, .packed)
+        self.largeRowByteCount = options.format >= .split ? LargeRowWriter.rowByteCount : .max
+        self.blockByteCount = options.blockByteCount
         var training: DictionaryTraining?
         if options.format != .first, case .zstd(let level) = options.compression {
             training = DictionaryTraining(level: level, startingAt: options.trainingByteCount)
@@ -177,7 +186,8 @@ package final class SSTableWriter {
             throw .tooLarge(byteCount: row.count, limit: SSTableWriter.rowByteCountLimit)
         }
         try count(row)
-        staticRow = [UInt8](row)
+        staticRow = [UInt8](row.count >= largeRowByteCount ? try split(row) : row)
+        staticChunksByteCount = row.count - staticRow.count
         statistics.staticRowCount += 1
         partitionByteCount += row.count
     }
@@ -208,16 +218,35 @@ package final class SSTableWriter {
         }
         try count(row)
         if !hasRowsSegment { beginRows() }
-        rows.addRow(clustering, row)
+        if row.count >= largeRowByteCount {
+            let head: UnsafeRawBufferPointer = try split(row)
+            rows.addRow(clustering, head)
+            rows.countChunks(byteCount: row.count - head.count)
+        } else {
+            rows.addRow(clustering, row)
+        }
         statistics.addClustering(clustering)
         statistics.rowCount &+= 1
         partitionByteCount &+= clustering.count &+ row.count
+    }
+
+    /// Writes the chunks of a large row, and returns what the rows tree stores for it.
+    @inline(never)
+    private func split(_ row: UnsafeRawBufferPointer) throws(StorageError) -> UnsafeRawBufferPointer {
+        let writer: LargeRowWriter = largeRows ?? LargeRowWriter(output: output, blockByteCount: blockByteCount)
+        largeRows = writer
+        do throws(DecodingError) {
+            return try writer.split(row, of: token.ordinal, key)
+        } catch {
+            throw .decoding(error)
+        }
     }
 
     package func endPartition() {
         require(isInPartition, "a partition is begun before it is ended")
         if !hasRowsSegment { beginRows() }
         rows.endPartition()
+        largeRows?.endPartition()
         if hasRangeDeletions || !partitionDeletion.isNone { deletions.endPartition() }
         isInPartition = false
         filter?.insert(token.ordinal, output)
@@ -260,6 +289,7 @@ package final class SSTableWriter {
         staticRow.withUnsafeBytes {
             rows.beginPartition(token.ordinal, key, flags: flags, deletion: .none, staticRow: $0)
         }
+        if !staticRow.isEmpty { rows.countChunks(byteCount: staticChunksByteCount) }
     }
 
     private func beginDeletions() {
@@ -330,8 +360,10 @@ package final class SSTableWriter {
         statistics.lastKey = key
         let dataTree: (root: BlockLocation, height: UInt8) = rows.finish()
         let deletionsTree: (root: BlockLocation, height: UInt8)? = deletions.isEmpty ? nil : deletions.finish()
+        let chunksTree: (root: BlockLocation, height: UInt8)? =
+            largeRows?.tree.isEmpty == false ? largeRows?.tree.finish() : nil
         let dictionary: BlockLocation? = output.appendDictionary()
-        statistics.rawByteCount = rows.rawByteCount
+        statistics.rawByteCount = rows.rawByteCount + (largeRows?.tree.rawByteCount ?? 0)
         var section = ByteWriter(capacity: 8_192)
         var filterLocation: BlockLocation? = filter?.finish(into: output)
         if let unpartitionedFilter {
@@ -341,10 +373,11 @@ package final class SSTableWriter {
         }
         if format == .first { statistics.write(to: &section) } else { statistics.writePacked(to: &section) }
         let statisticsLocation: BlockLocation = section.withUnsafeBytes { output.appendPlain($0) }
-        let footer = SSTableFooter(
+        var footer = SSTableFooter(
             format: format, dictionary: dictionary, dataRoot: dataTree.root, deletionsRoot: deletionsTree?.root,
             filter: filterLocation, statistics: statisticsLocation, dataHeight: dataTree.height,
             deletionsHeight: deletionsTree?.height ?? 0)
+        if let chunksTree { footer.addChunks(chunksTree) }
         footer.write(to: &output.pending, at: output.offset)
     }
 }

@@ -12,7 +12,7 @@ package struct SegmentRows: ~Copyable {
     private var nextPointer = UnsafeRawPointer(bitPattern: 1)
     /// Forward: the current clustering key. Backward: the concatenated keys of the current sixteen rows.
     private var bytes = ByteWriter(capacity: 64)
-    package private(set) var body = UnsafeRawBufferPointer(start: nil, count: 0)
+    package internal(set) var body = UnsafeRawBufferPointer(start: nil, count: 0)
     private var currentStart = 0
     private var currentEnd = 0
     // Backward iteration: the rows between two restart points.

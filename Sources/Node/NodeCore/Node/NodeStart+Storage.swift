@@ -207,7 +207,7 @@ extension Node.Services {
 extension SSTableFormat {
     /// The newest SSTable format that all nodes can read at the cluster's format version.
     init(_ formats: FormatVersion) {
-        self = formats >= .packedFiles ? .packed : .first
+        self = formats >= .largeRows ? .split : formats >= .packedFiles ? .packed : .first
     }
 }
 

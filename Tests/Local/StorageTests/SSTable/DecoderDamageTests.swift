@@ -69,15 +69,16 @@ import Testing
     @Test(arguments: SSTableFormat.allCases)
     func aFooterThatMakesNoSenseIsRefused(format: SSTableFormat) throws {
         let part = BlockLocation(offset: 100, storedByteCount: 50)
-        let footer = SSTableFooter(
+        var footer = SSTableFooter(
             format: format, dictionary: format == .first ? nil : part, dataRoot: part, deletionsRoot: nil, filter: part,
             statistics: part, dataHeight: 1, deletionsHeight: 0)
+        if format == .split { footer.addChunks((part, 1)) }
         var writer = ByteWriter()
         footer.write(to: &writer, at: 1_000)
         let intact: [UInt8] = writer.array()
         let end: Int = 1_000 + intact.count
         // As many bytes as the largest footer has are always there.
-        let before = [UInt8](repeating: 9, count: 20)
+        let before = [UInt8](repeating: 9, count: 30)
         #expect(try SSTableFooter(before + intact, endingAt: end) == footer)
         for place in 0..<(intact.count - 12) {
             for value in [UInt8(0), 1, 3, 0x7F, 0xFF] {

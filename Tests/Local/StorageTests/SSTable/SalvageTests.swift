@@ -14,7 +14,7 @@ import Testing
     /// A table in which every token has one partition, as it is but for a coincidence.
     private static func model(_ seed: UInt64) -> TableModel {
         var seen: Set<Token> = []
-        let model = TableModel(partitionCount: 80, rowLimit: 20, seed: seed)
+        let model = TableModel(partitionCount: seed < 40 ? 80 : 16, rowLimit: 20, seed: seed, hasLargeRows: seed >= 40)
         return TableModel(model.partitions.filter { seen.insert($0.token).inserted })
     }
 
@@ -35,10 +35,10 @@ import Testing
             path: "/t/2.sst", disk: disk, clip: Token.minimum...Token.maximum, of: SalvageTests.owner)
     }
 
-    @Test(arguments: 0..<12)
+    @Test(arguments: 0..<15)
     func aFileWithoutItsFooterAndRootsLosesNothing(seed: UInt64) throws {
         // Several keys with one token, empty keys too.
-        let model = TableModel(partitionCount: 80, rowLimit: 20, seed: seed)
+        let model = TableModel(partitionCount: seed < 12 ? 80 : 12, rowLimit: 20, seed: seed, hasLargeRows: seed >= 12)
         let (world, machine, intact) = try SalvageTests.write(model, seed: seed)
         let footer = try SSTableFooter(Array(intact.suffix(SSTableFooter.largestByteCount)), endingAt: intact.count)
         var bytes: [UInt8] = intact
@@ -63,7 +63,7 @@ import Testing
 
     /// Whatever is hit besides: what is read is right, what is not among the lost tokens can be read, and a copy
     /// without the lost tokens has all others.
-    @Test(arguments: 0..<40)
+    @Test(arguments: 0..<55)
     func whatIsNotLostIsReadAndWhatIsLostIsNeverTakenForAbsent(seed: UInt64) throws {
         let model: TableModel = SalvageTests.model(seed)
         let (world, machine, intact) = try SalvageTests.write(model, seed: seed)

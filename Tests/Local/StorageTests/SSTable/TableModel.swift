@@ -25,7 +25,10 @@ struct TableModel: Sendable {
     var partitions: [ModelPartition]
 
     /// - Parameter rowLimit: the most rows of a partition.
-    init(partitionCount: Int, rowLimit: Int, seed: UInt64, hasDeletions: Bool = true, now: Int64 = 1_000) {
+    init(
+        partitionCount: Int, rowLimit: Int, seed: UInt64, hasDeletions: Bool = true, hasLargeRows: Bool = false,
+        now: Int64 = 1_000
+    ) {
         var generator = SeededGenerator(seed: seed)
         var found: [ModelPartition] = []
         for _ in 0..<partitionCount {
@@ -41,6 +44,12 @@ struct TableModel: Sendable {
             let keys = Set((0..<rowCount).map { _ in TableModel.clustering(&generator) })
             partition.rows = keys.sorted { ByteOrder.precedes($0, $1) }.map {
                 ModelRow(clustering: $0, body: TableModel.row(&generator, now: now))
+            }
+            if hasLargeRows {
+                if generator.oneIn(5) { partition.staticRow = TableModel.largeRow(&generator) }
+                for index in partition.rows.indices where generator.oneIn(rowLimit) {
+                    partition.rows[index].body = TableModel.largeRow(&generator)
+                }
             }
             found.append(partition)
         }
@@ -88,6 +97,26 @@ struct TableModel: Sendable {
                 .finish(&merged)
         }
         return merged.array()
+    }
+
+    /// Values and collections on both sides of the sizes at which they are cut from a row and divided.
+    static func largeRow(_ generator: inout SeededGenerator) -> [UInt8] {
+        var writer = ByteWriter()
+        var row = RowWriter(marker: nil, baseTimestamp: 5, deletion: .none, to: &writer)
+        for column: UInt16 in 1...4 {
+            let (time, ttl) = (Int64(5 + generator.below(2)), UInt32(generator.below(2)))
+            let byteCount: Int = column == 2 ? [33_000, 131_069, 140_000][generator.below(3)] : generator.below(3_000)
+            let isCollection: Bool = generator.oneIn(2)
+            for number in 0..<(isCollection ? 1 + byteCount / 500 : 1) {
+                let path: [UInt8] = [UInt8(number >> 8), UInt8(number & 255)]
+                let value = [UInt8](repeating: UInt8(generator.below(256)), count: isCollection ? 500 : byteCount)
+                row.live(
+                    column: column, timestamp: time, ttl: ttl, expiresSeconds: ttl == 0 ? .max : 2_000,
+                    path: isCollection ? path.span.bytes : nil, value: value.span.bytes, to: &writer)
+            }
+        }
+        row.finish(&writer)
+        return writer.array()
     }
 
     static func ranges(_ generator: inout SeededGenerator, now: Int64) -> [RangeDeletion] {

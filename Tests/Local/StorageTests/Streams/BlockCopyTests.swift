@@ -103,6 +103,42 @@ import Testing
         }
     }
 
+    @Test(arguments: [1, 3]) func anExtractionKeepsTheChunksOfLargeRows(shardCount: Int) throws {
+        let test = StreamedEngines(seed: 5)
+        try test.world.run(on: test.machine.host.loops[0]) {
+            let target = try await Self.open(test, "target", shards: shardCount, isInterleaved: true)
+            try await target.engine.setSSTableFormat(.split)
+            var random = SeededGenerator(seed: 5)
+            let partitions = (0..<60).map { number in
+                ModelPartition(
+                    token: Token(ofKey: Self.key(number).span.bytes), key: Self.key(number),
+                    rows: [ModelRow(clustering: [0x40, 1], body: TableModel.largeRow(&random))])
+            }.sorted(by: TableModel.precedes)
+            var options = writerOptions(compression: .none)
+            options.tableID = EngineChange.table
+            try await target.host.disk.createDirectory("/t")
+            let written = try #require(
+                try await write(TableModel(partitions), disk: target.host.disk, options: options))
+            let ranges = TokenRanges([Token(-1 << 62)...Token(-1 << 61), Token(0)...Token(1 << 62)])
+            let ingest = try #require(try await TableIngest.begin(EngineChange.table, in: target.engine))
+            let source = try await SSTable.open(path: written.path, disk: target.host.disk)
+            let file = RangedFile(name: "remote", byteCount: source.byteCount) {
+                try await source.readBytes($0, at: $1)
+            }
+            _ = try await ingest.extract(ranges, .all, from: file, of: EngineChange.table)
+            #expect(try await ingest.commit() == .live)
+            var found: [ModelPartition] = []
+            for file in try await Self.files(of: target) {
+                try await file.table.verify()
+                let half = try await file.table.byteCount(in: Token.minimum...Token(-1), BlockCache(byteLimit: 0))
+                #expect(shardCount > 1 || (10...60).contains(100 * half / file.byteCount))
+                found += try await readAll(file.table.makeCursor(ReadCommand(partitions: .all), cache: nil))
+            }
+            let isRight = found.sorted(by: TableModel.precedes) == partitions.filter { ranges.contains($0.token) }
+            #expect(isRight && found.count > 10)
+        }
+    }
+
     private final class ReadCount: Sendable { let bytes = Mutex(0) }
 
     @Test func aCorruptBlockIsNotGivenANewChecksum() throws {
