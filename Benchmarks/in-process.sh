@@ -48,7 +48,7 @@ counted() {
             scan) units=$((units * 5000)) budget=250 ;;
             count | filter) units=$((units * 8192)) budget=250 ;;
             batch) name="batch of ten, a row" units=$((units * 10)) budget=- ;;
-            select* | slice* | insert* | update-* | delete-* | *logged-* | transaction) name=$kind$place budget=- ;;
+            select* | slice* | threads* | insert* | update-* | delete-* | *logged-* | transaction) name=$kind$place budget=- ;;
             collections | payload-read) name="$kind, $burst at once" budget=- ;;
             delete) name="$kind, $sync, $burst at once" budget=5000 ;;
             text-*) name="$kind, $burst at once" budget=20000 ;;
@@ -78,6 +78,9 @@ measure_in_process() {
     counted periodic anybody select{,-named,-v3,-writetime,-json}:32:16384 select-{in-10,index}:32:2048 \
         slice{,-in-5,-second-page,-filter,-count}:32:4096 insert{,-v3,-now,-json,-static}:32:8192 \
         {update-{map,set,counter},delete-range,unlogged-1}:32:8192 {insert-view,update-if,unlogged-10,logged-2}:32:2048
+    # A page ahead of range tombstones may cost twice as much as one without them.
+    counted periodic anybody threads{,-before-ranges}:32:4096 flush threads{,-before-ranges}:32:4096
+    counted periodic replicated threads{,-before-ranges}:32:2048
     counted periodic anybody transaction:8:1024
     # These count all three replicas, and their simulated network and disks.
     counted periodic replicated {select,insert}:32:16384 slice:32:4096 {logged-2,update-if}:32:2048 transaction:8:512

@@ -23,7 +23,7 @@ enum MeasureFiles {
                 let rows = SampleRows(kind, count: rowCount)
                 if arguments.count > 2 { try rows.dump(to: "\(arguments[2])/\(kind).rows") }
                 for compression in ["none", "lz4", "zstd"] {
-                    for format in SSTableFormat.allCases { try measure(rows, compression, format) }
+                    for format in [SSTableFormat.first, .newest] { try measure(rows, compression, format) }
                 }
             }
         } catch {

@@ -119,9 +119,17 @@ enum Measure {
             }
             clients.append(client)
         }
-        if order.steps.contains(where: { $0?.statement != nil }) { try await owner.prepareApplication() }
+        if let first = order.steps.compactMap(\.self).first(where: { $0.statement != nil }) {
+            try await first.name.hasPrefix("threads") ? owner.prepareThreads() : owner.prepareApplication()
+        }
         // The builds of the view and the index must not count.
         if order.nodeCount > 1 { try await host.time.sleep(for: .seconds(30)) }
+        try await run(order, by: clients, on: nodes, host, network)
+    }
+
+    private static func run(
+        _ order: MeasureOrder, by clients: [MeasureClient], on nodes: [Node], _ host: Host, _ network: CapturedNetwork
+    ) async throws {
         for step in order.steps {
             guard let step else {
                 for node in nodes { try await node.engine.flush() }

@@ -234,6 +234,14 @@ final class MeasureClient: @unchecked Sendable {
         }
     }
 
+    func prepareThreads() async throws {
+        try await query(MeasuredStatement.threadsSchema)
+        try await query(MeasuredStatement.threadsRows)
+        for deletion in MeasuredStatement.threadsDeletions {
+            try await send(requests(deletion, burst: 32), MeasuredStatement.partitionCount, 32)
+        }
+    }
+
     /// Returns a request for each partition, in bursts.
     func requests(_ statement: MeasuredStatement, burst size: Int) async throws -> [[UInt8]] {
         let prepared: PreparedResult = try await prepare(statement.text)

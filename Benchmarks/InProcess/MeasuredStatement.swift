@@ -30,6 +30,16 @@ struct MeasuredStatement: Sendable {
         Self(insert), Self("INSERT INTO bench.found (k, g) VALUES (?, ?)"),
     ]
 
+    /// Two partitions of 20 rows. In one of them, 30,720 range tombstones follow the rows.
+    static let threadsSchema: String =
+        "CREATE TABLE bench.threads (k int, a int, b int, c int, v text, PRIMARY KEY (k, a, b, c))"
+    static let threadsRows: String =
+        "UPDATE bench.threads SET v = 'value' WHERE k IN (0, 1) AND a = 0 AND b = 0 AND c IN "
+        + "(\((0..<20).map(String.init).joined(separator: ", ")))"
+    static let threadsDeletions: [MeasuredStatement] = (1...30).map {
+        Self("DELETE FROM bench.threads WHERE k = 1 AND a = \($0) AND b = ?")
+    }
+
     private static let select: String = "SELECT v FROM bench.one WHERE k = ?"
     private static let insert: String = "INSERT INTO bench.one (k, v) VALUES (?, 'value')"
     private static let slice: String = "SELECT c, v FROM bench.app WHERE k = ?"
@@ -43,6 +53,8 @@ struct MeasuredStatement: Sendable {
         "slice": Self(slice), "slice-in-5": Self(slice + " AND c IN (1, 4, 8, 9, 15)"),
         "slice-second-page": Self(slice, .secondPage), "slice-filter": Self(slice + " AND v > 'h' ALLOW FILTERING"),
         "slice-count": Self("SELECT count(*) FROM bench.app WHERE k = ?"),
+        "threads": Self("SELECT v FROM bench.threads WHERE k = 0 LIMIT 20"),
+        "threads-before-ranges": Self("SELECT v FROM bench.threads WHERE k = 1 LIMIT 20"),
         "insert": Self(insert), "insert-v3": Self(insert, .oldProtocol),
         "insert-now": Self("INSERT INTO bench.app (k, c, at) VALUES (?, 1, now())"),
         "insert-json": Self("INSERT INTO bench.one JSON '{\"k\": 1, \"v\": \"value\"}'"),

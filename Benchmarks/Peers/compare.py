@@ -95,6 +95,9 @@ def main():
     options.add_argument("--small-cache", type=int, default=8, help="MiB of the cache in which next to nothing is found")
     options.add_argument("--turns", type=int, default=4, help="how often the engines take turns in a part")
     options.add_argument("--only", help="parts, with commas between: " + ", ".join(TITLES))
+    options.add_argument("--age", type=int, help="only load one table, and overwrite its rows this many times")
+    options.add_argument("--garbage", type=int, default=100, help="with --age: RocksDB's space amplification limit, percent")
+    options.add_argument("--runs", type=int, default=8, help="with --age: the sorted runs at which RocksDB compacts")
     options.add_argument("--folder", help="where the data goes (default: a temporary folder)")
     options.add_argument("--output", default=".build-peers/peers.jsonl", help="where the lines of JSON go")
     chosen = options.parse_args()
@@ -107,16 +110,39 @@ def main():
               if part[0] in only or any(other[4] == part[0] for other in parts(chosen.rows) if other[0] in only)]
     folder = tempfile.mkdtemp(prefix="peers-", dir=chosen.folder)
     try:
-        measure(chosen, wanted, folder)
+        if chosen.age:
+            age(chosen, folder)
+        else:
+            measure(chosen, wanted, folder)
     finally:
         shutil.rmtree(folder, ignore_errors=True)
 
 
-def measure(chosen, wanted, folder):
+def start(chosen: argparse.Namespace, folder: str, **more: int) -> list[Engine]:
+    """Starts both engines with the same settings."""
     settings = {"rows": chosen.rows, "value": chosen.value, "block": chosen.block << 10, "memtable": chosen.memtable << 20,
-                "filter": 105, "sync": 10000}
-    engines = [Engine("martlet", chosen.martlet, folder + "/martlet", settings),
-               Engine("rocksdb", chosen.rocksdb, folder + "/rocksdb", settings)]
+                "filter": 105, "sync": 10000, **more}
+    return [Engine("martlet", chosen.martlet, folder + "/martlet", settings),
+            Engine("rocksdb", chosen.rocksdb, folder + "/rocksdb", settings)]
+
+
+def age(chosen: argparse.Namespace, folder: str) -> None:
+    """Prints the bytes written and the space taken while random rows are overwritten, after a first round to age the table."""
+    cache, step = chosen.small_cache << 20, chosen.rows // 16
+    for engine in start(chosen, folder, garbage=chosen.garbage, runs=chosen.runs):
+        loaded = engine.carry_out("load-random", 0, chosen.rows, cache, False, True)
+        results = [engine.carry_out("overwrite", first, first + step, cache, False, False)
+                   for first in range(0, (1 + chosen.age) * chosen.rows, step)][16:]
+        engine.stop()
+        shutil.rmtree(f"{folder}/{engine.name}")
+        sums, spaces = total(results), [result["table_bytes"] / loaded["table_bytes"] for result in results]
+        print(f"{engine.name}: {loaded['table_bytes'] / 1e9:.1f} GB loaded, {sums['cpu_us']:.1f} µs a write, "
+              f"amplification {sums['written_bytes'] / sums['row_bytes']:.2f}, "
+              f"space {sum(spaces) / len(spaces):.2f} on average and {max(spaces):.2f} at most", flush=True)
+
+
+def measure(chosen, wanted, folder):
+    engines = start(chosen, folder)
     large = max(64 << 20, chosen.rows * (chosen.value + 64) * 4)
     print(f"{'':22} {'requests/s':>21} {'CPU µs/request':>19} {'ratio':>7} {'amplification':>15} {'space':>13} {'files':>6}")
     print(f"{'':22} {'martlet':>10} {'rocksdb':>10} {'martlet':>9} {'rocksdb':>9} {'':7} {'martlet':>7} {'rocksdb':>7} "

@@ -58,7 +58,9 @@ final class EnginePeer: @unchecked Sendable {
     private func table(_ name: String, _ id: UUID) -> TableDefinition {
         var options = TableOptions()
         options.compression["chunk_length_in_kb"] = String(settings.blockByteCount / 1_024)
-        options.compaction = ["class": "SizeTieredCompactionStrategy", "min_sstable_size": "0"]
+        if !settings.isAging {
+            options.compaction = ["class": "SizeTieredCompactionStrategy", "min_sstable_size": "0"]
+        }
         return TableDefinition(
             keyspace: "peers", name: name, id: id,
             columns: [

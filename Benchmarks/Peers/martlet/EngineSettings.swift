@@ -22,6 +22,8 @@ struct EngineSettings: Sendable {
     var blockByteCount: Int { values["block", default: 0] }
     var memtableByteCount: Int { values["memtable", default: 0] }
     var syncMilliseconds: Int { values["sync", default: 0] }
+    /// Whether tables have the default compaction strategy. The number is RocksDB's limit for garbage.
+    var isAging: Bool { values["garbage"] != nil }
 }
 
 /// A line of standard input: which requests of which part, and what comes before and after them.

@@ -202,6 +202,12 @@ private:
         // Four files of similar size are merged, as Cassandra's size-tiered strategy does it.
         family.compaction_style = kCompactionStyleUniversal;
         family.level0_file_num_compaction_trigger = 4;
+        if (settings.values.count("garbage")) {
+            // RocksDB's defaults, with a limit for the space that overwritten rows take, in percent of the live ones.
+            family.compaction_options_universal.max_size_amplification_percent = settings["garbage"];
+            family.level0_file_num_compaction_trigger = settings["runs"];
+            return family;
+        }
         family.compaction_options_universal.min_merge_width = 4;
         family.compaction_options_universal.max_merge_width = 32;
         family.compaction_options_universal.size_ratio = 50;
