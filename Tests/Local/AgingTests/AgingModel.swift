@@ -64,11 +64,12 @@ struct AgingModel {
         let (start, end) = (context.nowSeconds, context.nowSeconds + seconds)
         let idle = start + CompactionScheduler.idleDelay.components.seconds
         let interval = CompactionScheduler.recheckInterval.components.seconds
-        let hasTombstones = table.files.contains { $0.candidate.statistics.tombstoneCount > 0 }
+        let isRechecked =
+            context.garbage != nil || table.files.contains { $0.candidate.statistics.tombstoneCount > 0 }
         while true {
             var times = running.map(\.endSeconds)
             if !context.isQuiet { times.append(idle) }
-            if hasTombstones { times.append((context.nowSeconds / interval + 1) * interval) }
+            if isRechecked { times.append((context.nowSeconds / interval + 1) * interval) }
             guard let next = times.min(), next <= end else { break }
             context.nowSeconds = next
             context.isQuiet = next >= idle

@@ -117,6 +117,7 @@ package final class RowHashPageWriter: @unchecked Sendable {
 
     /// Consumes the cursor until it ends or the page is full.
     package func fill(from cursor: ReadCursor) async throws(StorageError) {
+        hasher.droppedCells = cursor.droppedCells
         var rowsUntilYield: Int = RowHashPageWriter.rowsPerYield
         while !isFull {
             switch try cursor.step() {

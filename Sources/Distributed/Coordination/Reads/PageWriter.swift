@@ -30,6 +30,8 @@ package final class PageWriter: @unchecked Sendable {
     /// The digest contribution of the current partition's omitted rows.
     private var deadSum = DeadRowSum()
     private var scratch = ByteWriter.unallocated()
+    private var droppedCells: DroppedCells?
+    private var withoutDropped = ByteWriter.unallocated()
     private var batch: RowBatch?
     /// The number of rows to read individually before trying the next batch.
     private var rowsUntilBatch: Int
@@ -111,6 +113,7 @@ package final class PageWriter: @unchecked Sendable {
     /// Reads without waiting, until about `stepLimit` steps are used. A batch or a seek can exceed that. It may be
     /// called again, even after it has finished.
     package func fill(from cursor: ReadCursor, stepLimit: Int) throws(StorageError) -> Progress {
+        if droppedCells !== cursor.droppedCells { droppedCells = cursor.droppedCells }
         let end: Int = stepCount &+ stepLimit
         while stepCount < end {
             guard !isFull, !hasTooManyTombstones else {
@@ -208,8 +211,9 @@ package final class PageWriter: @unchecked Sendable {
             mutation.partitionDeletion(deletion, to: &bytes)
             hash(deletion)
         }
-        if !cursor.staticRow.isEmpty {
-            let row = unsafe RawSpan(_unsafeBytes: cursor.staticRow)
+        let staticRow: UnsafeRawBufferPointer = try kept(of: cursor.staticRow)
+        if !staticRow.isEmpty {
+            let row = unsafe RawSpan(_unsafeBytes: staticRow)
             let body: Int = mutation.beginStaticRow(&bytes)
             bytes.write(row)
             mutation.endBody(body, &bytes)
@@ -223,14 +227,21 @@ package final class PageWriter: @unchecked Sendable {
         fragment?.mutation = mutation
     }
 
+    @inline(__always)
+    private func kept(of row: UnsafeRawBufferPointer) throws(StorageError) -> UnsafeRawBufferPointer {
+        droppedCells == nil ? row : try droppedCells?.removed(from: row, scratch: &withoutDropped) ?? row
+    }
+
     /// Adds a row to the page and the digest. Hot: once per row of a read that involves several replicas.
     ///
     /// - Parameter cursor: the cursor positioned on the row; nil for a row from a batch.
     private func add(
-        _ clustering: UnsafeRawBufferPointer, _ row: UnsafeRawBufferPointer, at cursor: ReadCursor?
+        _ clustering: UnsafeRawBufferPointer, _ stored: UnsafeRawBufferPointer, at cursor: ReadCursor?
     ) throws(StorageError) {
         var isLive = true
-        stepCount &+= row.count >> 11
+        stepCount &+= stored.count >> 11
+        let row: UnsafeRawBufferPointer = try kept(of: stored)
+        if row.isEmpty { return }
         if RowPurge.leavesAlive(row) {
             var room: ReservedBytes = hashed.room(for: 4 &+ clustering.count &+ row.count)
             room.put(UInt32(truncatingIfNeeded: clustering.count))

@@ -14,6 +14,7 @@ package struct CompactionPurge {
     package var purgeableBefore: (Token, UnsafeRawBufferPointer) -> Int64
     /// The tokens whose partitions are kept; nil for all.
     package var owned: TokenRanges?
+    var droppedCells: DroppedCells?
 
     package init(
         nowSeconds: Int64, graceStartSeconds: Int64,
@@ -69,6 +70,7 @@ final class CompactionMerge {
     private var members: [MergeSource] = []
     private var fold = RowFold()
     private var purged = ByteWriter(capacity: 4_096)
+    private var withoutDropped = ByteWriter.unallocated()
     /// The purge limits of the current partition, computed lazily.
     private var cachedLimits: PurgeLimits?
     private var allRanges = RangeDeletions()
@@ -287,7 +289,9 @@ final class CompactionMerge {
     }
 
     /// Returns a merged row after purging. The result is empty if nothing remains.
-    private func purgedRow(_ row: UnsafeRawBufferPointer) throws(StorageError) -> UnsafeRawBufferPointer {
+    private func purgedRow(_ merged: UnsafeRawBufferPointer) throws(StorageError) -> UnsafeRawBufferPointer {
+        let row: UnsafeRawBufferPointer =
+            try purge.droppedCells?.removed(from: merged, scratch: &withoutDropped) ?? merged
         // The first byte of a row holds its flags. Without these two, the row has nothing to purge.
         guard let first = row.first else { return row }
         if RowFlags(rawValue: first).isDisjoint(with: [.deletion, .mortal]) { return row }

@@ -14,6 +14,9 @@ package final class CompactionScheduler: @unchecked Sendable {
     /// The time without flushes after which the shard compacts more than the write load requires.
     static var idleDelay: Duration { .seconds(10) }
 
+    /// The age at which a memtable is flushed, because what it deletes or overwrites keeps its space until then.
+    private static var memtableAgeSeconds: Int64 { 6 * 3_600 }
+
     private unowned let shard: ShardStore
     private(set) var compactionQueue: [TableStore] = []
     private(set) var runningCompactions: [UUID: BackgroundCompaction] = [:]
@@ -24,6 +27,7 @@ package final class CompactionScheduler: @unchecked Sendable {
     private(set) var garbageLimit: Double = GarbagePolicy.largestLimit
     private var idleTimer: (any LoopTimer)?
     private var reportTimer: (any LoopTimer)?
+    private var memtableTimer: (any LoopTimer)?
 
     init(_ shard: ShardStore) {
         self.shard = shard
@@ -32,6 +36,8 @@ package final class CompactionScheduler: @unchecked Sendable {
     /// Queues a table, so that its strategy is soon asked for compactions.
     func requestCompaction(_ table: TableStore) {
         shard.mustBeOnLoop()
+        // The table may have become large since its memtable was created.
+        if shard.isOpen, table.memtable != nil { watchMemtable(of: table) }
         guard shard.isOpen, shard.options.isCompactionEnabled, !shard.isClosed,
             table.compaction.isAutoCompactionEnabled,
             table.mayNeedCompaction,
@@ -53,6 +59,22 @@ package final class CompactionScheduler: @unchecked Sendable {
                 if table.hasHiddenRows { shard.reconsiderHiddenRows(of: table) }
                 table.compaction.invalidateRequests()
                 requestCompaction(table)
+            }
+        }
+    }
+
+    /// Checks every hour for old memtables of large tables, while there are any memtables of such tables.
+    func watchMemtable(of table: TableStore) {
+        guard memtableTimer == nil, !shard.isClosed, shard.options.isCompactionEnabled,
+            table.sstableByteCount >= GarbagePolicy.smallestByteCount
+        else { return }
+        memtableTimer = shard.schedule(after: .seconds(3_600)) { [unowned self] shard in
+            memtableTimer = nil
+            let limit: Int64 = shard.host.time.wallSeconds - CompactionScheduler.memtableAgeSeconds
+            for table in shard.tableIDs.compactMap(shard.table) where table.memtable != nil && shard.hasLog {
+                guard table.sstableByteCount >= GarbagePolicy.smallestByteCount else { continue }
+                if table.firstWriteSeconds <= limit { shard.maintenance.flusher.requestFlush(table) }
+                watchMemtable(of: table)
             }
         }
     }
@@ -234,7 +256,7 @@ package final class CompactionScheduler: @unchecked Sendable {
     }
 
     func cancelTimers() {
-        for timer in [recheckTimer, idleTimer, reportTimer] { timer?.cancel() }
+        for timer in [recheckTimer, idleTimer, reportTimer, memtableTimer] { timer?.cancel() }
     }
 
     /// Cancels the running compactions of all tables and empties the queue.

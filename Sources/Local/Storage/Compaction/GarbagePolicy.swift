@@ -1,7 +1,7 @@
 internal import DataModel
 internal import Environment
 
-/// Decides when the overlapping SSTables of a table are compacted together because they hold overwritten, deleted or expired
+/// Decides when the SSTables of a table are compacted together because they hold overwritten, deleted or expired
 /// data (docs/decisions/compaction.md). A pure value.
 ///
 ///     the table has grown, or has new tombstones ─▶ survey ─▶ garbage above the limit ─▶ compaction
@@ -10,10 +10,13 @@ struct GarbagePolicy {
     static let largestLimit: Double = 1.0 / 3
     /// Below this share, a compaction would write more than 15 bytes for each that it frees.
     static let smallestLimit: Double = 1.0 / 16
-    /// Smaller tables are left to their strategy.
-    private static var smallestByteCount: Int { internalLimit(1 << 20, small: 1_024) }
+    /// Smaller tables are left to their strategy, unless the disk is nearly full.
+    static var smallestByteCount: Int { internalLimit(1 << 20, small: 1_024) }
     private static let backlogDepth: Int = 8
     private static let defaultIntervalSeconds: Int64 = 600
+
+    /// How many of those intervals a survey waits if nothing suggests garbage.
+    private static let routineIntervalCount: Int64 = 6
 
     let strategy: any CompactionStrategy
     let context: CompactionContext
@@ -51,8 +54,10 @@ struct GarbagePolicy {
         #if PLANTS
         if InjectedBug.isEnabled(.keepGarbage) { return nil }
         #endif
-        guard strategy.common.isEnabled, let depthLimit = strategy.mergeDepthLimit,
-            files.byteCount >= GarbagePolicy.smallestByteCount
+        // Many small tables on many shards can fill a disk too.
+        let isTight: Bool = context.garbageLimit < GarbagePolicy.largestLimit
+        let leastByteCount: Int = GarbagePolicy.smallestByteCount / (isTight ? 64 : 1)
+        guard strategy.common.isEnabled, let depthLimit = strategy.mergeDepthLimit, files.byteCount >= leastByteCount
         else { return nil }
         if let estimate = context.garbage, isWorthCompacting(estimate) {
             let surveyed: Set<UInt64> = Set(estimate.generations)
@@ -61,10 +66,10 @@ struct GarbagePolicy {
                 return CompactionPlan(inputs, .garbage)
             }
         }
-        let sets: [OverlapSet] = OverlapSet.sets(files).filter { (2...depthLimit).contains($0.depth) }
-        let overlapping: [CompactionCandidate] = sets.flatMap(\.files)
-        guard overlapping.byteCount >= GarbagePolicy.smallestByteCount, needsSurvey(overlapping) else { return nil }
-        return CompactionPlan(overlapping, .survey)
+        let sets: [OverlapSet] = OverlapSet.sets(files).filter { $0.depth <= depthLimit }
+        let mergeable: [CompactionCandidate] = sets.flatMap(\.files)
+        guard mergeable.byteCount >= leastByteCount, needsSurvey(mergeable) else { return nil }
+        return CompactionPlan(mergeable, .survey)
     }
 
     private func isWorthCompacting(_ estimate: GarbageEstimate) -> Bool {
@@ -77,17 +82,20 @@ struct GarbagePolicy {
         let allowed: Int = Int(context.garbageLimit * Double(byteCount))
         // After a truncation or cleanup, the estimate describes another table.
         if byteCount < estimate.liveByteCount / 4 * 3 { return true }
-        // At worst, every byte that has arrived since the last survey has overwritten another.
+        // Every byte that has arrived since the last survey may have overwritten another.
         if byteCount - estimate.liveByteCount > allowed,
             byteCount - estimate.byteCount > allowed / 8 || isWorthCompacting(estimate)
         {
             return true
         }
         // A tombstone can make garbage of any size, so only time limits these surveys.
-        let interval: Int64 = strategy.common.tombstoneIntervalSeconds ?? GarbagePolicy.defaultIntervalSeconds
-        guard context.nowSeconds - estimate.seconds >= max(estimate.isPostponed ? 60 : 1, interval) else {
-            return false
-        }
+        var interval: Int64 = strategy.common.tombstoneIntervalSeconds ?? GarbagePolicy.defaultIntervalSeconds
+        // Writes may be waiting for the space.
+        if context.garbageLimit == GarbagePolicy.smallestLimit { interval = min(interval, 10) }
+        interval = max(estimate.isPostponed ? 60 : 1, interval)
+        // The wall clock may have been set back.
+        let intervalCount: Int64 = abs(context.nowSeconds - estimate.seconds) / interval
+        if intervalCount == 0 { return false }
         let surveyed: Set<UInt64> = Set(estimate.generations)
         if estimate.isPostponed
             || files.contains(where: { $0.statistics.tombstoneCount > 0 && !surveyed.contains($0.generation) })
@@ -96,6 +104,9 @@ struct GarbagePolicy {
         }
         let cellCount: Int = files.reduce(0) { $0 + max($1.statistics.cellCount, $1.statistics.tombstoneCount) }
         let agedCount: Int = GarbageEstimate.agedCount(of: files, context) - estimate.agedCount
-        return Double(agedCount) > context.garbageLimit * Double(cellCount) / 8
+        if Double(agedCount) > context.garbageLimit * Double(cellCount) / 8 { return true }
+        // Small values can overwrite large ones, and a few expired cells can hold most of the bytes.
+        return intervalCount >= GarbagePolicy.routineIntervalCount
+            && (agedCount != 0 || files.contains { !surveyed.contains($0.generation) })
     }
 }

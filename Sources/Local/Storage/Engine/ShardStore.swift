@@ -402,6 +402,7 @@ extension TableStore {
         if !indexes.isEmpty { created.indexes = MemtableIndexes(indexes) }
         memtable = created
         firstWriteSeconds = shard.host.time.wallSeconds
+        if shard.isOpen { shard.maintenance.scheduler.watchMemtable(of: self) }
         let period = Int64(definition.options.memtableFlushPeriodMilliseconds)
         if period > 0 {
             let (id, identity): (UUID, ObjectIdentifier) = (id, ObjectIdentifier(created))

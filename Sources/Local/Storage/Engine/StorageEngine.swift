@@ -111,6 +111,7 @@ public final class StorageEngine: Sendable {
     package func setManifestFormat(_ format: ShardManifest.Format) async throws(StorageError) {
         try await onEachShard("change the format of manifests") { (shard) throws(StorageError) in
             try await shard.directory.setManifestFormat(format)
+            for id in shard.tableIDs { shard.table(id)?.updateDroppedCells() }
         }
     }
 

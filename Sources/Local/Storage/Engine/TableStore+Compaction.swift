@@ -10,7 +10,8 @@ extension TableStore {
 
     /// Whether the strategy may have any work to do.
     var mayNeedCompaction: Bool {
-        sstables.count > 1 || hasHiddenRows || !rangeState.cleanupCandidates.isEmpty
+        sstables.count > 1 || hasHiddenRows || droppedCells != nil && !sstables.isEmpty
+            || !rangeState.cleanupCandidates.isEmpty
             || sstables.contains { $0.table.toleratedCorruption != nil || $0.table.statistics.tombstoneCount > 0 }
     }
 
@@ -18,6 +19,7 @@ extension TableStore {
     var changesWithTime: Bool {
         compaction.failure != nil || compaction.garbage?.isPostponed == true || hasHiddenRows
             || sstables.contains { $0.table.statistics.tombstoneCount > 0 }
+            || sstables.count > 1 && compaction.garbage != nil && !compaction.hasSurveyed(sstables.map(\.generation))
     }
 
     var compactionContext: CompactionContext {
@@ -177,6 +179,7 @@ extension TableStore {
     func purge(compacting inputs: [LiveSSTable]) -> CompactionPurge {
         var purge: CompactionPurge = tombstonePurge(compacting: inputs)
         purge.owned = rangeState.owned
+        purge.droppedCells = droppedCells
         return purge
     }
 

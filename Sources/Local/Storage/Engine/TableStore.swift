@@ -68,6 +68,8 @@ public final class TableStore: @unchecked Sendable {
     private(set) var isMultiCellFree: Bool = false
     /// The IDs of the single-cell regular columns, ascending. A read of only these columns may stop early.
     private(set) var simpleColumns: [UInt16] = []
+    /// Nil before format 16, because earlier releases hash them.
+    private(set) var droppedCells: DroppedCells?
     /// Set by the replica when the schema changes. Hot: once per write.
     public var writeStages: WriteStages = []
     /// Whether this is a materialized view that some node may not have built yet.
@@ -90,6 +92,7 @@ public final class TableStore: @unchecked Sendable {
         self.shard = shard
         self.compactionLock = CompactionLock { [unowned shard] in shard.maintenance.scheduler.startCompactions() }
         applyDefinition()
+        droppedCells = findDroppedCells()
         renewUnloggedSalt()
     }
 
@@ -110,9 +113,23 @@ public final class TableStore: @unchecked Sendable {
         }
         self.definition = definition
         applyDefinition()
+        updateDroppedCells()
         // A re-added column may have live values again.
         dead.invalidate()
         if before.compaction != definition.options.compaction { shard.maintenance.scheduler.requestCompaction(self) }
+    }
+
+    private func findDroppedCells() -> DroppedCells? {
+        shard.directory.manifestFormat >= .indexExpiry ? DroppedCells(of: definition) : nil
+    }
+
+    /// Call it after the definition or the format has changed.
+    func updateDroppedCells() {
+        let previous: DroppedCells? = exchange(&droppedCells, with: findDroppedCells())
+        guard previous?.columnCount != droppedCells?.columnCount else { return }
+        markChanged()
+        compaction.garbage = nil
+        shard.maintenance.scheduler.requestCompaction(self)
     }
 
     private func applyDefinition() {
@@ -217,6 +234,12 @@ public final class TableStore: @unchecked Sendable {
     }
 
     private func cursor(_ command: ReadCommand, _ selection: CellSelection?, _ meter: ReadMeter?) -> ReadCursor {
+        let cursor: ReadCursor = mergeSources(command, selection, meter)
+        if droppedCells != nil { cursor.droppedCells = droppedCells }
+        return cursor
+    }
+
+    private func mergeSources(_ command: ReadCommand, _ selection: CellSelection?, _ meter: ReadMeter?) -> ReadCursor {
         shard.mustBeOnLoop()
         var sources: [any SourceCursor] = []
         if let memtable { sources.append(memtable.makeCursor(command)) }

@@ -38,17 +38,23 @@ final class HashTreeSaver: @unchecked Sendable {
         return tables.isEmpty ? nil : ShardManifest.HashSave(number: hashSaveNumber, tables: tables)
     }
 
+    /// Identifies a table's hashes in the file. Dropping a column outdates them without an edit of the manifest.
+    private static func key(of table: TableStore) -> UUID {
+        UUID(high: table.id.high, low: table.id.low ^ UInt64(table.droppedCells?.columnCount ?? 0))
+    }
+
     /// Loads the hashes saved by the previous process. Called only by the task that opens the engine.
     func loadHashes() async {
         guard let save = shard.directory.manifest.hashSave else { return }
         hashSaveNumber = save.number
         do {
             guard let body = try await hashFile(save.number).read() else { return }
-            for entry in try HashTreeFile.decode(body) {
-                guard let table = shard.table(entry.table),
-                    let saved = save.tables.first(where: { $0.id == entry.table })
-                else { continue }
-                table.hashCache.tree = entry.tree.restored(without: saved.stale)
+            let trees: [UUID: HashTree] = Dictionary(try HashTreeFile.decode(body).map { ($0.table, $0.tree) }) { $1 }
+            for saved in save.tables {
+                guard let table = shard.table(saved.id), let tree = trees[HashTreeSaver.key(of: table)] else {
+                    continue
+                }
+                table.hashCache.tree = tree.restored(without: saved.stale)
             }
         } catch {
             // The hashes will be recomputed from the tables.
@@ -69,8 +75,7 @@ final class HashTreeSaver: @unchecked Sendable {
                 hashSaveNumber = previousNumber &+ 1
                 for id in shard.tableIDs {
                     guard let table = shard.table(id), !table.hashCache.tree.isEmpty else { continue }
-                    body.write(id.high)
-                    body.write(id.low)
+                    body.write(HashTreeSaver.key(of: table).bytes)
                     table.hashCache.tree.save(to: &body)
                 }
             }

@@ -54,7 +54,9 @@ extension TableStore {
         let sources: [any SourceCursor] = sstables.filter { $0.canHold(command, shard.cache) }.map {
             $0.table.makeCursor(command, cache: cache)
         }
-        return ReadCursor(sources: sources + lostSources(command), isReversed: false)
+        let cursor = ReadCursor(sources: sources + lostSources(command), isReversed: false)
+        cursor.droppedCells = droppedCells
+        return cursor
     }
 
     /// Hashes leaves of the SSTables' contents, yielding the event loop regularly.
@@ -142,6 +144,7 @@ private final class HashScan {
     }
 
     func run(_ cursor: ReadCursor, time: any TimeSource, throttle: ByteThrottle) async throws(StorageError) {
+        hasher.droppedCells = cursor.droppedCells
         var rowsUntilYield: Int = HashScan.rowsPerYield
         var startNanoseconds: UInt64 = time.monotonicNanoseconds
         var throttledByteCount = 0

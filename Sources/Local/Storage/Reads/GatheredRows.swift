@@ -37,7 +37,10 @@ package final class GatheredRows: SourceCursor {
     package func cursor(before end: Token?, isReversed: Bool) -> ReadCursor? {
         leavePartition()
         bound = end?.ordinal
-        return hasPartition ? ReadCursor(sources: [self], isReversed: isReversed) : nil
+        guard hasPartition else { return nil }
+        let cursor = ReadCursor(sources: [self], isReversed: isReversed)
+        cursor.droppedCells = buffers[0].droppedCells
+        return cursor
     }
 
     private var hasPartition: Bool { !lanes.isEmpty && (bound.map { lanes[0].ordinal < $0 } ?? true) }

@@ -26,6 +26,8 @@ package final class ScanBuffer: @unchecked Sendable {
         }
     }
 
+    private(set) var droppedCells: DroppedCells?
+
     /// Its key, clustering key and body follow each other in `bytes`.
     struct Entry {
         enum Kind: UInt8 {
@@ -82,6 +84,7 @@ package final class ScanBuffer: @unchecked Sendable {
     package func fill(
         from cursor: ReadCursor, rejecting prefilter: Prefilter?, permit: ReadPermit? = nil, check: () throws -> Void
     ) async throws {
+        droppedCells = cursor.droppedCells
         let batch: RowBatch = RowBatch()
         batch.ordinals = UnsafeMutablePointer<UInt64>.allocate(capacity: RowBatch.capacity)
         while true {

@@ -54,6 +54,8 @@ public final class ReadCursor {
     private(set) var stagedSources: StagedSources?
     /// Nil if the sources return whole rows.
     let selection: CellSelection?
+    /// The cells among its rows that must not enter a digest or hash.
+    package var droppedCells: DroppedCells?
     /// Nil if the read is not measured.
     private let meter: (any ReadObserver)?
     /// The number of SSTables that contained none of the requested partitions.

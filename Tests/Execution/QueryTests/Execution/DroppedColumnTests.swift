@@ -1,3 +1,5 @@
+import CQL
+import Coordination
 import Testing
 
 @testable import Query
@@ -24,6 +26,21 @@ import Testing
             try node.run("UPDATE t SET l[0] = 4 WHERE k = 1")
             try node.flush()
         }
+    }
+
+    @Test(arguments: ["SELECT k, v FROM t", "SELECT k, v FROM t WHERE k IN (1, 2)"])
+    func readsDoNotRepairTheCellsOfADroppedColumn(select: String) throws {
+        let cluster = try ClusterUnderTest(
+            seed: 1, "CREATE TABLE ks.t (k int, c int, old int, v int, s int STATIC, PRIMARY KEY (k, c))")
+        try cluster.run("UPDATE t USING TIMESTAMP 2 SET v = 7 WHERE k = 1 AND c = 1", .all)
+        // The other replicas are as they will be once they have compacted.
+        try cluster.alone(1) {
+            try $0.run("UPDATE t USING TIMESTAMP 1 SET old = 1, s = 1 WHERE k IN (1, 2) AND c IN (0, 1)", on: 1, .one)
+        }
+        try cluster.change("ALTER TABLE ks.t DROP (old, s)")
+        #expect(try cluster.rows(select, .all) == ["1 | 7"])
+        let executors = try #require(cluster.nodes[0]).group.executors
+        #expect(executors.allSatisfy { $0.coordination.reads.repairCounts.attempted == 0 })
     }
 
     @Test func oneThatWasDroppedWithoutATimeComesBackEmpty() throws {
