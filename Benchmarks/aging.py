@@ -65,7 +65,7 @@ def trained_size(data: bytes) -> int:
 def files(nodes: Cluster, table: str) -> list[pathlib.Path]:
     """The SSTables of a snapshot of a table."""
     nodetool("snapshot", "--tag", table, "--table", table, "k")
-    return [path for path in nodes.folder.rglob("*.sst") if table in path.parts[len(nodes.folder.parts) :]]
+    return list((nodes.folder / "1" / "snapshots" / table).rglob("*.sst"))
 
 
 def dictionary() -> None:
