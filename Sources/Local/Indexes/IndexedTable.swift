@@ -11,7 +11,7 @@ package protocol IndexedTable: AnyObject, Sendable {
     func indexView(_ index: TableIndex, _ read: ReadCommand, at nowSeconds: Int64) -> IndexView
 
     /// Starts a read that is not counted in the table's statistics.
-    func unmeteredCursor(_ command: ReadCommand) -> ReadCursor
+    func unmeteredCursor(_ command: ReadCommand, selecting selection: CellSelection?) -> ReadCursor
 }
 
 /// The shard on which indexes are built and searched. It is confined to its event loop.

@@ -106,6 +106,10 @@ import Testing
                 try await #require(engine.shards[0].table(Self.definition.id)).hash(
                     [Token.minimum...Token.maximum], HashFrame(nowSeconds: 1, purgeSeconds: .min), mode, deadline: .max)
             }
+            func streamed(_ engine: StorageEngine) async throws -> LeafHash {
+                let capture = try #require(try await engine.capture(table: Self.definition.id, ranges: .all))
+                return try await capture.page(.init(ranges: .all, after: nil, nowSeconds: 1), unitLimit: 1 << 20).sum
+            }
             func restart(_ engine: StorageEngine) async throws -> StorageEngine {
                 await engine.close()
                 await host.disk.unlockDirectory("/var/data")
@@ -118,12 +122,58 @@ import Testing
             if isDroppedWhileDown { engine = try await restart(engine) }
             try await engine.alterTable(Self.withoutLargeColumn)
             let dropped = try await hash(engine, .cached)
+            let units = try await streamed(engine)
             #expect(dropped.hashes != whole.hashes)
             engine = try await restart(engine)
             #expect(try await hash(engine, .cached).knownCount == 1)
             try await engine.compact(table: Self.definition.id)
             let compacted = try await hash(engine, .fresh)
-            #expect(compacted.hashes == dropped.hashes && compacted.readByteCount < dropped.readByteCount)
+            #expect(compacted.hashes == dropped.hashes)
+            // The throttle is charged with what was read.
+            #expect(dropped.readByteCount == whole.readByteCount && compacted.readByteCount < dropped.readByteCount)
+            #expect(try await streamed(engine) == units)
+            let files = try #require(engine.shards[0].table(Self.definition.id)).sstables
+            #expect(files.map(\.table.statistics.cellCount) == [20 * Self.rowCount])
+            await engine.close()
+        }
+    }
+
+    /// The second SSTable has a newer static row and one more row.
+    @Test(arguments: [(key: 4_000, staticValue: 0, files: 1), (key: 8, staticValue: 1_000, files: 2)])
+    func theHeadOfAWidePartitionIsNotGarbage(_ sizes: (key: Int, staticValue: Int, files: Int)) throws {
+        let world = SimulatedWorld(seed: 1)
+        let host = world.makeHost(name: "a").host
+        try world.run(on: host.loops[0]) {
+            let columns = Self.definition.columns + [ColumnDefinition(name: "c", kind: .clustering, type: .blob)]
+            let engine = try await Self.open(host, Self.definition.replacingColumns(columns), compacts: false)
+            let table = try #require(engine.shards[0].table(Self.definition.id))
+            let (key, value) = (
+                [UInt8](repeating: 7, count: sizes.key), [UInt8](repeating: 7, count: sizes.staticValue)
+            )
+            for (timestamp, numbers) in zip(Int64(1)..., [0..<UInt64(20_000), 20_000..<20_001].prefix(sizes.files)) {
+                var writer = ByteWriter()
+                var mutation = MutationWriter(
+                    table: table.id, token: Token(ofKey: key.span.bytes), key: key.span.bytes, to: &writer)
+                func add(_ value: [UInt8], column: UInt16, from start: Int) {
+                    var row = RowWriter(marker: nil, baseTimestamp: timestamp, deletion: .none, to: &writer)
+                    row.live(column: column, timestamp: timestamp, value: value.span.bytes, to: &writer)
+                    row.finish(&writer)
+                    mutation.endBody(start, &writer)
+                }
+                if !value.isEmpty { add(value, column: Self.large, from: mutation.beginStaticRow(&writer)) }
+                mutation.beginRows(&writer)
+                for clustering in numbers.map(AgingRow.bytes) {
+                    let start = mutation.beginRow(clustering: clustering.span.bytes, to: &writer)
+                    add(clustering, column: Self.small, from: start)
+                }
+                mutation.beginRanges(&writer)
+                mutation.finish(&writer)
+                _ = try table.shard.apply(writer.span, to: table)
+                try await engine.flush()
+            }
+            try await table.surveyGarbage(in: table.sstables)
+            let estimate = try #require(table.compaction.garbage)
+            #expect(estimate.garbageByteCount < estimate.byteCount / 16)
             await engine.close()
         }
     }
@@ -136,7 +186,7 @@ import Testing
             let table = try #require(engine.shards[0].table(Self.definition.id))
             try Self.write(byteCount: 100, ttl: 1_000, at: 2, to: table)
             try await engine.flush()
-            let files = table.sstables.map(table.candidate)
+            var files = table.sstables.map(table.candidate)
             var context = table.compactionContext
             func surveys() -> Bool {
                 GarbagePolicy(strategy: UnifiedStrategy(), context: context).plans(files).contains {
@@ -152,6 +202,9 @@ import Testing
             context.garbage = GarbageEstimate(earlier, share: 0, context)
             #expect(!surveys())
             context.nowSeconds += 10
+            #expect(!surveys())
+            // Only a deletion can free space for waiting writes.
+            files[0].statistics.minLocalDeletionSeconds = files[0].statistics.createdSeconds
             #expect(surveys())
             await engine.close()
         }

@@ -117,10 +117,11 @@ package final class RowHashPageWriter: @unchecked Sendable {
 
     /// Consumes the cursor until it ends or the page is full.
     package func fill(from cursor: ReadCursor) async throws(StorageError) {
-        hasher.droppedCells = cursor.droppedCells
         var rowsUntilYield: Int = RowHashPageWriter.rowsPerYield
         while !isFull {
-            switch try cursor.step() {
+            let step: ReadCursor.Step = try cursor.step()
+            readByteCount += cursor.takeOmittedByteCount()
+            switch step {
             case .blocked: try await cursor.load()
             case .end: return endPartition()
             case .partition:

@@ -30,8 +30,8 @@ package final class PageWriter: @unchecked Sendable {
     /// The digest contribution of the current partition's omitted rows.
     private var deadSum = DeadRowSum()
     private var scratch = ByteWriter.unallocated()
-    private var droppedCells: DroppedCells?
-    private var withoutDropped = ByteWriter.unallocated()
+    /// The current row of a batch, without dropped columns.
+    private var kept = ByteWriter.unallocated()
     private var batch: RowBatch?
     /// The number of rows to read individually before trying the next batch.
     private var rowsUntilBatch: Int
@@ -113,7 +113,6 @@ package final class PageWriter: @unchecked Sendable {
     /// Reads without waiting, until about `stepLimit` steps are used. A batch or a seek can exceed that. It may be
     /// called again, even after it has finished.
     package func fill(from cursor: ReadCursor, stepLimit: Int) throws(StorageError) -> Progress {
-        if droppedCells !== cursor.droppedCells { droppedCells = cursor.droppedCells }
         let end: Int = stepCount &+ stepLimit
         while stepCount < end {
             guard !isFull, !hasTooManyTombstones else {
@@ -156,8 +155,10 @@ package final class PageWriter: @unchecked Sendable {
             try cursor.fill(batch, limit: limit, now: request.nowSeconds)
         }
         rowsUntilBatch = batch.rows.count > 1 ? 0 : 8
-        let arePartitions: Bool = batch.arePartitions
+        let (arePartitions, droppedCells): (Bool, DroppedCells?) = (batch.arePartitions, cursor.droppedCells)
         for row in batch.rows where !isFull && !hasTooManyTombstones && remainingPartitionRows > 0 {
+            let body: UnsafeRawBufferPointer = try droppedCells?.removed(from: row.body, scratch: &kept) ?? row.body
+            if body.isEmpty { continue }
             if arePartitions {
                 endPartition()
                 if isFull { break }
@@ -165,7 +166,7 @@ package final class PageWriter: @unchecked Sendable {
                 mutation.beginRows(&bytes)
                 fragment?.mutation = mutation
             }
-            try add(row.clustering, row.body, at: nil)
+            try add(row.clustering, body, at: nil)
         }
         stepCount &+= arePartitions ? batch.rows.count : batch.rows.count / 2
     }
@@ -211,9 +212,8 @@ package final class PageWriter: @unchecked Sendable {
             mutation.partitionDeletion(deletion, to: &bytes)
             hash(deletion)
         }
-        let staticRow: UnsafeRawBufferPointer = try kept(of: cursor.staticRow)
-        if !staticRow.isEmpty {
-            let row = unsafe RawSpan(_unsafeBytes: staticRow)
+        if !cursor.staticRow.isEmpty {
+            let row = unsafe RawSpan(_unsafeBytes: cursor.staticRow)
             let body: Int = mutation.beginStaticRow(&bytes)
             bytes.write(row)
             mutation.endBody(body, &bytes)
@@ -227,21 +227,14 @@ package final class PageWriter: @unchecked Sendable {
         fragment?.mutation = mutation
     }
 
-    @inline(__always)
-    private func kept(of row: UnsafeRawBufferPointer) throws(StorageError) -> UnsafeRawBufferPointer {
-        droppedCells == nil ? row : try droppedCells?.removed(from: row, scratch: &withoutDropped) ?? row
-    }
-
     /// Adds a row to the page and the digest. Hot: once per row of a read that involves several replicas.
     ///
     /// - Parameter cursor: the cursor positioned on the row; nil for a row from a batch.
     private func add(
-        _ clustering: UnsafeRawBufferPointer, _ stored: UnsafeRawBufferPointer, at cursor: ReadCursor?
+        _ clustering: UnsafeRawBufferPointer, _ row: UnsafeRawBufferPointer, at cursor: ReadCursor?
     ) throws(StorageError) {
         var isLive = true
-        stepCount &+= stored.count >> 11
-        let row: UnsafeRawBufferPointer = try kept(of: stored)
-        if row.isEmpty { return }
+        stepCount &+= row.count >> 11
         if RowPurge.leavesAlive(row) {
             var room: ReservedBytes = hashed.room(for: 4 &+ clustering.count &+ row.count)
             room.put(UInt32(truncatingIfNeeded: clustering.count))

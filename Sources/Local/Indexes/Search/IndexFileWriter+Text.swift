@@ -27,7 +27,7 @@ extension IndexFileWriter {
                     index.target.rowKey(of: cursor).withUnsafeBytes { segment.add(text, at: $0, expiry: expiry) }
                 }
                 if work.shouldYield(cursor, at: step) { await Task.yield() }
-                if pacer.shouldYield() { try await pacer.throttleAndYield() }
+                if pacer.shouldYield(cursor, at: step) { try await pacer.throttleAndYield() }
                 let isFull: Bool =
                     segment.documentCount >= IndexFileWriter.segmentDocumentCount
                     || segment.byteCount >= segmentByteCount

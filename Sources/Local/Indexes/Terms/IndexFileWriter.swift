@@ -86,7 +86,7 @@ package struct IndexFileWriter {
                 for term in terms { sorter.add(term, rowKey, expiry: expiry) }
             }
             if work.shouldYield(cursor, at: step) { await Task.yield() }
-            guard pacer.shouldYield() else { continue }
+            guard pacer.shouldYield(cursor, at: step) else { continue }
             try await pacer.throttleAndYield()
             guard sorter.byteCount >= spillByteCount else { continue }
             runs.append(try await write(IndexRunCursor(sorter.all()), as: runName(runs.count)))
@@ -101,7 +101,9 @@ package struct IndexFileWriter {
     func makeCursor(_ file: SSTable) -> ReadCursor {
         var command = ReadCommand(partitions: .all)
         command.columns = index.target.column.map { [$0] }
-        return ReadCursor(sources: [file.makeCursor(command, cache: nil)], isReversed: false)
+        // An entry depends only on its column's cells, so the merge need not settle whether a row is live.
+        let selection: CellSelection? = command.columns.map { CellSelection(wholeColumns: $0) }
+        return ReadCursor(sources: [file.makeCursor(command, selecting: selection, cache: nil)], isReversed: false)
     }
 
     // MARK: Files
@@ -210,6 +212,8 @@ struct IndexBuildPacer {
     private let writer: IndexFileWriter
     private let byteCountPerRow: Int
     private var rowCount = 0
+    /// What the cursor has returned since the last yield. It excludes the large values of other columns.
+    private var readByteCount: Int = 0
 
     init(_ writer: IndexFileWriter, _ file: SSTable) {
         self.writer = writer
@@ -219,15 +223,19 @@ struct IndexBuildPacer {
     /// Counts a cursor step and returns whether it is time to yield.
     ///
     /// Hot: once per row.
-    mutating func shouldYield() -> Bool {
+    mutating func shouldYield(_ cursor: ReadCursor, at step: ReadCursor.Step) -> Bool {
+        if step == .blocked { return false }
+        readByteCount +=
+            step == .row ? cursor.clustering.count + cursor.row.count : cursor.key.count + cursor.staticRow.count
         rowCount += 1
         return rowCount % IndexFileWriter.rowsPerYield == 0
     }
 
-    func throttleAndYield() async throws(StorageError) {
+    mutating func throttleAndYield() async throws(StorageError) {
         if writer.shard.isClosed { throw .closed }
         if let throttle = writer.throttle {
-            try await throttle.spend(byteCountPerRow * IndexFileWriter.rowsPerYield)
+            try await throttle.spend(
+                min(exchange(&readByteCount, with: 0), byteCountPerRow * IndexFileWriter.rowsPerYield))
         }
         await Task.yield()
     }

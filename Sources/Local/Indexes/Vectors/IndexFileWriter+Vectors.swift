@@ -23,7 +23,7 @@ extension IndexFileWriter {
                 VectorMath.append(value, isNormal: isNormal, to: &numbers)
                 sorter.add(numbers, at: index.target.rowKey(of: cursor), expiry: try expiry(of: cursor))
             }
-            guard pacer.shouldYield() else { continue }
+            guard pacer.shouldYield(cursor, at: step) else { continue }
             try await pacer.throttleAndYield()
             guard sorter.byteCount >= spillByteCount else { continue }
             runs.append(try await write(&sorter, includesCentroids: false, as: runName(runs.count)))
@@ -60,7 +60,7 @@ extension IndexFileWriter {
                 }
                 seenCount += 1
             }
-            if pacer.shouldYield() { try await pacer.throttleAndYield() }
+            if pacer.shouldYield(cursor, at: step) { try await pacer.throttleAndYield() }
         }
         if sample.isEmpty {
             return (VectorLists(dimension: dimension, centroids: Array(repeating: 0, count: dimension)), .exact)

@@ -177,7 +177,8 @@ package struct NearestSearch {
             ReadCommand(
                 partitions: .one(token: rowKey.token, key: rowKey.key),
                 slices: [rowKey.clustering.isEmpty ? .everything : .row(rowKey.clustering)],
-                columns: index.target.column.map { [$0] }))
+                columns: index.target.column.map { [$0] }),
+            selecting: index.target.column.map { CellSelection(wholeColumns: [$0], nowSeconds: nowSeconds) })
         var numbers: [Float] = []
         while true {
             let step: ReadCursor.Step = try cursor.step()

@@ -70,7 +70,6 @@ final class CompactionMerge {
     private var members: [MergeSource] = []
     private var fold = RowFold()
     private var purged = ByteWriter(capacity: 4_096)
-    private var withoutDropped = ByteWriter.unallocated()
     /// The purge limits of the current partition, computed lazily.
     private var cachedLimits: PurgeLimits?
     private var allRanges = RangeDeletions()
@@ -112,6 +111,8 @@ final class CompactionMerge {
     }
 
     var hasReachedLimit: Bool { inputByteCount >= inputByteLimit }
+
+    func resetInputByteCount() { inputByteCount = 0 }
 
     /// Whether the partition has something to keep even without rows.
     var hasHead: Bool { !partitionDeletion.isNone || !ranges.isEmpty || !staticRow.isEmpty }
@@ -213,7 +214,7 @@ final class CompactionMerge {
         for member in members where member.isShadowing { addTombstones(of: member.cursor) }
         fold.begin(shadow: fullDeletion)
         for member in members where !member.isShadowing { try consume(member.cursor.staticRow) }
-        staticRow = [UInt8](try purgedRow(try fold.finish()))
+        staticRow = [UInt8](try purgedRow(try fold.finish(without: purge.droppedCells)))
     }
 
     private func addTombstones(of cursor: any SourceCursor) {
@@ -256,22 +257,15 @@ final class CompactionMerge {
             inputByteCount &+= clustering.count &* rowSources.count
             if !allRanges.isEmpty { shadow = shadow.merged(with: allRanges.covering(clustering)) }
             for member in rowSources where member.isShadowing {
-                shadow = shadow.merged(with: try rowDeletion(of: member.cursor))
+                shadow = shadow.merged(with: try member.cursor.rowDeletion())
             }
             fold.begin(shadow: shadow)
             for member in rowSources where !member.isShadowing { try consume(member.cursor.row) }
-            row = try purgedRow(try fold.finish())
+            row = try purgedRow(try fold.finish(without: purge.droppedCells))
             if !row.isEmpty { return .ready }
             droppedRowCount += 1
             if hasReachedLimit { return .end }
         }
-    }
-
-    private func rowDeletion(of cursor: any SourceCursor) throws(StorageError) -> Deletion {
-        do throws(DecodingError) {
-            let reader = try RowReader(unsafe RawSpan(_unsafeBytes: cursor.row))
-            return reader.deletion
-        } catch { throw .decoding(error) }
     }
 
     private func consume(_ version: UnsafeRawBufferPointer) throws(StorageError) {
@@ -289,9 +283,7 @@ final class CompactionMerge {
     }
 
     /// Returns a merged row after purging. The result is empty if nothing remains.
-    private func purgedRow(_ merged: UnsafeRawBufferPointer) throws(StorageError) -> UnsafeRawBufferPointer {
-        let row: UnsafeRawBufferPointer =
-            try purge.droppedCells?.removed(from: merged, scratch: &withoutDropped) ?? merged
+    private func purgedRow(_ row: UnsafeRawBufferPointer) throws(StorageError) -> UnsafeRawBufferPointer {
         // The first byte of a row holds its flags. Without these two, the row has nothing to purge.
         guard let first = row.first else { return row }
         if RowFlags(rawValue: first).isDisjoint(with: [.deletion, .mortal]) { return row }

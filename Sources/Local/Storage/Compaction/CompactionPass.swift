@@ -15,7 +15,7 @@ package struct CompactionJob {
     /// belong to the last piece.
     package var pieceEnds: [Token] = [.maximum]
     /// Other SSTables, whose tombstones remove data from the inputs.
-    var shadowing: [SSTable] = []
+    var shadowing: [TombstoneCache.Source] = []
     /// Is charged with the written bytes.
     var reservation: DiskReservation?
     /// Returns the options of the next SSTable. The pass sets its partition count, commit log position and dates.
@@ -75,7 +75,7 @@ package final class CompactionPass {
             $0.toleratedCorruption == nil ? $0.tokens?.lowerBound ?? .minimum : .minimum
         }
         self.merge = CompactionMerge(
-            cursors, firstTokens: firstTokens, shadowing: job.shadowing.map { $0.makeCursor(rows, cache: nil) },
+            cursors, firstTokens: firstTokens, shadowing: job.shadowing.map { $0.makeCursor(rows) },
             purge: job.purge)
     }
 
@@ -210,7 +210,7 @@ package final class CompactionPass {
 }
 
 /// Tracks when a compaction last yielded its event loop, and how many bytes it has charged to the throttle.
-private struct CompactionTimeSlice {
+struct CompactionTimeSlice {
     /// The number of rows between checks of the clock and of cancellation.
     static let rowCount = 128
     /// How long a compaction may run before it yields.

@@ -35,6 +35,22 @@ package final class CompactionScheduler: @unchecked Sendable {
 
     /// Queues a table, so that its strategy is soon asked for compactions.
     func requestCompaction(_ table: TableStore) {
+        guard enqueue(table) else { return }
+        startCompactions()
+    }
+
+    /// Has the strategies of some tables decide again. Starting compactions after each would ask all queued tables every time.
+    private func recheck(_ tables: [TableStore]) {
+        for table in tables {
+            table.compaction.invalidateRequests()
+            enqueue(table)
+        }
+        startCompactions()
+    }
+
+    /// Returns false if the table needs or permits no compaction.
+    @discardableResult
+    private func enqueue(_ table: TableStore) -> Bool {
         shard.mustBeOnLoop()
         // The table may have become large since its memtable was created.
         if shard.isOpen, table.memtable != nil { watchMemtable(of: table) }
@@ -42,10 +58,10 @@ package final class CompactionScheduler: @unchecked Sendable {
             table.compaction.isAutoCompactionEnabled,
             table.mayNeedCompaction,
             shard.table(table.id) === table
-        else { return }
+        else { return false }
         if !compactionQueue.contains(where: { $0 === table }) { compactionQueue.append(table) }
-        startCompactions()
         scheduleRecheck()
+        return true
     }
 
     private func scheduleRecheck() {
@@ -54,12 +70,9 @@ package final class CompactionScheduler: @unchecked Sendable {
             recheckTimer = nil
             // Other shards and other programs fill the disk too.
             shard.maintenance.disk.requestRenewal()
-            for id in shard.tableIDs {
-                guard let table = shard.table(id), table.changesWithTime else { continue }
-                if table.hasHiddenRows { shard.reconsiderHiddenRows(of: table) }
-                table.compaction.invalidateRequests()
-                requestCompaction(table)
-            }
+            let tables: [TableStore] = shard.tableIDs.compactMap(shard.table).filter(\.changesWithTime)
+            for table in tables where table.hasHiddenRows { shard.reconsiderHiddenRows(of: table) }
+            recheck(tables)
         }
     }
 
@@ -88,13 +101,10 @@ package final class CompactionScheduler: @unchecked Sendable {
             guard !shard.isClosed else { return }
             idleTimer = nil
             isQuiet = true
-            for id in shard.tableIDs {
-                guard let table = shard.table(id),
-                    table.sstables.count > UnifiedStrategy.quietDepth || !table.textIndexes.isEmpty
-                else { continue }
-                table.compaction.invalidateRequests()
-                requestCompaction(table)
-            }
+            recheck(
+                shard.tableIDs.compactMap(shard.table).filter {
+                    $0.sstables.count > UnifiedStrategy.quietDepth || !$0.textIndexes.isEmpty
+                })
         }
     }
 
@@ -105,10 +115,7 @@ package final class CompactionScheduler: @unchecked Sendable {
         let isExtreme: Bool = limit == GarbagePolicy.smallestLimit || limit == GarbagePolicy.largestLimit
         guard abs(limit - garbageLimit) > (isExtreme ? 0 : garbageLimit / 16) else { return }
         garbageLimit = limit
-        for table in shard.tableIDs.compactMap(shard.table) {
-            table.compaction.invalidateRequests()
-            requestCompaction(table)
-        }
+        recheck(shard.tableIDs.compactMap(shard.table))
     }
 
     /// Starts as many compactions as there are free slots.

@@ -18,6 +18,8 @@ struct CompactionState {
     var garbage: GarbageEstimate? {
         didSet { invalidateRequests() }
     }
+    /// Exists while `garbagecollect` runs.
+    weak var tombstones: TombstoneCache?
     /// The claimed SSTables that are compacted only to remove garbage.
     private(set) var settled: Set<UInt64> = []
     /// See `CompactionContext.idleCreditByteCount`.

@@ -31,6 +31,10 @@ final class Compactor: @unchecked Sendable {
     /// that the tombstones of later ones shadow nothing by their turn, and can be purged.
     func collectGarbage(of table: TableStore) async throws(StorageError) {
         try await shard.maintenance.flusher.flush(table)
+        let tombstones: TombstoneCache =
+            table.compaction.tombstones ?? TombstoneCache(byteLimit: shard.budget.memory.limitByteCount / 4)
+        table.compaction.tombstones = tombstones
+        defer { withExtendedLifetime(tombstones) {} }
         for window in Set(table.sstables.map(table.window)).sorted() {
             try await compact(table, .garbageCollection) { $0.filter { table.window(of: $0) == window } }
         }
@@ -124,7 +128,14 @@ final class Compactor: @unchecked Sendable {
         _ compaction: inout IncrementalCompaction, as running: ActiveCompaction, in space: CompactionSpace, yields: Bool
     ) async throws(StorageError) -> (result: CompactionResult, isComplete: Bool) {
         let table: TableStore = compaction.table
-        var job: CompactionJob = compaction.job(appliesOtherTombstones: running.kind == .garbageCollection)
+        var shadowing: [TombstoneCache.Source] = []
+        if running.kind == .garbageCollection, let tombstones = table.compaction.tombstones {
+            for file in compaction.shadowingFiles {
+                shadowing.append(try await tombstones.source(for: file, of: table, in: running))
+            }
+        }
+        var job: CompactionJob = compaction.job()
+        job.shadowing = shadowing
         job.reservation = space.reservation
         let pass: CompactionPass = running.run.begin(job)
         var result = CompactionResult(of: running.run)

@@ -89,24 +89,22 @@ struct GarbagePolicy {
             return true
         }
         // A tombstone can make garbage of any size, so only time limits these surveys.
-        var interval: Int64 = strategy.common.tombstoneIntervalSeconds ?? GarbagePolicy.defaultIntervalSeconds
-        // Writes may be waiting for the space.
-        if context.garbageLimit == GarbagePolicy.smallestLimit { interval = min(interval, 10) }
-        interval = max(estimate.isPostponed ? 60 : 1, interval)
+        let interval: Int64 = max(1, strategy.common.tombstoneIntervalSeconds ?? GarbagePolicy.defaultIntervalSeconds)
         // The wall clock may have been set back.
-        let intervalCount: Int64 = abs(context.nowSeconds - estimate.seconds) / interval
-        if intervalCount == 0 { return false }
+        let elapsed: Int64 = abs(context.nowSeconds - estimate.seconds)
+        // Writes may be waiting for the space.
+        let isFull: Bool = context.garbageLimit == GarbagePolicy.smallestLimit
+        if estimate.isPostponed { return elapsed >= max(60, isFull ? 0 : interval) }
+        if elapsed < (isFull ? min(interval, 10) : interval) { return false }
         let surveyed: Set<UInt64> = Set(estimate.generations)
-        if estimate.isPostponed
-            || files.contains(where: { $0.statistics.tombstoneCount > 0 && !surveyed.contains($0.generation) })
-        {
-            return true
-        }
+        let added: [SSTableStatistics] = files.filter { !surveyed.contains($0.generation) }.map(\.statistics)
+        // Cells that have yet to expire count as tombstones too, but free nothing now.
+        if elapsed < interval { return added.contains { $0.minLocalDeletionSeconds <= $0.createdSeconds } }
+        if added.contains(where: { $0.tombstoneCount > 0 }) { return true }
         let cellCount: Int = files.reduce(0) { $0 + max($1.statistics.cellCount, $1.statistics.tombstoneCount) }
         let agedCount: Int = GarbageEstimate.agedCount(of: files, context) - estimate.agedCount
         if Double(agedCount) > context.garbageLimit * Double(cellCount) / 8 { return true }
         // Small values can overwrite large ones, and a few expired cells can hold most of the bytes.
-        return intervalCount >= GarbagePolicy.routineIntervalCount
-            && (agedCount != 0 || files.contains { !surveyed.contains($0.generation) })
+        return elapsed / interval >= GarbagePolicy.routineIntervalCount && (agedCount != 0 || !added.isEmpty)
     }
 }

@@ -30,6 +30,7 @@ struct GarbageSurvey {
         // Cleanup removes the partitions of other nodes.
         purge.owned = nil
         var (index, passedByteCount, sum): (Int, Int, Double) = (0, 0, 0)
+        var last: (command: ReadCommand, share: Double)?
         for number in 0..<count where byteCount > 0 {
             let offset: Int = byteCount * (2 * number + 1) / (2 * count)
             while passedByteCount + sizes[index] <= offset {
@@ -39,7 +40,9 @@ struct GarbageSurvey {
             if shard.isClosed || table.compaction.isBlocked { throw .cancelled }
             let fraction: Double = Double(offset - passedByteCount) / Double(sizes[index])
             guard let scan = try await files[index].table.scan(fromFraction: fraction, shard.cache) else { continue }
-            sum += try await garbageShare(in: scan, purge)
+            // Several samples can fall into one large row.
+            if scan.command != last?.command { last = (scan.command, try await garbageShare(in: scan, purge)) }
+            sum += last?.share ?? 0
             await Task.yield()
         }
         return sum / Double(count)
@@ -52,21 +55,35 @@ struct GarbageSurvey {
         return (64 * (rawByteCount / rowCount)).clamped(to: GarbageSurvey.sampleByteCounts)
     }
 
-    private func garbageShare(in scan: ReadCommand, _ purge: CompactionPurge) async throws(StorageError) -> Double {
+    private func garbageShare(in sample: SSTable.SampleScan, _ purge: CompactionPurge) async throws(StorageError)
+        -> Double
+    {
+        let scan: ReadCommand = sample.command
         let cursors: [any SourceCursor] = files.filter { $0.entry.tokens.contains(scan.partitions.start.token) }
             .map { $0.table.makeCursor(scan, cache: shard.cache) }
-        try await shard.throttle.spend(sampleByteCount + cursors.count * GarbageSurvey.blockByteCount)
         let merge = CompactionMerge(
             cursors, firstTokens: cursors.map { _ in .minimum }, purge: purge, inputByteLimit: sampleByteCount)
+        let keptByteCount: Int = try await self.keptByteCount(of: merge, startsInPartition: sample.startsInPartition)
+        try await shard.throttle.spend(merge.inputByteCount + cursors.count * GarbageSurvey.blockByteCount)
+        return merge.inputByteCount > 0 ? max(0, 1 - Double(keptByteCount) / Double(merge.inputByteCount)) : 0
+    }
+
+    private func keptByteCount(of merge: CompactionMerge, startsInPartition: Bool) async throws(StorageError) -> Int {
         var keptByteCount: Int = 0
+        var skipsHead: Bool = startsInPartition
         // The size of the current partition's key, until something of the partition is kept.
         var keyByteCount: Int = 0
         var isInPartition: Bool = false
-        while !merge.hasReachedLimit {
+        // A key that exceeds the limit by itself is not garbage until its rows are known to be.
+        while !merge.hasReachedLimit || isInPartition && keyByteCount > 0 {
             switch (try isInPartition ? merge.nextRow() : merge.nextPartition(), isInPartition) {
             case (.blocked, _): try await merge.load()
-            case (.end, false): return merge.removedShare(keeping: keptByteCount)
+            case (.end, false): return keptByteCount
             case (.end, true): isInPartition = false
+            case (.ready, false) where skipsHead:
+                // The key and the static row are stored once, and not with each stretch of rows.
+                (isInPartition, skipsHead) = (true, false)
+                merge.resetInputByteCount()
             case (.ready, false):
                 (isInPartition, keyByteCount) = (true, merge.key.count)
                 if merge.hasHead { keptByteCount += exchange(&keyByteCount, with: 0) + merge.staticRow.count }
@@ -74,13 +91,7 @@ struct GarbageSurvey {
                 keptByteCount += exchange(&keyByteCount, with: 0) + merge.clustering.count + merge.row.count
             }
         }
-        return merge.removedShare(keeping: keptByteCount)
-    }
-}
-
-extension CompactionMerge {
-    fileprivate func removedShare(keeping keptByteCount: Int) -> Double {
-        inputByteCount > 0 ? max(0, 1 - Double(keptByteCount) / Double(inputByteCount)) : 0
+        return keptByteCount
     }
 }
 

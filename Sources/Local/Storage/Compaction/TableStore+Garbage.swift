@@ -5,8 +5,11 @@ import Environment
 extension TableStore {
     /// Samples SSTables, and records the estimate from which `GarbagePolicy` decides.
     func surveyGarbage(in files: [LiveSSTable]) async throws(StorageError) {
+        let droppedColumnCount: Int? = droppedCells?.columnCount
         let share: Double = try await GarbageSurvey(files, of: self).garbageShare()
         if share > 0 { shard.maintenance.scheduler.noteBalance(try await shard.ledger.measure()) }
+        // A column that was dropped meanwhile needs another survey.
+        guard droppedCells?.columnCount == droppedColumnCount else { return }
         compaction.garbage = GarbageEstimate(files.map(candidate), share: share, compactionContext)
     }
 

@@ -108,8 +108,7 @@ struct IncrementalCompaction {
         return ends + [span.upperBound]
     }
 
-    /// - Parameter appliesOtherTombstones: whether to remove the rows that the table's other SSTables delete.
-    func job(appliesOtherTombstones: Bool) -> CompactionJob {
+    func job() -> CompactionJob {
         var job = CompactionJob(
             purge: table.purge(compacting: inputs), directory: shard.directory.folder, disk: shard.host.disk,
             time: shard.host.time, throttle: shard.throttle
@@ -120,11 +119,11 @@ struct IncrementalCompaction {
                 expectedPartitionCount: 0)
         }
         job.pieceEnds = pieces.map(\.end)
-        if appliesOtherTombstones, !table.definition.isView {
-            job.shadowing = table.compactable.filter(mayShadowInputs).map(\.table)
-        }
         return job
     }
+
+    /// The table's other SSTables whose tombstones `garbagecollect` applies to the inputs.
+    var shadowingFiles: [LiveSSTable] { table.definition.isView ? [] : table.compactable.filter(mayShadowInputs) }
 
     /// Whether another SSTable may have tombstones for the inputs' rows. In a time series, most have other clustering keys.
     private func mayShadowInputs(_ file: LiveSSTable) -> Bool {

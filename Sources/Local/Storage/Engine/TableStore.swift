@@ -214,7 +214,9 @@ public final class TableStore: @unchecked Sendable {
     package var mayClipRanges: Bool { shard.directory.manifestFormat >= .indexExpiry }
 
     /// Starts an internal read, which is not counted in the statistics.
-    package func unmeteredCursor(_ command: ReadCommand) -> ReadCursor { cursor(command, nil, nil) }
+    package func unmeteredCursor(_ command: ReadCommand, selecting selection: CellSelection? = nil) -> ReadCursor {
+        cursor(command, selection, nil)
+    }
 
     /// Reads the memtables, and only those healthy SSTables whose tombstones can shadow a timestamp.
     package func cursor(_ command: ReadCommand, shadowing timestamp: Int64) -> ReadCursor {

@@ -4,17 +4,14 @@ import Primitives
 
 /// Hashes the units of each partition: first its header (deletion, range tombstones, static row), then each row.
 ///
-/// It hashes the canonical encoding of the merged view, without purgeable tombstones, dropped columns and the values of
-/// expired cells. Replicas with the same data therefore get the same hashes, however it is spread over their SSTables.
+/// It hashes the canonical encoding of the merged view, without purgeable tombstones and without the values of expired
+/// cells. Replicas with the same data therefore get the same hashes, however it is spread over their SSTables.
 ///
 /// Hot while a table is hashed: once per row. It allocates only for partitions with range tombstones.
 package struct RowHasher: ~Copyable {
     package let frame: HashFrame
     /// The frames for which the hashes since `beginLeaf` are valid.
     package private(set) var validity = LeafValidity()
-    /// Set from the cursor whose rows are hashed.
-    package var droppedCells: DroppedCells?
-    private var scratch = ByteWriter.unallocated()
     private let graceStart: Int64
     private var bytes = ByteWriter(capacity: 1_024)
     private var partition = UnitHash(low: 0, high: 0)
@@ -94,9 +91,7 @@ package struct RowHasher: ~Copyable {
 
     /// Appends a row after purging. Returns false if nothing remains.
     private mutating func purge(_ row: UnsafeRawBufferPointer) throws(StorageError) -> Bool {
-        let kept: UnsafeRawBufferPointer = try droppedCells?.removed(from: row, scratch: &scratch) ?? row
-        if kept.isEmpty { return false }
-        let row = unsafe RawSpan(_unsafeBytes: kept)
+        let row = unsafe RawSpan(_unsafeBytes: row)
         do throws(DecodingError) {
             try updateValidity(of: row)
             return try RowPurge.purge(

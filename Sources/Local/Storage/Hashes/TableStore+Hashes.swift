@@ -144,19 +144,18 @@ private final class HashScan {
     }
 
     func run(_ cursor: ReadCursor, time: any TimeSource, throttle: ByteThrottle) async throws(StorageError) {
-        hasher.droppedCells = cursor.droppedCells
         var rowsUntilYield: Int = HashScan.rowsPerYield
         var startNanoseconds: UInt64 = time.monotonicNanoseconds
         var throttledByteCount = 0
         while true {
             switch try cursor.step() {
-            case .blocked:
-                try await cursor.load()
-                continue
+            case .blocked: try await cursor.load()
             case .end:
+                readByteCount += cursor.takeOmittedByteCount()
                 while hashedLeaves.count < leaves.count { endLeaf() }
                 return try await throttle.spend(readByteCount - throttledByteCount)
             case .partition:
+                readByteCount += cursor.takeOmittedByteCount()
                 guard try begin(cursor) else { return try await throttle.spend(readByteCount - throttledByteCount) }
             case .row:
                 readByteCount += cursor.clustering.count + cursor.row.count
@@ -164,6 +163,7 @@ private final class HashScan {
             }
             rowsUntilYield -= 1
             guard rowsUntilYield <= 0 else { continue }
+            readByteCount += cursor.takeOmittedByteCount()
             rowsUntilYield = HashScan.rowsPerYield
             if Task.isCancelled { throw .cancelled }
             try await throttle.spend(readByteCount - throttledByteCount)

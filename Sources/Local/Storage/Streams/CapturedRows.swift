@@ -44,6 +44,10 @@ package final class CapturedRows: @unchecked Sendable {
     private let wanted: Set<UInt64>
     private var units: RowUnits
     private var selected: ByteWriter = ByteWriter()
+    /// The cells of dropped columns that were read for this chunk.
+    private var omittedByteCount: Int = 0
+    /// Those cells count a little, to bound the time of a request.
+    private var filledByteCount: Int { output.count + omittedByteCount / 16 }
 
     private static let rowsPerYield: Int = 128
     /// Bounds the seeks, and so the time, of one request.
@@ -67,8 +71,9 @@ package final class CapturedRows: @unchecked Sendable {
         let continues: Bool = isInPartition
         output.removeAll(keepingAtMost: 4 << 20)
         output.write(UInt8(0))
+        omittedByteCount = 0
         let endIndex: Int = pieces.startIndex + CapturedRows.piecesPerChunk
-        while output.count < byteCount, pieces.startIndex < endIndex, let piece = pieces.first {
+        while filledByteCount < byteCount, pieces.startIndex < endIndex, let piece = pieces.first {
             let call = LoopCall<Bool>("read rows for a stream", on: piece.shard.loop, of: capture.host) {
                 [self] () throws(StorageError) in try await fill(piece, byteCount)
             }
@@ -103,7 +108,8 @@ package final class CapturedRows: @unchecked Sendable {
                 if end?.precedesRow(of: cursor) == true { return true }
                 try addRow(of: cursor)
             }
-            if output.count >= byteCount { return false }
+            omittedByteCount += cursor.takeOmittedByteCount()
+            if filledByteCount >= byteCount { return false }
             rowsUntilYield -= 1
             if rowsUntilYield == 0 {
                 rowsUntilYield = CapturedRows.rowsPerYield

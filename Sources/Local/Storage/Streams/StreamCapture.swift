@@ -100,7 +100,9 @@ package final class StreamCapture: Sendable {
                 ranges.contains($0) && stripe.intersects($0)
             }.map { run in
                 let part: ShardCapture = group.first { $0.shard.stripe.contains(run.lowerBound) } ?? group[0]
-                return CapturePiece(shard: part.shard, files: files, avoided: avoided, run: run, stripe: stripe)
+                return CapturePiece(
+                    shard: part.shard, files: files, avoided: avoided, droppedCells: part.droppedCells, run: run,
+                    stripe: stripe)
             }
         }
     }
@@ -111,6 +113,7 @@ struct CapturePiece: Sendable {
     let shard: ShardStore
     let files: [SSTable]
     let avoided: [String: TokenRanges]
+    var droppedCells: DroppedCells?
     let run: ClosedRange<Token>
     var stripe: TokenStripe = .all
 
@@ -127,7 +130,10 @@ struct CapturePiece: Sendable {
             return file.makeCursor(
                 command, cache: isPoint ? shard.cache : nil, avoiding: avoided[file.path], in: stripe)
         }
-        return sources.isEmpty ? nil : ReadCursor(sources: sources, isReversed: false)
+        if sources.isEmpty { return nil }
+        let cursor = ReadCursor(sources: sources, isReversed: false)
+        cursor.droppedCells = droppedCells
+        return cursor
     }
 }
 
@@ -141,6 +147,7 @@ struct ShardCapture: Sendable {
     /// The tokens to skip in the SSTables of `rowSources`, by path: those that are unreadable or are being cleaned up.
     var avoided: [String: TokenRanges] = [:]
     var incompleteRanges: TokenRanges = .none
+    var droppedCells: DroppedCells?
     /// The stripe that the receiver wants.
     var stripe: TokenStripe = .all
 
@@ -154,6 +161,7 @@ struct ShardCapture: Sendable {
     /// Captures the rows that this node can read and will keep, whether or not it may stream them.
     init(own table: TableStore, _ ranges: TokenRanges) {
         self.shard = table.shard
+        self.droppedCells = table.droppedCells
         self.incompleteRanges = TokenRanges(table.incompleteRanges.runs.flatMap { ranges.clamped(to: $0).runs })
         // Cleanup runs one SSTable at a time, so these tokens may have rows whose tombstones are already gone.
         let foreign: TokenRanges = TokenRanges(ranges.runs.flatMap { table.rangeState.owned?.missing(in: $0) ?? [] })

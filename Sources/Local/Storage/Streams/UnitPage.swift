@@ -35,7 +35,9 @@ package struct UnitPage: Sendable {
 extension StreamCapture {
     /// Hashes about `unitLimit` units, or fewer if they are large.
     package func page(_ scope: UnitPage.Scope, unitLimit: Int) async throws(StorageError) -> UnitPage {
-        try await UnitScan(scope, through: nil, unitLimit: unitLimit, oldTimestamp: nil).run(self)
+        let scan = UnitScan(scope, through: nil, unitLimit: unitLimit, oldTimestamp: nil)
+        scan.countsOmittedCells = true
+        return try await scan.run(self)
     }
 }
 
@@ -47,6 +49,9 @@ final class UnitScan: @unchecked Sendable {
     private let oldTimestamp: Int64?
     private var units: RowUnits
     private var page: UnitPage = UnitPage()
+    /// Whether the cells of dropped columns fill the page. They must not keep a receiver from the end of the source's page.
+    fileprivate var countsOmittedCells: Bool = false
+    private var omittedByteCount: Int = 0
 
     private static let rowsPerYield: Int = 128
     /// A page is also full at this many bytes for each unit of its limit.
@@ -60,7 +65,9 @@ final class UnitScan: @unchecked Sendable {
         self.units = RowUnits(at: scope.nowSeconds)
     }
 
-    private var isFull: Bool { page.hashes.count >= unitLimit || page.byteCount >= unitLimit * UnitScan.unitByteCount }
+    private var isFull: Bool {
+        page.hashes.count >= unitLimit || page.byteCount + omittedByteCount >= unitLimit * UnitScan.unitByteCount
+    }
 
     func run(_ capture: StreamCapture) async throws(StorageError) -> UnitPage {
         for piece in capture.pieces(in: scope.ranges, scope.stripe, includesEntireFiles: true) where page.end == nil {
@@ -98,6 +105,7 @@ final class UnitScan: @unchecked Sendable {
                     return
                 }
             }
+            if countsOmittedCells { omittedByteCount += cursor.takeOmittedByteCount() }
             if step % UnitScan.rowsPerYield == 0 { await Task.yield() }
         }
     }

@@ -61,6 +61,7 @@ final class LargeRowWriter {
         chunk.removeAll()
         chunk.write(RowHead.chunkMark)
         chunk.write(bytes)
+        tree.prepareForRow(byteCount: chunk.count)
         RowHead.key(ofChunk: chunkCount).withUnsafeBytes {
             if chunkCount == 0 {
                 tree.beginPartition(ordinal, key, firstRow: $0, chunk.unsafeBytes)

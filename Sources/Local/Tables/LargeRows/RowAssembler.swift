@@ -100,6 +100,11 @@ final class RowAssembler {
         if case .chunk(_, missingByteCount)? = pieces.first { true } else { false }
     }
 
+    /// Whether loading the missing chunks one by one costs less than a read of the whole row.
+    var lacksFewChunks: Bool {
+        lacksOneChunk || !isWhole && pieces.count { if case .chunk = $0 { true } else { false } } <= 4
+    }
+
     private func plan() {
         guard let head else { return }
         var planned: [Piece] = []

@@ -4,7 +4,7 @@ package import Primitives
 
 /// The cells of a table that no read can return again, because their columns were dropped and IDs are not reused.
 ///
-/// Compaction removes them, and digests and hashes leave them out, so that replicas agree whichever has compacted
+/// Compaction removes them, and cursors leave them out, so that replicas agree whichever has compacted
 /// (docs/decisions/column-ids.md).
 package final class DroppedCells: Sendable {
     /// Indexed by column ID. A higher ID may belong to a column that this node does not know yet.

@@ -54,7 +54,7 @@ public final class ReadCursor {
     private(set) var stagedSources: StagedSources?
     /// Nil if the sources return whole rows.
     let selection: CellSelection?
-    /// The cells among its rows that must not enter a digest or hash.
+    /// The cells that `step` leaves out. The rows of a batch still have them.
     package var droppedCells: DroppedCells?
     /// Nil if the read is not measured.
     private let meter: (any ReadObserver)?
@@ -100,6 +100,11 @@ public final class ReadCursor {
 
     private var staticMerge = RowFold()
     private var rowMerge = RowFold()
+
+    /// Returns the size of the cells left out since the last call. Limits and throttles must count them as read.
+    package func takeOmittedByteCount() -> Int {
+        exchange(&rowMerge.omittedByteCount, with: 0) &+ exchange(&staticMerge.omittedByteCount, with: 0)
+    }
     /// Reused between batches.
     var lanes: [PartitionLane] = []
 
@@ -276,7 +281,7 @@ public final class ReadCursor {
         }
         staticMerge.begin(shadow: partitionDeletion)
         for index in active.all { try staticMerge.add(cursors[index].staticRow) }
-        staticRow = try staticMerge.finish()
+        staticRow = try staticMerge.finish(without: droppedCells)
     }
 
     func leavePartition() {
@@ -341,13 +346,13 @@ public final class ReadCursor {
         if let ranges { shadow = shadow.merged(with: ranges.merged.covering(clustering)) }
         if selection != nil, try !settleRow(under: shadow) { return false }
         isRowCurrent = true
-        if rowSources.count == 1, shadow.isNone {
+        if rowSources.count == 1, shadow.isNone, droppedCells == nil {
             row = sources[first].body
             return true
         }
         rowMerge.begin(shadow: shadow)
         for index in rowSources.all { try rowMerge.add(sources[index].body) }
-        row = try rowMerge.finish()
+        row = try rowMerge.finish(without: droppedCells)
         if !row.isEmpty {
             shadowedRowCount = 0
             return true

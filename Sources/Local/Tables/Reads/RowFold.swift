@@ -13,6 +13,8 @@ package struct RowFold: ~Copyable {
     private var shadow: Deletion = .none
     private var isShadowApplied = false
     private var current = UnsafeRawBufferPointer(start: nil, count: 0)
+    /// The size of the dropped columns' cells that were removed.
+    var omittedByteCount: Int = 0
 
     package init() {}
 
@@ -64,6 +66,18 @@ package struct RowFold: ~Copyable {
         }
         swapBuffers()
         return current
+    }
+
+    /// Like `finish`, but also removes the cells of dropped columns.
+    @inline(__always)
+    package mutating func finish(without dropped: DroppedCells?) throws(StorageError) -> UnsafeRawBufferPointer {
+        let row: UnsafeRawBufferPointer = try finish()
+        guard let dropped else { return row }
+        let kept: UnsafeRawBufferPointer =
+            isFirstNext
+            ? try dropped.removed(from: row, scratch: &first) : try dropped.removed(from: row, scratch: &second)
+        omittedByteCount &+= max(0, row.count &- kept.count)
+        return kept
     }
 
     /// Like `finish`, for versions with gaps. Returns nil if the row's liveness depends on what they lack.

@@ -141,8 +141,9 @@ package final class SSTableChain: SourceCursor {
     /// How many further SSTables the read is likely to reach. One that has outrun the estimate doubles its SSTables.
     private var likelyCount: Int {
         guard loadsAhead else { return 0 }
-        var (count, rowCount): (Int, Int) = (0, wantedRowCount)
-        for table in unopened.prefix(ReadCursor.loadLimit - 1) where rowCount > 0 {
+        // A partition that fills several blocks, or is much larger than the average, needs fewer SSTables than estimated.
+        var (count, rowCount): (Int, Int) = (0, isEntered ? 0 : wantedRowCount)
+        for table in unopened.prefix(reachedCount == 1 ? 7 : ReadCursor.loadLimit - 1) where rowCount > 0 {
             (count, rowCount) = (count + 1, rowCount - table.rowsPerPartition)
         }
         return max(count, reachedCount > 3 ? min(reachedCount, unopened.count, ReadCursor.loadLimit - 1) : 0)

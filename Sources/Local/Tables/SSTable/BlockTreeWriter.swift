@@ -152,6 +152,11 @@ package final class BlockTreeWriter {
         if chunksByteCount >= 1 << 20 { (rowsByteCount, partitionsByteCount) = (0, 0) }
     }
 
+    /// Ends the current block before the next row if that is larger than a block, so that small rows are read without it.
+    func prepareForRow(byteCount: Int) {
+        if byteCount > 2 * blockByteCount, !data.isEmpty { (rowsByteCount, partitionsByteCount) = (0, 0) }
+    }
+
     func addRow(_ clustering: UnsafeRawBufferPointer, _ body: UnsafeRawBufferPointer) {
         if data.byteCount >= rowsByteCount {
             finishDataBlock(continues: true)

@@ -109,7 +109,7 @@ extension SSTable {
         try assembler.begin(head, of: ordinal, key)
         if try assembler.resume() { return assembler.row }
         // A cursor reads several chunks at once.
-        if !assembler.lacksOneChunk { cache.missing = nil }
+        if !assembler.lacksFewChunks { cache.missing = nil }
         return nil
     }
 

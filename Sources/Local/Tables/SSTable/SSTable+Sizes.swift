@@ -31,8 +31,10 @@ extension SSTable {
         return min(sum, byteCount)
     }
 
+    package typealias SampleScan = (command: ReadCommand, startsInPartition: Bool)
+
     /// Returns a scan that starts with the data block at a fraction of the visible bytes, or nil if there is no block.
-    package func scan(fromFraction fraction: Double, _ cache: BlockCache) async throws(StorageError) -> ReadCommand? {
+    package func scan(fromFraction fraction: Double, _ cache: BlockCache) async throws(StorageError) -> SampleScan? {
         var fetcher = BlockFetcher(self, cache: cache, isScan: false)
         let start: Int = try await offset(before: clip.lowerBound.ordinal, in: rows, &fetcher)
         let end: Int = try await offset(after: clip.upperBound, in: rows, &fetcher)
@@ -48,20 +50,21 @@ extension SSTable {
         }
     }
 
-    private func scan(from block: Block) -> ReadCommand? {
+    private func scan(from block: Block) -> SampleScan? {
         defer { extendLifetime(block) }
         guard block.segmentCount > 0 else { return nil }
         let token = Token(ordinal: block.ordinal(0))
         guard token >= clip.lowerBound else {
-            return ReadCommand(partitions: .range(start: .before(clip.lowerBound), end: .afterEverything))
+            return (ReadCommand(partitions: .range(start: .before(clip.lowerBound), end: .afterEverything)), false)
         }
         let segment: BlockSegment = block.segment(0)
         var rows = SegmentRows()
         rows.begin(segment)
         let clustering: [UInt8] = rows.next() ? [UInt8](rows.clustering) : []
-        return ReadCommand(
+        let command: ReadCommand = ReadCommand(
             partitions: .range(start: .before(token, [UInt8](segment.key)), end: .afterEverything),
             firstPartitionSlices: [ClusteringSlice(start: clustering, end: ClusteringBound.afterEverything)])
+        return (command, segment.flags.contains(.continuesBefore))
     }
 
     private func distance(across tokens: ClosedRange<Token>, in tree: BlockTree, _ fetcher: inout BlockFetcher)

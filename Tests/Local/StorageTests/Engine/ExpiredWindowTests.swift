@@ -55,7 +55,8 @@ import Testing
     }
 
     /// Each window has one row of each partition. A later window deletes a partition, a row and a range of rows.
-    @Test(arguments: [false, true]) func garbageCollectionKeepsWindowsApart(isPastGrace: Bool) throws {
+    @Test(arguments: [false, true], [0, 1 << 20])
+    func garbageCollectionKeepsWindowsApart(isPastGrace: Bool, cacheByteLimit: Int) throws {
         let world = SimulatedWorld(seed: 3)
         let host: Host = world.makeHost(name: "a").host
         try world.run(on: host.loops[0]) {
@@ -75,13 +76,38 @@ import Testing
             try await test.engine.flush()
             let before = try await test.visible(now: host.time.wallSeconds)
             if isPastGrace { try await host.time.sleep(for: .seconds(200)) }
-            try await test.engine.collectGarbage(table: EngineChange.table)
             let table: TableStore = try #require(test.engine.shards[0].table(EngineChange.table))
+            let cache = TombstoneCache(byteLimit: cacheByteLimit)
+            table.compaction.tombstones = cache
+            defer { withExtendedLifetime(cache) {} }
+            try await test.engine.collectGarbage(table: EngineChange.table)
             let rowCounts = table.sstables.reversed().map(\.table.statistics.rowCount)
             // A row tombstone stays for as long as older windows have its partition.
             #expect(rowCounts == [8, 7, 9, 9, isPastGrace ? 1 : 2])
             #expect(try await test.visible(now: host.time.wallSeconds) == before)
         }
+    }
+
+    @Test func garbageCollectionReadsTheTombstonesOfEachWindowOnce() throws {
+        func operationCount(deletes: Bool) throws -> Int {
+            let world = SimulatedWorld(seed: 3)
+            let machine = world.makeHost(name: "a")
+            return try world.run(on: machine.host.loops[0]) {
+                let test = try await Self.open(machine.host)
+                try await test.engine.setAutoCompactionEnabled(false, tables: [EngineChange.table])
+                for row: UInt8 in 1...100 {
+                    let time = Int64(row) * Self.windowMicroseconds
+                    try await test.write(0..<3, .insert(row: row, value: 1, ttl: 0), at: time)
+                    if deletes { try await test.write(row + 3..<row + 4, .deletePartition, at: time) }
+                    try await test.engine.flush()
+                }
+                let before = machine.disk.operationCount
+                try await test.engine.collectGarbage(table: EngineChange.table)
+                return machine.disk.operationCount - before
+            }
+        }
+        let (plain, deleting) = (try operationCount(deletes: false), try operationCount(deletes: true))
+        #expect(deleting < plain * 3 / 2)
     }
 
     @Test func anExpiredSSTableDoesNotBlockATombstoneCompaction() throws {

@@ -98,6 +98,25 @@ import Testing
         }
     }
 
+    @Test func aMediumValueIsReadWithoutTheLargeOneAfterIt() throws {
+        try Self.run { disk, simulated in
+            var random = SeededGenerator(seed: 1)
+            var writer = ByteWriter()
+            var row = RowWriter(marker: nil, baseTimestamp: 1, deletion: .none, to: &writer)
+            row.live(column: Self.number, timestamp: 1, value: random.bytes(1_500).span.bytes, to: &writer)
+            row.live(column: Self.blob, timestamp: 1, value: random.bytes(1 << 20).span.bytes, to: &writer)
+            row.finish(&writer)
+            var partition = ModelPartition(token: Token(0), key: [1])
+            partition.rows = [ModelRow(clustering: [1], body: writer.array())]
+            let table = try await Self.open([partition], disk)
+            simulated.faults.cacheMissProbability = 1
+            disk.forget()
+            let command = ReadCommand(partitions: .one(token: Token(0), key: [1]))
+            _ = try await Self.read([table], command, CellSelection(wholeColumns: [Self.number]))
+            #expect(disk.readByteCount > 1_500 && disk.readByteCount <= 32 << 10)
+        }
+    }
+
     @Test(arguments: [nil, 0, 7, 25_000, 49_999, 60_000] as [Int?], [false, true])
     func aNumberOrOneElementCostsAtMostAQuarterOfAMegabyte(element: Int?, isStatic: Bool) throws {
         try Self.run { disk, simulated in
