@@ -2,7 +2,6 @@
 
 import ctypes
 import json
-import os
 import pathlib
 import random
 import subprocess
@@ -87,10 +86,14 @@ def dictionary() -> None:
 
 def limit_memory(process: int) -> pathlib.Path:
     """Moves a process into a control group of its own, which limits its page cache. This needs root."""
-    is_version_1: bool = os.path.isdir("/sys/fs/cgroup/memory")
-    group: pathlib.Path = pathlib.Path("/sys/fs/cgroup", "memory" if is_version_1 else "", f"martlet-{process}")
+    lines: list[str] = pathlib.Path(f"/proc/{process}/cgroup").read_text().splitlines()
+    current: str | None = next((line.partition(":memory:")[2] for line in lines if ":memory:" in line), None)
+    if current is None:
+        sys.exit("This measurement needs the memory controller of cgroup v1.")
+    # The group is a child of the current one, whose limits therefore still apply.
+    group: pathlib.Path = pathlib.Path("/sys/fs/cgroup/memory" + current, f"martlet-{process}")
     group.mkdir()
-    (group / ("memory.limit_in_bytes" if is_version_1 else "memory.max")).write_text(str(MEMORY))
+    (group / "memory.limit_in_bytes").write_text(str(MEMORY))
     (group / "cgroup.procs").write_text(str(process))
     return group
 
