@@ -123,6 +123,12 @@ def test_index_entries_of_a_release_keep_their_expiry(opened):
         assert sorted(opened.execute(f"SELECT id FROM offers {clause}")) == live
 
 
+@pytest.mark.parametrize("opened", WITH_EXPIRY, indirect=True, ids=lambda path: path.name.removesuffix(".tar.gz"))
+def test_large_rows_of_a_release_are_read_whole_and_in_parts(opened):
+    assert opened.execute("SELECT body, seen FROM documents").all() == [("text" * 50_000, set(range(4_000)))]
+    assert opened.execute("SELECT n, seen[3000] FROM documents WHERE id = 1").all() == [(7, 3000)]
+
+
 @pytest.mark.parametrize("folder", WITH_BACKUPS, ids=lambda path: path.name.removesuffix(".tar.gz"))
 def test_a_backup_of_a_release_can_be_restored(folder, make_node, tmp_path):
     node = make_node(**SETTINGS, backup_destinations=f"file://{tmp_path}")

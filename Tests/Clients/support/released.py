@@ -95,6 +95,8 @@ EARLIER = [
     "CREATE INDEX ON offers (place) USING 'sai'",
     "INSERT INTO offers (id, price, title, place) VALUES (1, 1, 'nest', [1, 1]) USING TTL 30",
     "INSERT INTO offers (id, price, title, place) VALUES (2, 2, 'nest', [2, 1]) USING TTL 630720000",
+    "CREATE TABLE documents (id int PRIMARY KEY, n int, body text, seen set<int>)",
+    f"INSERT INTO documents (id, n, body, seen) VALUES (1, 7, '{'text' * 50_000}', {set(range(4_000))})",
 ]
 # What only the commit log has when the process is killed.
 LATER = [
