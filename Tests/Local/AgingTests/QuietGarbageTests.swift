@@ -41,7 +41,9 @@ import Testing
     }
 
     /// Writes twenty small cells, and a large one whose timestamp is the newest.
-    private static func write(byteCount: Int, ttl: UInt32 = 0, at timestamp: Int64, to table: TableStore) throws {
+    private static func write(
+        byteCount: Int, beside other: [UInt8] = [], ttl: UInt32 = 0, at timestamp: Int64, to table: TableStore
+    ) throws {
         var random = SeededGenerator(seed: 1)
         let expiry = ttl == 0 ? .max : table.shard.host.time.wallSeconds + Int64(ttl)
         for number in 0..<rowCount {
@@ -52,7 +54,7 @@ import Testing
             mutation.beginRows(&writer)
             let start = mutation.beginRow(clustering: empty.span.bytes, to: &writer)
             var row = RowWriter(marker: nil, baseTimestamp: 1, deletion: .none, to: &writer)
-            for column in small..<large { row.live(column: column, timestamp: 1, value: empty.span.bytes, to: &writer) }
+            for column in small..<large { row.live(column: column, timestamp: 1, value: other.span.bytes, to: &writer) }
             row.live(
                 column: large, timestamp: timestamp, ttl: ttl, expiresSeconds: expiry, value: value.span.bytes,
                 to: &writer)
@@ -134,6 +136,23 @@ import Testing
             #expect(try await streamed(engine) == units)
             let files = try #require(engine.shards[0].table(Self.definition.id)).sstables
             #expect(files.map(\.table.statistics.cellCount) == [20 * Self.rowCount])
+            await engine.close()
+        }
+    }
+
+    /// The small columns have more bytes than the large one, but compress well.
+    @Test func garbageIsMeasuredAfterCompression() throws {
+        let world = SimulatedWorld(seed: 1)
+        let host = world.makeHost(name: "a").host
+        try world.run(on: host.loops[0]) {
+            let engine = try await Self.open(host, Self.definition, compacts: false)
+            let table = try #require(engine.shards[0].table(Self.definition.id))
+            try Self.write(byteCount: 2_000, beside: [UInt8](repeating: 1, count: 400), at: 2, to: table)
+            try await engine.flush()
+            try await engine.alterTable(Self.withoutLargeColumn)
+            try await table.surveyGarbage(in: table.sstables)
+            let estimate = try #require(table.compaction.garbage)
+            #expect(estimate.garbageByteCount > estimate.byteCount * 2 / 3)
             await engine.close()
         }
     }

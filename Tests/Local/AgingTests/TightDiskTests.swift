@@ -128,6 +128,22 @@ import Testing
         }
     }
 
+    @Test func deletionsFromBeforeTheFloorWasReachedAreFlushed() throws {
+        try Self.run(shardCount: 1, diskByteCount: 32 << 20) { node in
+            for key in 0..<1_000 { try await node.write(key) }
+            try await node.engine.flush()
+            try await node.host.time.sleep(for: .seconds(60))
+            for key in 0..<800 { try await node.write(key, deletes: true) }
+            for _ in 0..<5 {
+                let floor = try await node.engine.ledger.measure().floorByteCount
+                node.disk.faults.capacityByteCount = node.disk.usedByteCount + floor * 15 / 16
+            }
+            #expect(try await node.engine.ledger.measure().pressure == .onlyDeletions)
+            try await node.host.time.sleep(for: .seconds(60))
+            #expect(try #require(node.engine.shards[0].table(node.definition.id)).memtable == nil)
+        }
+    }
+
     /// Another program fills the disk, so that a flush fails.
     @Test func writesResumeAfterTheTableThatCouldNotBeFlushedIsTruncated() throws {
         try Self.run(shardCount: 1, diskByteCount: 16 << 20) { node in

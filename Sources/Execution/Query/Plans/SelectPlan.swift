@@ -242,7 +242,8 @@ package final class SelectPlan: Sendable {
         columns += restrictions.filters.map(\.column)
         columns += order.indexes.map(\.column)
         let ids: Set<UInt16> = Set(columns.filter { !$0.isPrimaryKey }.map(\.definition.id))
-        return ids.count == table.statics.count + table.regulars.count ? nil : ids.sorted()
+        let isAll: Bool = ids.count == table.statics.count + table.regulars.count
+        return isAll && table.definition.droppedColumns.isEmpty ? nil : ids.sorted()
     }
 }
 

@@ -19,7 +19,7 @@ struct SelectedCells: Sendable {
     /// Whether some elements of multi-cell columns are not wanted.
     private(set) var skipsElements: Bool = false
 
-    /// Returns nil if all cells are needed, as they are for the liveness of a view's rows.
+    /// Returns nil if all stored cells are needed, as they are for the liveness of a view's rows.
     ///
     /// - Parameter columns: what the statement evaluates besides its selectors.
     init?(_ selectors: [CompiledSelector], and columns: [CompiledColumn], of table: CompiledTable) {
@@ -29,7 +29,7 @@ struct SelectedCells: Sendable {
         // Each element is compared with every bound, which the work limit of a statement does not count.
         whole.formUnion(bounds.filter { $0.value.count > 64 }.keys)
         let partial: [CompiledColumn] = (table.statics + table.regulars).filter { !whole.contains($0.definition.id) }
-        if partial.isEmpty || table.views.isView { return nil }
+        if partial.isEmpty && table.definition.droppedColumns.isEmpty || table.views.isView { return nil }
         skipsElements = partial.contains(where: \.isMultiCell)
         if bounds.values.joined().allSatisfy({ $0.first.isConstant && $0.last.isConstant }) { fixed = parts(nil) }
     }

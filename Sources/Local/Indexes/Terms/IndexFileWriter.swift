@@ -86,9 +86,12 @@ package struct IndexFileWriter {
                 for term in terms { sorter.add(term, rowKey, expiry: expiry) }
             }
             if work.shouldYield(cursor, at: step) { await Task.yield() }
-            guard pacer.shouldYield(cursor, at: step) else { continue }
-            try await pacer.throttleAndYield()
-            guard sorter.byteCount >= spillByteCount else { continue }
+            let yields: Bool = pacer.shouldYield(cursor, at: step)
+            if yields { try await pacer.throttleAndYield() }
+            // One large collection adds as many entries as many rows do.
+            guard yields || terms.count >= IndexFileWriter.rowsPerYield, sorter.byteCount >= spillByteCount else {
+                continue
+            }
             runs.append(try await write(IndexRunCursor(sorter.all()), as: runName(runs.count)))
             sorter = IndexRunSet()
         }

@@ -95,6 +95,11 @@ final class CompactionMerge {
     /// The size of the keys and rows that the merge has consumed.
     private(set) var inputByteCount: Int = 0
     private let inputByteLimit: Int
+    /// If set, `savedByteCount` is what compression saves of the consumed rows.
+    var weigher: RowWeigher?
+    private(set) var savedByteCount: Int = 0
+    /// Returns cursors over the tombstones in memory for one partition. They act like the shadowing sources.
+    var findTombstones: ((Token, UnsafeRawBufferPointer) -> [MemtableCursor])?
 
     /// - Parameters:
     ///   - firstTokens: for each cursor, a token that none of its partitions precedes.
@@ -112,7 +117,7 @@ final class CompactionMerge {
 
     var hasReachedLimit: Bool { inputByteCount >= inputByteLimit }
 
-    func resetInputByteCount() { inputByteCount = 0 }
+    func resetInputByteCount() { (inputByteCount, savedByteCount) = (0, 0) }
 
     /// Whether the partition has something to keep even without rows.
     var hasHead: Bool { !partitionDeletion.isNone || !ranges.isEmpty || !staticRow.isEmpty }
@@ -146,6 +151,11 @@ final class CompactionMerge {
             }
             key = members[0].cursor.key
             inputByteCount &+= key.count &* members.count
+            if let findTombstones {
+                for cursor in findTombstones(token, key) where try cursor.nextPartition() == .ready {
+                    members.append(MergeSource(cursor, isShadowing: true))
+                }
+            }
             for member in members { member.row = .needsAdvance }
             try mergeHead()
             return .ready
@@ -270,6 +280,7 @@ final class CompactionMerge {
 
     private func consume(_ version: UnsafeRawBufferPointer) throws(StorageError) {
         inputByteCount &+= version.count
+        if let weigher { savedByteCount &+= try version.count - weigher.byteCount(of: version) }
         try fold.add(version)
     }
 

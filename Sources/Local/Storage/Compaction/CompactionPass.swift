@@ -14,8 +14,8 @@ package struct CompactionJob {
     /// The last token of each output piece, ascending. Each piece becomes an SSTable. Tokens after the last boundary
     /// belong to the last piece.
     package var pieceEnds: [Token] = [.maximum]
-    /// Other SSTables, whose tombstones remove data from the inputs.
-    var shadowing: [TombstoneCache.Source] = []
+    /// The tombstones of other SSTables, which remove data from the inputs.
+    var shadowing: TombstoneCache.Sources = TombstoneCache.Sources()
     /// Is charged with the written bytes.
     var reservation: DiskReservation?
     /// Returns the options of the next SSTable. The pass sets its partition count, commit log position and dates.
@@ -75,8 +75,14 @@ package final class CompactionPass {
             $0.toleratedCorruption == nil ? $0.tokens?.lowerBound ?? .minimum : .minimum
         }
         self.merge = CompactionMerge(
-            cursors, firstTokens: firstTokens, shadowing: job.shadowing.map { $0.makeCursor(rows) },
+            cursors, firstTokens: firstTokens, shadowing: job.shadowing.files.map { $0.makeTombstoneCursor(rows) },
             purge: job.purge)
+        guard case let copies = job.shadowing.copies, !copies.isEmpty else { return }
+        merge.findTombstones = { (token: Token, key: UnsafeRawBufferPointer) in
+            copies.filter { $0.find(token, key) != nil }.map {
+                $0.makeCursor(ReadCommand(partitions: .one(token: token, key: [UInt8](key)), slices: rows.slices))
+            }
+        }
     }
 
     private static func slices(covering inputs: [SSTable]) -> [ClusteringSlice] {

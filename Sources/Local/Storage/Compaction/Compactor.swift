@@ -128,11 +128,9 @@ final class Compactor: @unchecked Sendable {
         _ compaction: inout IncrementalCompaction, as running: ActiveCompaction, in space: CompactionSpace, yields: Bool
     ) async throws(StorageError) -> (result: CompactionResult, isComplete: Bool) {
         let table: TableStore = compaction.table
-        var shadowing: [TombstoneCache.Source] = []
+        var shadowing = TombstoneCache.Sources()
         if running.kind == .garbageCollection, let tombstones = table.compaction.tombstones {
-            for file in compaction.shadowingFiles {
-                shadowing.append(try await tombstones.source(for: file, of: table, in: running))
-            }
+            shadowing = try await tombstones.sources(for: compaction.shadowingFiles, of: table, in: running)
         }
         var job: CompactionJob = compaction.job()
         job.shadowing = shadowing

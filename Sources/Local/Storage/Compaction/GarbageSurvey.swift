@@ -16,9 +16,11 @@ struct GarbageSurvey {
     private let files: [LiveSSTable]
     private let table: TableStore
     private let shard: ShardStore
+    private let weigher: RowWeigher
 
     init(_ files: [LiveSSTable], of table: TableStore) {
         (self.files, self.table, self.shard) = (files, table, table.shard)
+        self.weigher = RowWeigher(CompressionOptions(table.definition.options.compression).compression)
     }
 
     /// Returns the share of the SSTables' bytes that a compaction of all of them would remove.
@@ -63,9 +65,11 @@ struct GarbageSurvey {
             .map { $0.table.makeCursor(scan, cache: shard.cache) }
         let merge = CompactionMerge(
             cursors, firstTokens: cursors.map { _ in .minimum }, purge: purge, inputByteLimit: sampleByteCount)
+        merge.weigher = weigher
         let keptByteCount: Int = try await self.keptByteCount(of: merge, startsInPartition: sample.startsInPartition)
         try await shard.throttle.spend(merge.inputByteCount + cursors.count * GarbageSurvey.blockByteCount)
-        return merge.inputByteCount > 0 ? max(0, 1 - Double(keptByteCount) / Double(merge.inputByteCount)) : 0
+        let storedByteCount: Int = merge.inputByteCount - merge.savedByteCount
+        return storedByteCount > 0 ? max(0, 1 - Double(keptByteCount) / Double(storedByteCount)) : 0
     }
 
     private func keptByteCount(of merge: CompactionMerge, startsInPartition: Bool) async throws(StorageError) -> Int {
@@ -86,9 +90,15 @@ struct GarbageSurvey {
                 merge.resetInputByteCount()
             case (.ready, false):
                 (isInPartition, keyByteCount) = (true, merge.key.count)
-                if merge.hasHead { keptByteCount += exchange(&keyByteCount, with: 0) + merge.staticRow.count }
+                guard merge.hasHead else { continue }
+                keptByteCount += exchange(&keyByteCount, with: 0)
+                let staticRow: [UInt8] = merge.staticRow
+                keptByteCount += try staticRow.span.bytes.withUnsafeBytes { (row) throws(StorageError) in
+                    try weigher.byteCount(of: row)
+                }
             case (.ready, true):
-                keptByteCount += exchange(&keyByteCount, with: 0) + merge.clustering.count + merge.row.count
+                keptByteCount += exchange(&keyByteCount, with: 0) + merge.clustering.count
+                keptByteCount += try weigher.byteCount(of: merge.row)
             }
         }
         return keptByteCount

@@ -6,17 +6,11 @@ import Primitives
 ///
 /// Without it, each window would read all later ones again. Confined to the shard's event loop.
 final class TombstoneCache {
-    /// Where a merge reads the tombstones of one SSTable.
-    enum Source {
-        case copy(Memtable)
-        case file(SSTable)
-
-        func makeCursor(_ command: ReadCommand) -> any SourceCursor {
-            switch self {
-            case .copy(let memtable): memtable.makeCursor(command)
-            case .file(let file): file.makeCursor(command, selecting: CellSelection(wholeColumns: []), cache: nil)
-            }
-        }
+    /// Where a merge finds the tombstones of some SSTables.
+    struct Sources {
+        /// One for each SSTable, because a compaction must not be shadowed by its own tombstones.
+        var copies: [Memtable] = []
+        var files: [SSTable] = []
     }
 
     /// By generation. The value is nil if the tombstones did not fit.
@@ -28,22 +22,31 @@ final class TombstoneCache {
         self.remainingByteCount = byteLimit
     }
 
-    func source(for file: LiveSSTable, of table: TableStore, in running: ActiveCompaction) async throws(StorageError)
-        -> Source
+    func sources(for files: [LiveSSTable], of table: TableStore, in running: ActiveCompaction)
+        async throws(StorageError)
+        -> Sources
     {
-        if copies.index(forKey: file.generation) == nil {
-            let copy: Memtable? = try await copyTombstones(of: file.table, table, running)
-            remainingByteCount -= copy?.byteCount ?? 0
-            copies.updateValue(copy, forKey: file.generation)
+        var sources = Sources()
+        for file in files {
+            if copies.index(forKey: file.generation) == nil {
+                let copy: Memtable? = try await copyTombstones(of: file.table, table, running)
+                remainingByteCount -= copy?.byteCount ?? 0
+                copies.updateValue(copy, forKey: file.generation)
+            }
+            if case let copy?? = copies[file.generation] {
+                sources.copies.append(copy)
+            } else {
+                sources.files.append(file.table)
+            }
         }
-        return (copies[file.generation] ?? nil).map(Source.copy) ?? .file(file.table)
+        return sources
     }
 
     private func copyTombstones(of file: SSTable, _ table: TableStore, _ running: ActiveCompaction)
         async throws(StorageError) -> Memtable?
     {
         let copy = Memtable(table: table.id)
-        let cursor: any SourceCursor = Source.file(file).makeCursor(ReadCommand(partitions: .all))
+        let cursor: any SourceCursor = file.makeTombstoneCursor(ReadCommand(partitions: .all))
         var timeSlice = CompactionTimeSlice(time: table.shard.host.time, throttle: table.shard.throttle)
         var (isInPartition, stepCount, readByteCount): (Bool, Int, Int) = (false, 0, 0)
         while copy.byteCount <= remainingByteCount {
@@ -100,6 +103,13 @@ final class TombstoneCache {
         writer.beginRanges(&mutation)
         writer.finish(&mutation)
         try copy.apply(unsafe RawSpan(_unsafeBytes: mutation.unsafeBytes))
+    }
+}
+
+extension SSTable {
+    /// Returns a cursor that leaves out large values.
+    func makeTombstoneCursor(_ command: ReadCommand) -> any SourceCursor {
+        makeCursor(command, selecting: CellSelection(wholeColumns: []), cache: nil)
     }
 }
 

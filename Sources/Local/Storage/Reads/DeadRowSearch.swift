@@ -1,3 +1,4 @@
+import DataModel
 import Environment
 import Primitives
 
@@ -36,7 +37,8 @@ extension TableStore {
         let now: Int64 = shard.host.time.wallSeconds
         let cursor: ReadCursor = unmeteredCursor(
             ReadCommand(
-                partitions: .one(token: scan.token, key: scan.key), slices: [scan.slice], isReversed: scan.isReversed))
+                partitions: .one(token: scan.token, key: scan.key), slices: [scan.slice], isReversed: scan.isReversed),
+            selecting: hasLargeRows ? livenessSelection(at: now) : nil)
         var scratch = ByteWriter(capacity: 256)
         var stepCount = 0
         while true {
@@ -71,6 +73,11 @@ extension TableStore {
             scan.addRow(cursor.clustering, hashes)
             if hashes.sum.isEdge, !scan.isReversed { publish(scan) }
         }
+    }
+
+    /// Selects no value. A dead row still has all its tombstones, because only a live cell or a covering tombstone leaves a gap open.
+    private func livenessSelection(at now: Int64) -> CellSelection {
+        CellSelection(definition.regulars.map { CellSelection.Column(id: $0.id, part: .nothing) }, nowSeconds: now)
     }
 
     /// Publishes the rows that a scan has passed since the last call, so that reads can skip them.

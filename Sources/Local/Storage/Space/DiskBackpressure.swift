@@ -23,7 +23,6 @@ final class DiskBackpressure: @unchecked Sendable {
     private var isPaused: Bool = false
     /// These three are values of `WriteBudget.mutationByteCount`.
     private var (renewalByteCount, creditEndByteCount, flushedByteCount): (Int, Int, Int) = (.max, .max, 0)
-    private var hasUnflushedDeletions: Bool = false
     private var lastFlushNanoseconds: UInt64 = 0
     private var work: (any BackgroundWork)?
     /// Whether a renewal was requested while one was running.
@@ -56,10 +55,7 @@ final class DiskBackpressure: @unchecked Sendable {
         guard shard.budget.mutationByteCount >= renewalByteCount || refusal != nil else { return }
         if isExempt(table) { return }
         if isPaused, ShardStore.onlyDeletes(mutation) { return }
-        if let refusal {
-            guard pressure != .full, ShardStore.onlyDeletes(mutation) else { throw refusal }
-            hasUnflushedDeletions = true
-        }
+        if let refusal, pressure == .full || !ShardStore.onlyDeletes(mutation) { throw refusal }
         guard shard.budget.mutationByteCount >= renewalByteCount else { return }
         if work == nil, timer == nil, shard.maintenance.flusher.flushFailure == nil { requestRenewal() }
         guard shard.budget.mutationByteCount >= creditEndByteCount else { return }
@@ -93,7 +89,7 @@ final class DiskBackpressure: @unchecked Sendable {
             var balance: DiskBalance = try await measure()
             if needsFlush(at: balance) {
                 adopt(balance)
-                (lastFlushNanoseconds, hasUnflushedDeletions) = (shard.time.monotonicNanoseconds, false)
+                lastFlushNanoseconds = shard.time.monotonicNanoseconds
                 let written: Int = shard.budget.mutationByteCount
                 // The flusher reports a failure, and requests a renewal once its retry has succeeded.
                 guard (try? await flusher.flushAll()) != nil else { return }
@@ -129,7 +125,7 @@ final class DiskBackpressure: @unchecked Sendable {
     private func needsFlush(at balance: DiskBalance) -> Bool {
         guard balance.pressure != .full, shard.maintenance.flusher.flushFailure == nil else { return false }
         return unflushedByteCount >= share(of: balance) / 2
-            || balance.pressure == .onlyDeletions && hasUnflushedDeletions
+            || balance.pressure == .onlyDeletions && unflushedByteCount > 0
                 && shard.time.monotonicNanoseconds - lastFlushNanoseconds >= DiskBackpressure.deletionFlushNanoseconds
     }
 

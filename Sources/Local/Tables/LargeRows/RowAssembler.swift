@@ -50,6 +50,7 @@ final class RowAssembler {
         self.selection = selection
         self.isScan = isScan
         self.fetcher = BlockFetcher(table, cache: cache, isScan: false)
+        if selection != nil { fetcher.disableReadAhead() }
     }
 
     /// Starts a row. Its head and key must stay valid until the next one starts.

@@ -357,8 +357,9 @@ public final class ReadCursor {
             shadowedRowCount = 0
             return true
         }
-        shadowedRowCount &+= 1
-        if shadowedRowCount == ReadCursor.shadowedRowLimit { skipShadowedRows() }
+        // One large row costs as much as many small ones.
+        shadowedRowCount = rowSources.all.reduce(shadowedRowCount &+ 1) { $0 &+ sources[$1].body.count >> 11 }
+        if shadowedRowCount >= ReadCursor.shadowedRowLimit { skipShadowedRows() }
         return false
     }
 

@@ -38,6 +38,9 @@ package struct BlockFetcher {
             cache == nil ? BlockFetcher.largestReadAhead : (isScan ? BlockFetcher.firstReadAhead : 0)
     }
 
+    /// From now on, `load` reads only what it is asked for.
+    mutating func disableReadAhead() { readAheadByteCount = 0 }
+
     /// Returns the block at a location, or nil if `load` must read it first.
     package mutating func block(_ location: BlockLocation) throws(StorageError) -> Block? {
         if let loaded, loaded.offset == location.offset { return loaded.block }

@@ -1,5 +1,6 @@
 import CQL
 import Coordination
+import DataModel
 import Testing
 
 @testable import Query

@@ -1,4 +1,5 @@
 import CQL
+import DataModel
 import Testing
 
 @testable import Query

@@ -117,6 +117,26 @@ import Testing
         }
     }
 
+    @Test func aDeletedPartitionCostsOneOfItsLargeRows() throws {
+        try Self.run { disk, simulated in
+            var random = SeededGenerator(seed: 1)
+            var (old, new) = (ModelPartition(token: Token(0), key: [1]), ModelPartition(token: Token(0), key: [1]))
+            old.rows = (UInt8(1)...20).map { number in
+                var writer = ByteWriter()
+                var row = RowWriter(marker: nil, baseTimestamp: 1, deletion: .none, to: &writer)
+                row.live(column: Self.blob, timestamp: 1, value: random.bytes(500_000).span.bytes, to: &writer)
+                row.finish(&writer)
+                return ModelRow(clustering: [number], body: writer.array())
+            }
+            new.deletion = Deletion(timestamp: 2, localSeconds: 1)
+            let tables = [try await Self.open([old], disk), try await Self.open([new], disk, generation: 2)]
+            simulated.faults.cacheMissProbability = 1
+            disk.forget()
+            _ = try await Self.read(tables, ReadCommand(partitions: .one(token: Token(0), key: [1])), nil)
+            #expect(disk.readByteCount < 1 << 20)
+        }
+    }
+
     @Test(arguments: [nil, 0, 7, 25_000, 49_999, 60_000] as [Int?], [false, true])
     func aNumberOrOneElementCostsAtMostAQuarterOfAMegabyte(element: Int?, isStatic: Bool) throws {
         try Self.run { disk, simulated in
