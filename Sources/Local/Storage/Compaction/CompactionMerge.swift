@@ -95,7 +95,7 @@ final class CompactionMerge {
     /// The size of the keys and rows that the merge has consumed.
     private(set) var inputByteCount: Int = 0
     private let inputByteLimit: Int
-    /// If set, `savedByteCount` is what compression saves of the consumed rows.
+    /// If set, `savedByteCount` is the size of the consumed rows less their weight. It can be negative.
     var weigher: RowWeigher?
     private(set) var savedByteCount: Int = 0
     /// Returns cursors over the tombstones in memory for one partition. They act like the shadowing sources.

@@ -20,7 +20,10 @@ struct GarbageSurvey {
 
     init(_ files: [LiveSSTable], of table: TableStore) {
         (self.files, self.table, self.shard) = (files, table, table.shard)
-        self.weigher = RowWeigher(CompressionOptions(table.definition.options.compression).compression)
+        let rawByteCount: Int = files.reduce(1) { $0 + $1.table.statistics.rawByteCount }
+        self.weigher = RowWeigher(
+            CompressionOptions(table.definition.options.compression).compression,
+            averageRatio: Double(files.reduce(0) { $0 + $1.table.byteCount }) / Double(rawByteCount))
     }
 
     /// Returns the share of the SSTables' bytes that a compaction of all of them would remove.

@@ -2,19 +2,23 @@ package import CommitLog
 internal import DataModel
 internal import Primitives
 
-/// Estimates the space that rows take in SSTables, where one value may compress far better than another.
+/// Weighs rows by the space that they take in SSTables, where one value may compress far better than another.
 ///
-/// Each large value is compressed by itself, so it has the same weight in whichever version of a row it occurs.
+/// The unit is a byte that compresses like the table's average. Each large value is compressed by itself, so it has the same
+/// weight in whichever version of a row it occurs.
 package final class RowWeigher {
-    /// A smaller value compresses mostly because of its neighbors, and counts in full.
+    /// A smaller value compresses mostly because of its neighbors, and counts as average.
     private static let leastValueByteCount: Int = 256
     /// Only this much of a value is compressed.
     private static let sampleByteCount: Int = 16 << 10
 
     private let compressor: BlockCompressor?
+    private let averageRatio: Double
     private var scratch = ByteWriter.unallocated()
 
-    package init(_ compression: BlockCompression) {
+    /// - Parameter averageRatio: the stored size of the SSTables, divided by their uncompressed size.
+    package init(_ compression: BlockCompression, averageRatio: Double) {
+        self.averageRatio = min(1, max(0.001, averageRatio))
         switch compression {
         case .none: compressor = nil
         case .lz4, .lz4High: compressor = BlockCompressor(.lz4)
@@ -33,7 +37,8 @@ package final class RowWeigher {
                 let start: Int = cell.valueOffset + (cell.valueByteCount - count) / 2
                 scratch.removeAll()
                 _ = compressor.append(UnsafeRawBufferPointer(rebasing: row[start..<start + count]), to: &scratch)
-                byteCount -= cell.valueByteCount * (count - scratch.count) / count
+                let ratio: Double = Double(scratch.count) / Double(count)
+                byteCount += Int(Double(cell.valueByteCount) * ratio / averageRatio) - cell.valueByteCount
             }
         } catch {
             throw .decoding(error)
