@@ -69,8 +69,13 @@ struct GarbageSurvey {
         let merge = CompactionMerge(
             cursors, firstTokens: cursors.map { _ in .minimum }, purge: purge, inputByteLimit: sampleByteCount)
         merge.weigher = weigher
+        let expectedByteCount: Int = sampleByteCount + cursors.count * GarbageSurvey.blockByteCount
+        try await shard.throttle.spend(expectedByteCount)
         let keptByteCount: Int = try await self.keptByteCount(of: merge, startsInPartition: sample.startsInPartition)
-        try await shard.throttle.spend(merge.inputByteCount + cursors.count * GarbageSurvey.blockByteCount)
+        // A large row is read whole.
+        if merge.inputByteCount > 2 * expectedByteCount {
+            try await shard.throttle.spend(merge.inputByteCount - expectedByteCount)
+        }
         let storedByteCount: Int = merge.inputByteCount - merge.savedByteCount
         return storedByteCount > 0 ? max(0, 1 - Double(keptByteCount) / Double(storedByteCount)) : 0
     }

@@ -32,7 +32,8 @@ import Testing
     @Test(arguments: ["SELECT k, v FROM t", "SELECT k, v FROM t WHERE k IN (1, 2)"])
     func readsDoNotRepairTheCellsOfADroppedColumn(select: String) throws {
         let cluster = try ClusterUnderTest(
-            seed: 1, "CREATE TABLE ks.t (k int, c int, old int, v int, s int STATIC, PRIMARY KEY (k, c))")
+            seed: 1, formats: .newest,
+            "CREATE TABLE ks.t (k int, c int, old int, v int, s int STATIC, PRIMARY KEY (k, c))")
         try cluster.run("UPDATE t USING TIMESTAMP 2 SET v = 7 WHERE k = 1 AND c = 1", .all)
         // The other replicas are as they will be once they have compacted.
         try cluster.alone(1) {

@@ -34,19 +34,19 @@ import Testing
                     "SELECT collection_count(m[10..2999]), collection_count(m[3990..]) FROM t WHERE k = 0 AND c = 1")
                     == "2990 | 10")
             #expect(try node.rows("SELECT c, m[1] FROM t WHERE m CONTAINS -3000 ALLOW FILTERING") == ["1 | -1"])
-            #expect(try node.row("SELECT b FROM t WHERE k = 0 AND c = 4") == Self.text)
+            #expect(try node.row("SELECT b FROM t WHERE k = 0 AND c = 4") == "'\(Self.text)'")
             try node.flush()
         }
     }
 
     @Test func readRepairSendsTheValuesThatAReadHasNotSelected() throws {
-        let cluster = try ClusterUnderTest(seed: 1, "CREATE TABLE ks.t \(Self.columns)")
+        let cluster = try ClusterUnderTest(seed: 1, formats: .newest, "CREATE TABLE ks.t \(Self.columns)")
         let insert = "INSERT INTO t (k, c, n, b, m) VALUES (0, 1, 7, '\(Self.text)', \(Self.entries))"
         try cluster.alone(1) { try $0.run(insert, on: 1, .one) }
         try cluster.flush()
         #expect(try cluster.rows("SELECT n FROM t WHERE k = 0 AND c = 1", on: 1, .all) == ["7"])
         for node in 0..<3 {
-            #expect(try cluster.own("SELECT b, collection_count(m) FROM t", node) == ["\(Self.text) | 4000"])
+            #expect(try cluster.own("SELECT b, collection_count(m) FROM t", node) == ["'\(Self.text)' | 4000"])
         }
         // Only one replica has split the row, and all have the same digest.
         let found = try #require(try hotRows("SELECT n FROM t WHERE k = 0 AND c = 1", cluster, on: 1))

@@ -10,7 +10,7 @@ import Testing
 @Suite struct BlockScannerTests {
     private static func parts(of path: String, _ disk: any Disk) async throws -> [BlockScanner.Part] {
         let file: any DiskFile = try await disk.open(path, .readFromMedium)
-        var scanner = BlockScanner(file, format: .newest)
+        var scanner = BlockScanner(file, format: .packed)
         var parts: [BlockScanner.Part] = []
         while let part = try await scanner.next() { parts.append(part) }
         await file.close()
@@ -55,7 +55,7 @@ import Testing
                     offset += BlockScannerTests.location(part).storedByteCount
                 }
                 #expect(BlockScannerTests.holes(parts).isEmpty && parts.count > 20)
-                #expect(offset == bytes.count - SSTableFooter.byteCount(.newest))
+                #expect(offset == bytes.count - SSTableFooter.byteCount(.packed))
             }
         }
     }
@@ -68,7 +68,7 @@ import Testing
             let whole: [BlockScanner.Part] = try world.run { try await BlockScannerTests.parts(of: "/t/1.sst", disk) }
             for _ in 0..<60 {
                 var bytes: [UInt8] = intact
-                let offset: Int = generator.below(bytes.count - SSTableFooter.byteCount(.newest))
+                let offset: Int = generator.below(bytes.count - SSTableFooter.byteCount(.packed))
                 bytes[offset] ^= 1 << UInt8(generator.below(8))
                 machine.disk.putFile(bytes, at: "/t/2.sst")
                 let parts: [BlockScanner.Part] = try world.run {
@@ -112,7 +112,7 @@ import Testing
             }
             sizes.append(location.storedByteCount)
         }
-        writer.write([UInt8](repeating: 0, count: SSTableFooter.byteCount(.newest)))
+        writer.write([UInt8](repeating: 0, count: SSTableFooter.byteCount(.packed)))
         machine.disk.putFile(writer.array(), at: "/t/1.sst")
         let parts: [BlockScanner.Part] = try world.run { try await BlockScannerTests.parts(of: "/t/1.sst", disk) }
         #expect(parts.map { BlockScannerTests.location($0).storedByteCount } == sizes)

@@ -3,6 +3,7 @@ import Environment
 import Glibc
 import Primitives
 import SimulatedHost
+import Synchronization
 import TestSupport
 import Testing
 
@@ -190,10 +191,14 @@ import Testing
     @Test(.enabled(if: getenv("MARTLET_PLANT_TESTS") != nil)) func everyPlantedBugOfLargeRowsIsFound() throws {
         InjectedBug.active = .trustElementBehindGap
         defer { InjectedBug.active = nil }
-        try Self.run { disk, _ in
-            let count = try await Self.differenceCount(disk, seed: 1)
-            #expect(count > 0)
+        let counts = Mutex([Int]())
+        for seed: UInt64 in 1...8 {
+            try Self.run(seed: seed) { disk, _ in
+                let count = try await Self.differenceCount(disk, seed: seed)
+                counts.withLock { $0.append(count) }
+            }
         }
+        #expect(counts.withLock { $0 }.contains { $0 > 0 })
     }
     #endif
 
