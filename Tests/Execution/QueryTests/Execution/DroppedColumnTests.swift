@@ -1,4 +1,5 @@
 import CQL
+import Cluster
 import Coordination
 import DataModel
 import Testing

@@ -1,4 +1,5 @@
 import CQL
+import Cluster
 import DataModel
 import Testing
 
