@@ -54,6 +54,7 @@ extension TableStore {
         }
     }
 
+    @inline(__always)
     private func read(_ target: RowReadTarget, _ scratch: inout ByteWriter) throws(StorageError) -> SingleRowResult {
         // Load it once, because each access to an unowned reference costs reference counting.
         let shard: ShardStore = self.shard
@@ -94,6 +95,7 @@ extension TableStore {
         return result
     }
 
+    @inline(__always)
     private func find(
         _ target: RowReadTarget, _ shard: ShardStore, _ scratch: inout ByteWriter
     ) throws(StorageError) -> SingleRowResult {
@@ -216,6 +218,7 @@ private struct RowVersions {
         count += 1
     }
 
+    @inline(__always)
     mutating func add(_ memtable: Memtable, _ target: RowReadTarget, _ scratch: inout ByteWriter) throws(StorageError) {
         guard let partition = memtable.find(target.token, target.key) else { return }
         position = max(position, partition.lastPosition)
