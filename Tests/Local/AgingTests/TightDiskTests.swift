@@ -10,77 +10,17 @@ import Testing
 
 /// The real engine on a disk that its table nearly or entirely fills.
 @Suite struct TightDiskTests {
-    private static let rowByteCount = 16 << 10
-
-    private final class Node: @unchecked Sendable {
-        let (host, disk): (Host, SimulatedDisk)
-        let definition: TableDefinition
-        var engine: StorageEngine
-        var random = SeededGenerator(seed: 1)
-        /// The rows that were acknowledged and not deleted.
-        var keys: Set<Int> = []
-        private let pool: [UInt8]
-        private var timestamp: Int64 = 0
-
-        init(_ host: Host, _ disk: SimulatedDisk, _ definition: TableDefinition) async throws {
-            (self.host, self.disk, self.definition) = (host, disk, definition)
-            engine = try await Node.open(host, definition)
-            pool = random.bytes(4 << 20)
-        }
-
-        static func open(_ host: Host, _ definition: TableDefinition) async throws -> StorageEngine {
-            var options = StorageOptions(dataDirectory: "/var/data", commitLogDirectory: "/var/log")
-            (options.segmentByteCount, options.logSpaceByteCount) = (256 << 10, 1 << 20)
-            (options.memtableByteCount, options.compactionByteCountPerSecond) = (8 << 20, 8 << 20)
-            return try await StorageEngine.open(options, host: host, tables: [definition])
-        }
-
-        /// Waits while the write is throttled.
-        func write(_ key: Int, deletes: Bool = false) async throws(StorageError) {
-            timestamp += 1
-            let now = host.time.wallSeconds
-            let row = AgingRow(
-                key: UInt64(key), timestamp: timestamp, deletionSeconds: deletes ? now : .max, isTombstone: deletes)
-            let offset = Int(random.next(upperBound: UInt64(pool.count - rowByteCount)))
-            let mutation = AgingEngine.encode(row, Array(pool[offset..<offset + rowByteCount]), at: now)
-            let shard = engine.shard(of: row.token)
-            try await LoopCall<Void>("write", on: shard.loop, of: host) { [host, definition] () throws(StorageError) in
-                guard let table = shard.table(definition.id) else { throw .closed }
-                while true {
-                    do throws(StorageError) {
-                        _ = try shard.apply(mutation.span.bytes, to: table)
-                        return
-                    } catch .overloaded { try? await host.time.sleep(for: .milliseconds(5)) }
-                }
-            }.value()
-            if deletes { keys.remove(key) } else { keys.insert(key) }
-        }
-
-        /// Inserts rows until one is refused.
-        func fill() async throws -> StorageError {
-            while true {
-                do throws(StorageError) { try await write(keys.count) } catch { return error }
-            }
-        }
-
-        func checkRows() async throws {
-            let counts = try await engine.fromEachShardAsync("count") { [host, definition] shard in
-                guard let table = shard.table(definition.id) else { return -1 }
-                return (try? await AgingEngine.liveRowCount(table, at: host.time.wallSeconds)) ?? -1
-            }
-            #expect(counts.reduce(0, +) == keys.count)
-        }
-    }
+    private typealias Node = TightDiskNode
 
     private static func definition(_ strategy: String) -> TableDefinition {
         AgingEngine.definition(AgingScenario(workload: .inserts, pace: .fast, strategy: strategy, flushCount: 1))
     }
 
     private static func run(
-        shardCount: Int, diskByteCount: Int?, strategy: String = "Unified",
+        seed: UInt64 = 1, shardCount: Int, diskByteCount: Int?, strategy: String = "Unified",
         _ body: @escaping @Sendable (Node) async throws -> Void
     ) throws {
-        let world = SimulatedWorld(seed: 1)
+        let world = SimulatedWorld(seed: seed)
         let machine = world.makeHost(name: "a", loopCount: shardCount)
         let (host, disk) = (machine.host, machine.disk)
         try world.run(on: host.loops[0], timeLimit: .seconds(86_400)) {
@@ -94,11 +34,13 @@ import Testing
     }
 
     /// The client is as fast as the node lets it be, so only throttling keeps it from outrunning compaction.
-    @Test(arguments: cases([(2, "Unified")], long: [(1, "SizeTiered"), (1, "Leveled"), (4, "Unified")]))
-    func overwritesAtFullSpeedAreNeverRefused(shardCount: Int, strategy: String) throws {
+    @Test(
+        arguments: cases(
+            [(9, 2, "Unified")], long: [(4, 2, "Unified"), (1, 1, "SizeTiered"), (1, 1, "Leveled"), (1, 4, "Unified")]))
+    func overwritesAtFullSpeedAreNeverRefused(seed: UInt64, shardCount: Int, strategy: String) throws {
         let diskByteCount = max(48, 16 * shardCount) << 20
-        try Self.run(shardCount: shardCount, diskByteCount: diskByteCount, strategy: strategy) { node in
-            let count = diskByteCount * 7 / 10 / Self.rowByteCount
+        try Self.run(seed: seed, shardCount: shardCount, diskByteCount: diskByteCount, strategy: strategy) { node in
+            let count = diskByteCount * 7 / 10 / Node.rowByteCount
             for key in 0..<count { try await node.write(key) }
             for _ in 0..<count {
                 try await node.write(Int(node.random.next(upperBound: UInt64(count))))
@@ -115,7 +57,7 @@ import Testing
         let diskByteCount = max(32, 8 * shardCount) << 20
         try Self.run(shardCount: shardCount, diskByteCount: diskByteCount) { node in
             #expect(try await node.fill().description.contains("are kept for compaction"))
-            #expect(node.keys.count * Self.rowByteCount > diskByteCount * 8 / 10)
+            #expect(node.keys.count * Node.rowByteCount > diskByteCount * 8 / 10)
             try await node.engine.flush()
             try await node.engine.compact(table: node.definition.id)
             try await node.checkRows()
@@ -125,6 +67,92 @@ import Testing
             try await node.host.time.sleep(for: .seconds(3_600))
             #expect(node.engine.health.writeRejection == nil && node.engine.health.count(of: .flush) == 0)
             for key in 0..<node.keys.count / 4 { try await node.write(2 * key) }
+        }
+    }
+
+    /// Each seed has its own shards, strategy and compaction rate. A restart interrupts the compactions at any point. When they
+    /// hold half of the floor, the operator stops them and another program takes half of what is free.
+    @Test(arguments: seeds(1, long: 8)) func aNodeAlwaysWorksItsWayOut(seed: UInt64) throws {
+        var choices = SeededGenerator(seed: seed)
+        let shardCount = try #require([1, 2, 2, 4].randomElement(using: &choices))
+        let strategy = try #require(["Unified", "Unified", "SizeTiered", "Leveled"].randomElement(using: &choices))
+        let rate = Int.random(in: 1...8, using: &choices) << 20
+        let diskByteCount = max(Int.random(in: 32...48, using: &choices), 16 * shardCount) << 20
+        let count = diskByteCount * 3 / 4 / Node.rowByteCount
+        let total = count * 3 / 2
+        let world = SimulatedWorld(seed: seed)
+        let machine = world.makeHost(name: "a", loopCount: shardCount)
+        let (disk, definition) = (machine.disk, Self.definition(strategy))
+        let restart = Int.random(in: count..<total, using: &choices)
+        for (first, end) in [(0, restart), (restart, total)] {
+            let host = first == 0 ? machine.host : machine.restart()
+            try world.run(on: host.loops[0], timeLimit: .seconds(86_400)) {
+                let node = try await Node(host, disk, definition)
+                if first == 0 { disk.faults.capacityByteCount = disk.usedByteCount + diskByteCount }
+                (node.random, node.timestamp) = (SeededGenerator(seed: seed + UInt64(first)), Int64(first))
+                node.keys = Set(0..<count)
+                node.engine.rates.setCompactionRate(rate)
+                var isDisturbed = false
+                for index in first..<end {
+                    let key = index < count ? index : Int(node.random.next(upperBound: UInt64(count)))
+                    try await node.write(key, within: .seconds(600))
+                    let balance = try await node.engine.ledger.measure()
+                    guard balance.freeByteCount < balance.floorByteCount / 2, !isDisturbed else { continue }
+                    isDisturbed = true
+                    disk.faults.capacityByteCount? -= balance.freeByteCount / 2
+                    _ = try await node.engine.stopCompactions(kind: nil, id: nil)
+                }
+                if end == total { try await node.checkRows() }
+                await node.engine.close()
+            }
+            machine.kill()
+        }
+    }
+
+    /// Stops a compaction of three SSTables when most of it is done, and leaves less space than finishing it would need.
+    /// Returns the size of the table a few minutes later. Its rows take 12 MiB.
+    private static func byteCountAfterInterruption(on node: Node) async throws -> Int {
+        try await node.engine.setAutoCompactionEnabled(false, tables: [node.definition.id])
+        for first in [0, 250, 500] { try await node.writeSSTable(of: first..<first + 250) }
+        node.disk.faults.capacityByteCount = node.disk.usedByteCount + (40 << 20)
+        let table = try #require(node.engine.shards[0].table(node.definition.id))
+        let earlierByteCount = table.counters.compactedByteCount
+        let compaction = node.host.background.run("compact", on: table.shard.loop) {
+            await #expect(throws: StorageError.cancelled) { try await node.engine.compact(table: node.definition.id) }
+        }
+        while table.counters.compactedByteCount < earlierByteCount + (8 << 20) {
+            try await node.host.time.sleep(for: .milliseconds(10))
+        }
+        #expect(try await node.engine.stopCompactions(kind: nil, id: nil) == 1)
+        await compaction.wait()
+        node.disk.faults.capacityByteCount = node.disk.usedByteCount + (1_200 << 10)
+        try await node.engine.setAutoCompactionEnabled(true, tables: [node.definition.id])
+        table.shard.maintenance.disk.requestRenewal()
+        try await node.host.time.sleep(for: .seconds(180))
+        return table.sstableByteCount
+    }
+
+    @Test func theSpaceOfAnInterruptedCompactionIsReclaimed() throws {
+        try Self.run(shardCount: 1, diskByteCount: nil) { node in
+            let byteCount = try await Self.byteCountAfterInterruption(on: node)
+            #expect(byteCount < 13 << 20 && node.engine.health.writeRejection == nil)
+        }
+    }
+
+    /// A plan that expects the space later than it comes would count it twice, and reserve too little for the pieces after it.
+    @Test func anInputFreesItsSpaceAfterItsLastPartition() throws {
+        try Self.run(shardCount: 1, diskByteCount: nil) { node in
+            try await node.engine.setAutoCompactionEnabled(false, tables: [node.definition.id])
+            try await node.writeSSTable(of: 1..<250)
+            try await node.write(0)
+            try await node.engine.flush()
+            let table = try #require(node.engine.shards[0].table(node.definition.id))
+            let small = try #require(table.sstables.min { $0.byteCount < $1.byteCount })
+            let plan = IncrementalCompaction(
+                table.sstables, sizes: [:], pieceByteLimit: 1 << 16, of: table, in: table.shard)
+            let lastPiece = try #require(plan.pieceTokens.last)
+            #expect(small.entry.tokens.overlaps(lastPiece) && small.table.tokens?.overlaps(lastPiece) == false)
+            #expect(plan.peakByteCount < table.sstableByteCount - small.byteCount / 2)
         }
     }
 
@@ -168,14 +196,7 @@ import Testing
             let node = try await Node(first, disk, definition)
             try await node.engine.setAutoCompactionEnabled(false, tables: [definition.id])
             let table = try #require(node.engine.shards[0].table(definition.id))
-            for _ in 0..<3 {
-                let older = table.sstables.map(\.generation)
-                for key in 0..<500 { try await node.write(key) }
-                try await node.engine.flush()
-                try await table.shard.maintenance.compactor.compact(table, .compaction) { files in
-                    files.filter { !older.contains($0.generation) }
-                }
-            }
+            for _ in 0..<3 { try await node.writeSSTable(of: 0..<500) }
             #expect(table.sstables.count == 3)
             await node.engine.close()
             return table.sstables[0].byteCount
@@ -205,6 +226,11 @@ import Testing
         try Self.run(shardCount: 1, diskByteCount: 32 << 20) { node in
             _ = try await node.fill()
             #expect(node.engine.health.count(of: .flush) > 0)
+        }
+        InjectedBug.active = .keepGarbage
+        try Self.run(shardCount: 1, diskByteCount: nil) { node in
+            let byteCount = try await Self.byteCountAfterInterruption(on: node)
+            #expect(byteCount > 18 << 20)
         }
     }
     #endif

@@ -71,7 +71,10 @@ package final class CompactionScheduler: @unchecked Sendable {
             // Other shards and other programs fill the disk too.
             shard.maintenance.disk.requestRenewal()
             let tables: [TableStore] = shard.tableIDs.compactMap(shard.table).filter(\.changesWithTime)
-            for table in tables where table.hasHiddenRows { shard.reconsiderHiddenRows(of: table) }
+            for table in tables {
+                table.compaction.postponedRemainders = []
+                if table.hasHiddenRows { shard.reconsiderHiddenRows(of: table) }
+            }
             recheck(tables)
         }
     }
@@ -131,17 +134,19 @@ package final class CompactionScheduler: @unchecked Sendable {
                     request.table.compaction.unclaim(request.generations)
                     request.table.compactionLock.unlockShared()
                     runningCompactions[id] = nil
-                    // The output may enable another compaction. A postponed one waits for the next trigger.
-                    if request.table.compaction.failure == nil
-                        || request.kind == .survey && request.table.compaction.hasSurveyed(request.generations)
-                    {
-                        requestCompaction(request.table)
-                    }
+                    if continues(after: request) { requestCompaction(request.table) }
                     startCompactions()
                     // Only now, so that writes see no gap between a survey and its compaction.
                     shard.ledger.addCompactions(-1)
                 })
         }
+    }
+
+    /// The output may enable another compaction. A failed one waits for the next trigger, but what it has left does not.
+    private func continues(after request: CompactionRequest) -> Bool {
+        request.table.compaction.failure == nil || request.kind == .rewriteRemainder
+            || request.kind == .survey && request.table.compaction.hasSurveyed(request.generations)
+            || request.table.compactionRequests.first?.kind == .rewriteRemainder
     }
 
     /// Reports the shard's backlog and size to `BackgroundRates` in a second, and then for as long as compactions run.
@@ -219,6 +224,7 @@ package final class CompactionScheduler: @unchecked Sendable {
                 if request.kind == .compactWhileIdle { table.compaction.addIdleCredit(-request.byteCount) }
                 try await shard.maintenance.compactor.compact(
                     generations, of: table, .compaction, isAutomatic: true, whenSplit: { _ in })
+            case .rewriteRemainder: return try await Remainders(table: table).rewrite(generations[0])
             case .survey:
                 // It says nothing about the last failure of a compaction.
                 return try await table.surveyGarbage(in: table.sstables(generations))
@@ -302,6 +308,8 @@ struct CompactionRequest {
         case survey
         /// A survey has found much garbage in the SSTables.
         case removeGarbage
+        /// An interrupted compaction has replaced much of the SSTable.
+        case rewriteRemainder
         /// The SSTable may contain partitions that the node does not own.
         case clean
         /// The SSTables may contain copies of the same texts; see `DuplicateTextDetector`.

@@ -140,7 +140,8 @@ struct CompactionSpace {
     }
 
     /// Rechecks the free space before a piece. A compaction relies on freeing finished inputs, but snapshots, backups and
-    /// readers may pin them.
+    /// readers may pin them, and its estimates may be wrong. It then waits for the rewrites ahead of it, so that it does not
+    /// take the space that they need to finish.
     func checkFreeSpace(for compaction: IncrementalCompaction, upTo end: Token, of running: ActiveCompaction)
         async throws(StorageError)
     {
@@ -151,8 +152,13 @@ struct CompactionSpace {
             needed += try await byteCount(of: file, in: file.entry.tokens.clamped(to: .minimum...end))
         }
         needed = compaction.withIndexes(needed)
-        let available: Int = try await shard.balance(needing: needed, of: \.rewriteLimit).rewriteLimit
-        if running.isCancelled { throw .cancelled }
-        if needed > available { throw shard.shortage(of: .compaction, needing: needed, available: available) }
+        while true {
+            let ahead: Int = reservation.map(shard.ledger.byteCount(aheadOf:)) ?? 0
+            let available: Int = try await shard.balance(needing: needed, of: \.rewriteLimit).rewriteLimit
+            if running.isCancelled { throw .cancelled }
+            if needed + ahead <= available { return }
+            if ahead == 0 { throw shard.shortage(of: .compaction, needing: needed, available: available) }
+            do { try await shard.host.time.sleep(for: .milliseconds(250)) } catch { throw .cancelled }
+        }
     }
 }

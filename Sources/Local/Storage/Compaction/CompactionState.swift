@@ -18,6 +18,10 @@ struct CompactionState {
     var garbage: GarbageEstimate? {
         didSet { invalidateRequests() }
     }
+    /// The remainders that could not be rewritten since the last periodic check; see `Remainders`.
+    var postponedRemainders: Set<UInt64> = [] {
+        didSet { invalidateRequests() }
+    }
     /// Exists while `garbagecollect` runs.
     weak var tombstones: TombstoneCache?
     /// The claimed SSTables that are compacted only to remove garbage.

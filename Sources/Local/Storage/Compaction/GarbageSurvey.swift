@@ -30,7 +30,9 @@ struct GarbageSurvey {
     func garbageShare() async throws(StorageError) -> Double {
         let sizes: [Int] = files.map { CompactionCandidate($0, shard: shard.tokens).byteCount }
         let byteCount: Int = sizes.reduce(0, +)
-        let count: Int = (byteCount >> 17).clamped(to: GarbageSurvey.sampleCounts)
+        // The samples read at most half as much as the compaction would, unless they would become too few.
+        let cost: Int = sampleByteCount + OverlapSet.depth(files.map(\.entry.tokens)) * GarbageSurvey.blockByteCount
+        let count: Int = (byteCount / max(128 << 10, 2 * cost)).clamped(to: GarbageSurvey.sampleCounts)
         var purge: CompactionPurge = table.purge(compacting: files)
         // Cleanup removes the partitions of other nodes.
         purge.owned = nil
@@ -53,11 +55,11 @@ struct GarbageSurvey {
         return sum / Double(count)
     }
 
-    /// The size of about 64 rows.
+    /// The size of about 64 rows, and at most of a sixty-fourth of all.
     private var sampleByteCount: Int {
         let rawByteCount: Int = files.reduce(0) { $0 + $1.table.statistics.rawByteCount }
         let rowCount: Int = files.reduce(1) { $0 + $1.table.statistics.rowCount }
-        return (64 * (rawByteCount / rowCount)).clamped(to: GarbageSurvey.sampleByteCounts)
+        return min(64 * (rawByteCount / rowCount), rawByteCount / 64).clamped(to: GarbageSurvey.sampleByteCounts)
     }
 
     private func garbageShare(in sample: SSTable.SampleScan, _ purge: CompactionPurge) async throws(StorageError)
@@ -69,13 +71,8 @@ struct GarbageSurvey {
         let merge = CompactionMerge(
             cursors, firstTokens: cursors.map { _ in .minimum }, purge: purge, inputByteLimit: sampleByteCount)
         merge.weigher = weigher
-        let expectedByteCount: Int = sampleByteCount + cursors.count * GarbageSurvey.blockByteCount
-        try await shard.throttle.spend(expectedByteCount)
         let keptByteCount: Int = try await self.keptByteCount(of: merge, startsInPartition: sample.startsInPartition)
-        // A large row is read whole.
-        if merge.inputByteCount > 2 * expectedByteCount {
-            try await shard.throttle.spend(merge.inputByteCount - expectedByteCount)
-        }
+        try await shard.throttle.spend(merge.inputByteCount + cursors.count * GarbageSurvey.blockByteCount)
         let storedByteCount: Int = merge.inputByteCount - merge.savedByteCount
         return storedByteCount > 0 ? max(0, 1 - Double(keptByteCount) / Double(storedByteCount)) : 0
     }

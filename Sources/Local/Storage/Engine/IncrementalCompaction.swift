@@ -21,9 +21,9 @@ struct IncrementalCompaction {
                 share +=
                     Double(sizes[file.generation] ?? file.byteCount) * inputTokens.clamped(to: tokens).width
                     / inputTokens.width
-                if tokens.contains(inputTokens.upperBound), !shared.contains(file.generation) {
-                    freed += file.byteCount
-                }
+                // An input is removed after its last partition, as in `rest(after:in:)`. Its range may end in a later piece.
+                let last: Token = file.table.tokens?.upperBound ?? inputTokens.lowerBound
+                if tokens.contains(last), !shared.contains(file.generation) { freed += file.byteCount }
             }
             (self.tokens, byteCount, freedByteCount) = (tokens, Int(share), freed)
         }

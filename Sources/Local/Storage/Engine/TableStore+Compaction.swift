@@ -18,6 +18,7 @@ extension TableStore {
     /// Whether a compaction may become worthwhile without any writes.
     var changesWithTime: Bool {
         compaction.failure != nil || compaction.garbage?.isPostponed == true || hasHiddenRows
+            || !compaction.postponedRemainders.isEmpty
             || sstables.contains { $0.table.statistics.tombstoneCount > 0 }
             || sstables.count > 1 && compaction.garbage != nil && !compaction.hasSurveyed(sstables.map(\.generation))
     }
@@ -69,13 +70,18 @@ extension TableStore {
             let (candidates, context): ([CompactionCandidate], CompactionContext) = (
                 rest.map(candidate), compactionContext
             )
-            for plan in GarbagePolicy(strategy: compaction.strategy, context: context).plans(candidates) {
+            // On a tight disk, the compaction that would finish a remainder may need the space that the remainder wastes.
+            let remainder: LiveSSTable? = Remainders(table: self).next(among: rest)
+            let isUrgent: Bool = remainder != nil && context.garbageLimit < GarbagePolicy.largestLimit / 2
+            let policy = GarbagePolicy(strategy: compaction.strategy, context: context)
+            for plan in isUrgent ? [] : policy.plans(candidates) {
                 addRequest(
                     CompactionRequest.Kind(plan.reason), rest.filter { plan.generations.contains($0.generation) })
                 guard plan.reason == .survey || plan.reason == .garbage else { continue }
                 let due: Set<UInt64> = Set(compaction.strategy.plans(candidates, context).flatMap(\.generations))
                 requests[requests.count - 1].settledGenerations = plan.generations.filter { !due.contains($0) }
             }
+            if requests.isEmpty || isUrgent, let remainder { addRequest(.rewriteRemainder, [remainder]) }
             if requests.isEmpty, let (kind, files) = duplicateTextRequest(among: rest) { addRequest(kind, files) }
         }
         compaction.cachedRequests = requests

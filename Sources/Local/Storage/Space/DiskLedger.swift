@@ -150,6 +150,11 @@ package final class DiskLedger: Sendable {
         }
     }
 
+    /// What the rewrites that began before one have yet to take.
+    func byteCount(aheadOf reservation: DiskReservation) -> Int {
+        state.withLock { $0.reservations.byteCount(aheadOf: reservation.id) }
+    }
+
     /// Sizes the reservation of an ingest.
     ///
     /// - Parameter decide: gets the available bytes, and returns how many to reserve. Nothing else is reserved in between.

@@ -48,6 +48,14 @@ struct Reservations {
         return entries[place].state != .waiting
     }
 
+    /// What the running rewrites ahead of one have yet to take. It is 0 for a rewrite that overtakes.
+    func byteCount(aheadOf id: Int) -> Int {
+        guard let place = entries.firstIndex(where: { $0.id == id }), entries[place].state == .running else { return 0 }
+        return entries[..<place].reduce(0) {
+            $0 + ($1.state == .running && $1.purpose != .ingest ? $1.remainingByteCount : 0)
+        }
+    }
+
     mutating func update(_ id: Int, _ change: (inout Entry) -> Void) {
         if let index = entries.firstIndex(where: { $0.id == id }) { change(&entries[index]) }
     }

@@ -26,6 +26,12 @@ import Testing
         #expect(begin(medium) == [true])
     }
 
+    @Test mutating func aRunningRewriteYieldsOnlyToEarlierOnes() {
+        let (stream, first, second, large, small) = (add(900, .ingest), add(500), add(700), add(1_500), add(100))
+        #expect(begin(first, second, large, small) == [true, true, false, true])
+        #expect([stream, first, second, small].map(reservations.byteCount(aheadOf:)) == [0, 0, 500, 0])
+    }
+
     @Test mutating func aCleanupWaitsOnlyForTheRewritesThatRun() {
         let (first, second, _) = (add(1_000), add(1_000), add(1_000, .ingest))
         #expect(begin(first, second) == [true, false])
