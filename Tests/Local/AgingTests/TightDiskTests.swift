@@ -153,6 +153,9 @@ import Testing
             let lastPiece = try #require(plan.pieceTokens.last)
             #expect(small.entry.tokens.overlaps(lastPiece) && small.table.tokens?.overlaps(lastPiece) == false)
             #expect(plan.peakByteCount < table.sstableByteCount - small.byteCount / 2)
+            let alone = IncrementalCompaction([small], sizes: [:], pieceByteLimit: 1 << 10, of: table, in: table.shard)
+            #expect(alone.isInPieces && alone.peakByteCount == small.byteCount)
+            #expect(try alone.nextPieceEnd >= #require(small.table.tokens).upperBound)
         }
     }
 

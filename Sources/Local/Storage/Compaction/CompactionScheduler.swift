@@ -144,9 +144,10 @@ package final class CompactionScheduler: @unchecked Sendable {
 
     /// The output may enable another compaction. A failed one waits for the next trigger, but what it has left does not.
     private func continues(after request: CompactionRequest) -> Bool {
-        request.table.compaction.failure == nil || request.kind == .rewriteRemainder
-            || request.kind == .survey && request.table.compaction.hasSurveyed(request.generations)
-            || request.table.compactionRequests.first?.kind == .rewriteRemainder
+        if request.table.compaction.failure == nil || request.kind == .rewriteRemainder { return true }
+        if request.kind == .survey { return request.table.compaction.hasSurveyed(request.generations) }
+        guard let next = request.table.compactionRequests.first else { return false }
+        return next.kind == .rewriteRemainder && next.generations.allSatisfy(request.generations.contains)
     }
 
     /// Reports the shard's backlog and size to `BackgroundRates` in a second, and then for as long as compactions run.
@@ -308,7 +309,7 @@ struct CompactionRequest {
         case survey
         /// A survey has found much garbage in the SSTables.
         case removeGarbage
-        /// An interrupted compaction has replaced much of the SSTable.
+        /// An interrupted compaction has replaced a part of the SSTable.
         case rewriteRemainder
         /// The SSTable may contain partitions that the node does not own.
         case clean

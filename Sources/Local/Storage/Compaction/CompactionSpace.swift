@@ -153,11 +153,11 @@ struct CompactionSpace {
         }
         needed = compaction.withIndexes(needed)
         while true {
-            let ahead: Int = reservation.map(shard.ledger.byteCount(aheadOf:)) ?? 0
+            let ahead: Int? = reservation.flatMap(shard.ledger.byteCount(aheadOf:))
             let available: Int = try await shard.balance(needing: needed, of: \.rewriteLimit).rewriteLimit
             if running.isCancelled { throw .cancelled }
-            if needed + ahead <= available { return }
-            if ahead == 0 { throw shard.shortage(of: .compaction, needing: needed, available: available) }
+            if needed + (ahead ?? 0) <= available { return }
+            if ahead == nil { throw shard.shortage(of: .compaction, needing: needed, available: available) }
             do { try await shard.host.time.sleep(for: .milliseconds(250)) } catch { throw .cancelled }
         }
     }

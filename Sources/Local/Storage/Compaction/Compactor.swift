@@ -139,7 +139,8 @@ final class Compactor: @unchecked Sendable {
         var result = CompactionResult(of: running.run)
         var isComplete: Bool = false
         repeat {
-            try await space.checkFreeSpace(for: compaction, upTo: pass.nextPieceEnd, of: running)
+            try await space.checkFreeSpace(
+                for: compaction, upTo: max(pass.nextPieceEnd, compaction.nextPieceEnd), of: running)
             guard let part = try await pass.next() else { break }
             let output: LiveSSTable? = try await open(part, of: compaction)
             let isOnlyPiece: Bool = part.isLast && compaction.doneEnd == nil

@@ -6,37 +6,42 @@ import Environment
 struct Remainders {
     let table: TableStore
 
-    /// Returns an SSTable of which so much has been replaced that the rest is worth rewriting alone. It picks the smallest rest,
-    /// because the others may need the space that this frees.
+    /// Returns the smallest remainder, because the others may need the space that its rewrite frees.
     func next(among files: [LiveSSTable]) -> LiveSSTable? {
         #if PLANTS
         if InjectedBug.isEnabled(.keepGarbage) { return nil }
         #endif
         let tokens: ClosedRange<Token> = table.shard.tokens
-        let limit: Double = 1 - table.shard.maintenance.scheduler.garbageLimit
-        return files.compactMap { (file: LiveSSTable) -> (file: LiveSSTable, byteCount: Int)? in
+        return files.filter { (file: LiveSSTable) in
             let first: Token = file.table.statistics.firstToken
             // Other shards may still need a file that reaches into their tokens.
-            guard first < file.entry.tokens.lowerBound, tokens.contains(first),
-                tokens.contains(file.table.statistics.lastToken),
-                !table.compaction.postponedRemainders.contains(file.generation)
-            else { return nil }
-            let byteCount: Int = CompactionCandidate(file, shard: tokens).byteCount
-            return Double(byteCount) <= limit * Double(file.byteCount) ? (file, byteCount) : nil
+            return first < file.entry.tokens.lowerBound && tokens.contains(first)
+                && tokens.contains(file.table.statistics.lastToken)
+                && !table.compaction.postponedRemainders.contains(file.generation)
         }
-        .min { ($0.byteCount, $0.file.generation) < ($1.byteCount, $1.file.generation) }?.file
+        .min { CompactionCandidate($0, shard: tokens).byteCount < CompactionCandidate($1, shard: tokens).byteCount }
     }
 
-    /// Postpones a remainder that a snapshot keeps or that does not fit. That is no failure: other compactions may succeed.
+    /// Postpones a remainder that would free too little or does not fit. That is no failure: other compactions may succeed.
     func rewrite(_ generation: UInt64) async throws(StorageError) {
-        defer {
-            let postponed: Set<UInt64> = table.compaction.postponedRemainders.union([generation])
-            // After a success, the others may fit.
-            table.compaction.postponedRemainders = table.sstables([generation]).isEmpty ? [] : postponed
-        }
-        for file in table.sstables([generation]) where await table.shard.backups.keeps(file, of: table) { return }
-        do throws(StorageError) { try await table.shard.maintenance.compactor.compact([generation], of: table) } catch {
+        table.compaction.postponedRemainders.insert(generation)
+        guard try await isWorthRewriting(generation) else { return }
+        do throws(StorageError) {
+            let isDone: Bool = try await table.shard.maintenance.compactor.compact(
+                [generation], of: table, whenSplit: { _ in })
+            // After a success, the others may fit. Otherwise it has yielded to a task that needs the table's lock.
+            let others: Set<UInt64> = table.compaction.postponedRemainders.subtracting([generation])
+            table.compaction.postponedRemainders = isDone ? [] : others
+        } catch {
             guard case .outOfSpace = error else { throw error }
         }
+    }
+
+    private func isWorthRewriting(_ generation: UInt64) async throws(StorageError) -> Bool {
+        guard let file = table.sstables([generation]).first else { return false }
+        let byteCount: Int = file.table.scale(try await file.table.byteCount(in: file.entry.tokens, table.shard.cache))
+        let share: Double = 1 - Double(byteCount) / Double(file.byteCount)
+        guard share >= table.shard.maintenance.scheduler.garbageLimit else { return false }
+        return await !table.shard.backups.keeps(file, of: table)
     }
 }

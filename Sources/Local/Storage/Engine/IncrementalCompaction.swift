@@ -16,14 +16,16 @@ struct IncrementalCompaction {
 
         init(_ tokens: ClosedRange<Token>, of inputs: [LiveSSTable], _ sizes: [UInt64: Int], _ shared: Set<UInt64>) {
             var (share, freed): (Double, Int) = (0, 0)
-            for file in inputs where file.entry.tokens.overlaps(tokens) {
-                let inputTokens: ClosedRange<Token> = file.entry.tokens
+            for file in inputs {
+                // As in `rest(after:in:)`, an input ends with its last partition. Its range may reach into later pieces.
+                let inputTokens: ClosedRange<Token> = file.table.tokens ?? file.entry.tokens
+                guard inputTokens.overlaps(tokens) else { continue }
                 share +=
                     Double(sizes[file.generation] ?? file.byteCount) * inputTokens.clamped(to: tokens).width
                     / inputTokens.width
-                // An input is removed after its last partition, as in `rest(after:in:)`. Its range may end in a later piece.
-                let last: Token = file.table.tokens?.upperBound ?? inputTokens.lowerBound
-                if tokens.contains(last), !shared.contains(file.generation) { freed += file.byteCount }
+                if tokens.contains(inputTokens.upperBound), !shared.contains(file.generation) {
+                    freed += file.byteCount
+                }
             }
             (self.tokens, byteCount, freedByteCount) = (tokens, Int(share), freed)
         }
@@ -172,6 +174,12 @@ struct IncrementalCompaction {
         let replaced: Int = inputs.reduce(0) { $0 + $1.byteCount } - rest.reduce(0) { $0 + $1.byteCount }
         heldByteCount += (part.output?.byteCount ?? 0) - replaced
         (inputs, doneEnd) = (rest, part.end)
+    }
+
+    /// The end of the first piece that has a partition of the remaining inputs.
+    var nextPieceEnd: Token {
+        let first: Token = inputs.compactMap(\.table.tokens?.lowerBound).min() ?? .minimum
+        return pieces.first { $0.end >= first }?.end ?? .maximum
     }
 
     var isInPieces: Bool { pieces.count > 1 }

@@ -67,21 +67,20 @@ extension TableStore {
             let rest: [LiveSSTable] = unclaimed.filter { file in
                 file.table.toleratedCorruption == nil && !expired.contains { $0.generation == file.generation }
             }
-            let (candidates, context): ([CompactionCandidate], CompactionContext) = (
-                rest.map(candidate), compactionContext
-            )
-            // On a tight disk, the compaction that would finish a remainder may need the space that the remainder wastes.
+            let context: CompactionContext = compactionContext
             let remainder: LiveSSTable? = Remainders(table: self).next(among: rest)
-            let isUrgent: Bool = remainder != nil && context.garbageLimit < GarbagePolicy.largestLimit / 2
-            let policy = GarbagePolicy(strategy: compaction.strategy, context: context)
-            for plan in isUrgent ? [] : policy.plans(candidates) {
+            // On a tight disk, the compaction that would finish a remainder may need the space that the remainder wastes.
+            let urgent: LiveSSTable? = context.garbageLimit < GarbagePolicy.largestLimit / 2 ? remainder : nil
+            if let urgent { addRequest(.rewriteRemainder, [urgent]) }
+            let candidates: [CompactionCandidate] = rest.filter { $0.generation != urgent?.generation }.map(candidate)
+            for plan in GarbagePolicy(strategy: compaction.strategy, context: context).plans(candidates) {
                 addRequest(
                     CompactionRequest.Kind(plan.reason), rest.filter { plan.generations.contains($0.generation) })
                 guard plan.reason == .survey || plan.reason == .garbage else { continue }
                 let due: Set<UInt64> = Set(compaction.strategy.plans(candidates, context).flatMap(\.generations))
                 requests[requests.count - 1].settledGenerations = plan.generations.filter { !due.contains($0) }
             }
-            if requests.isEmpty || isUrgent, let remainder { addRequest(.rewriteRemainder, [remainder]) }
+            if requests.isEmpty, let remainder { addRequest(.rewriteRemainder, [remainder]) }
             if requests.isEmpty, let (kind, files) = duplicateTextRequest(among: rest) { addRequest(kind, files) }
         }
         compaction.cachedRequests = requests

@@ -150,8 +150,8 @@ package final class DiskLedger: Sendable {
         }
     }
 
-    /// What the rewrites that began before one have yet to take.
-    func byteCount(aheadOf reservation: DiskReservation) -> Int {
+    /// What the rewrites that began before one have yet to take, or nil if there are none.
+    func byteCount(aheadOf reservation: DiskReservation) -> Int? {
         state.withLock { $0.reservations.byteCount(aheadOf: reservation.id) }
     }
 

@@ -48,12 +48,13 @@ struct Reservations {
         return entries[place].state != .waiting
     }
 
-    /// What the running rewrites ahead of one have yet to take. It is 0 for a rewrite that overtakes.
-    func byteCount(aheadOf id: Int) -> Int {
-        guard let place = entries.firstIndex(where: { $0.id == id }), entries[place].state == .running else { return 0 }
-        return entries[..<place].reduce(0) {
-            $0 + ($1.state == .running && $1.purpose != .ingest ? $1.remainingByteCount : 0)
+    /// What the running rewrites ahead of one have yet to take. Nil if there are none, or if it overtakes.
+    func byteCount(aheadOf id: Int) -> Int? {
+        guard let place = entries.firstIndex(where: { $0.id == id }), entries[place].state == .running else {
+            return nil
         }
+        let ahead: [Entry] = entries[..<place].filter { $0.state == .running && $0.purpose != .ingest }
+        return ahead.isEmpty ? nil : ahead.reduce(0) { $0 + $1.remainingByteCount }
     }
 
     mutating func update(_ id: Int, _ change: (inout Entry) -> Void) {

@@ -29,7 +29,9 @@ import Testing
     @Test mutating func aRunningRewriteYieldsOnlyToEarlierOnes() {
         let (stream, first, second, large, small) = (add(900, .ingest), add(500), add(700), add(1_500), add(100))
         #expect(begin(first, second, large, small) == [true, true, false, true])
-        #expect([stream, first, second, small].map(reservations.byteCount(aheadOf:)) == [0, 0, 500, 0])
+        #expect([stream, first, second, small].map(reservations.byteCount(aheadOf:)) == [nil, nil, 500, nil])
+        reservations.update(first) { $0.remainingByteCount = 0 }
+        #expect(reservations.byteCount(aheadOf: second) == 0)
     }
 
     @Test mutating func aCleanupWaitsOnlyForTheRewritesThatRun() {
