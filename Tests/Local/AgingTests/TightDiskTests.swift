@@ -139,6 +139,13 @@ import Testing
         }
     }
 
+    /// A merge needs about one SSTable of each sorted run, and those up to twice the size of a piece are not split.
+    @Test(arguments: [1 << 30, 100 << 30, 2 << 40, 16 << 40, 100 << 40]) func theFloorHoldsSeveralRuns(byteCount: Int) {
+        var balance = DiskBalance(freeByteCount: 0, tableByteCount: byteCount)
+        balance.freeByteCount = balance.floorByteCount
+        #expect(balance.sharedRewriteLimit >= 6 * 2 * balance.pieceByteLimit)
+    }
+
     /// A plan that expects the space later than it comes would count it twice, and reserve too little for the pieces after it.
     @Test func anInputFreesItsSpaceAfterItsLastPartition() throws {
         try Self.run(shardCount: 1, diskByteCount: nil) { node in

@@ -72,7 +72,7 @@ package final class CompactionScheduler: @unchecked Sendable {
             shard.maintenance.disk.requestRenewal()
             let tables: [TableStore] = shard.tableIDs.compactMap(shard.table).filter(\.changesWithTime)
             for table in tables {
-                table.compaction.postponedRemainders = []
+                if Remainders(table: table).areUrgent { table.compaction.remainders.postponed = [] }
                 if table.hasHiddenRows { shard.reconsiderHiddenRows(of: table) }
             }
             recheck(tables)

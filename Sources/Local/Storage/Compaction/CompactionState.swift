@@ -18,8 +18,7 @@ struct CompactionState {
     var garbage: GarbageEstimate? {
         didSet { invalidateRequests() }
     }
-    /// The remainders that could not be rewritten since the last periodic check; see `Remainders`.
-    var postponedRemainders: Set<UInt64> = [] {
+    var remainders: Remainders.State = Remainders.State() {
         didSet { invalidateRequests() }
     }
     /// Exists while `garbagecollect` runs.

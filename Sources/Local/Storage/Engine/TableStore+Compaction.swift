@@ -18,7 +18,7 @@ extension TableStore {
     /// Whether a compaction may become worthwhile without any writes.
     var changesWithTime: Bool {
         compaction.failure != nil || compaction.garbage?.isPostponed == true || hasHiddenRows
-            || !compaction.postponedRemainders.isEmpty
+            || !compaction.remainders.postponed.isEmpty
             || sstables.contains { $0.table.statistics.tombstoneCount > 0 }
             || sstables.count > 1 && compaction.garbage != nil && !compaction.hasSurveyed(sstables.map(\.generation))
     }
@@ -69,9 +69,11 @@ extension TableStore {
             }
             let context: CompactionContext = compactionContext
             let remainder: LiveSSTable? = Remainders(table: self).next(among: rest)
-            // On a tight disk, the compaction that would finish a remainder may need the space that the remainder wastes.
-            let urgent: LiveSSTable? = context.garbageLimit < GarbagePolicy.largestLimit / 2 ? remainder : nil
-            if let urgent { addRequest(.rewriteRemainder, [urgent]) }
+            let urgent: LiveSSTable? = Remainders(table: self).areUrgent ? remainder : nil
+            if let urgent {
+                addRequest(.rewriteRemainder, [urgent])
+                requests.insert(requests.removeLast(), at: 0)
+            }
             let candidates: [CompactionCandidate] = rest.filter { $0.generation != urgent?.generation }.map(candidate)
             for plan in GarbagePolicy(strategy: compaction.strategy, context: context).plans(candidates) {
                 addRequest(

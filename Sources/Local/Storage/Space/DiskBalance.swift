@@ -18,7 +18,7 @@ package struct DiskBalance: Sendable, Equatable {
         var refusesWrites: Bool { self == .onlyDeletions || self == .full }
     }
 
-    /// A disk that is large enough for this floor needs a higher one only if it has very large SSTables.
+    /// A disk that is large enough for this floor needs a higher one only for very large SSTables and pieces.
     static let ampleFloorByteCount: Int = 8 << 30
 
     /// What the file system reports.
@@ -39,10 +39,11 @@ package struct DiskBalance: Sendable, Equatable {
     /// The space available to tables. It excludes snapshots, the commit log and the files of other programs.
     package var diskByteCount: Int { freeByteCount + tableByteCount + returningByteCount }
 
-    /// The free space that writes leave to rewrites. It holds the largest SSTable, so that any can be split into pieces.
+    /// The free space that writes leave to rewrites. It holds the largest SSTable, so that any can be split into pieces, and
+    /// sixteen pieces, so that several sorted runs can be merged.
     package var floorByteCount: Int {
         max(
-            min(diskByteCount / 16, DiskBalance.ampleFloorByteCount),
+            min(diskByteCount / 16, max(DiskBalance.ampleFloorByteCount, diskByteCount / 256)),
             min(diskByteCount / 10, largestSSTableByteCount / 4 * 5))
     }
 
