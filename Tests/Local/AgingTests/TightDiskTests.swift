@@ -139,11 +139,42 @@ import Testing
         }
     }
 
-    /// A merge needs about one SSTable of each sorted run, and those up to twice the size of a piece are not split.
-    @Test(arguments: [1 << 30, 100 << 30, 2 << 40, 16 << 40, 100 << 40]) func theFloorHoldsSeveralRuns(byteCount: Int) {
-        var balance = DiskBalance(freeByteCount: 0, tableByteCount: byteCount)
-        balance.freeByteCount = balance.floorByteCount
-        #expect(balance.sharedRewriteLimit >= 6 * 2 * balance.pieceByteLimit)
+    /// Writes and then deletions take all that they may, on disks from 1 GiB to 128 TiB and beside a stream. A merge needs about one
+    /// SSTable of each sorted run, and those up to twice the size of a piece are not split.
+    @Test func whatWritesLeaveHoldsASplitAndSeveralRuns() {
+        var random = SeededGenerator(seed: 1)
+        for _ in 0..<1_000 {
+            let disk = Int(exp2(Double.random(in: 30...47, using: &random)))
+            var balance = DiskBalance(freeByteCount: disk, tableByteCount: 0)
+            balance.largestSSTableByteCount = disk / Int.random(in: 16...1_024, using: &random)
+            balance.ingestByteCount = Bool.random(using: &random) ? 0 : Int.random(in: 0..<disk, using: &random)
+            let free = (0..<disk).bisect {
+                (balance.freeByteCount, balance.tableByteCount) = ($0, disk - $0)
+                return balance.pressure != .full
+            }
+            (balance.freeByteCount, balance.tableByteCount) = (free, disk - free)
+            #expect(balance.sharedRewriteLimit >= balance.largestSSTableByteCount, "\(balance)")
+            #expect(balance.sharedRewriteLimit >= 5 * 2 * balance.pieceByteLimit, "\(balance)")
+        }
+    }
+
+    /// Otherwise the waiting command would keep the table's small compactions from starting, and writes would be throttled.
+    @Test func aLongCompactionOnAHalfFullDiskYieldsToAWaitingCommand() throws {
+        try Self.run(shardCount: 1, diskByteCount: 48 << 20) { node in
+            for key in 0..<1_800 { try await node.write(key) }
+            try await node.engine.compact(table: node.definition.id)
+            let table = try #require(node.engine.shards[0].table(node.definition.id))
+            #expect(await table.shard.isDiskShort())
+            let compaction = node.host.background.run("compact", on: table.shard.loop) {
+                await #expect(throws: Never.self) { try await node.engine.compact(table: node.definition.id) }
+            }
+            while table.compaction.active.isEmpty { try await node.host.time.sleep(for: .milliseconds(10)) }
+            let earlierByteCount = table.counters.compactedByteCount
+            await table.compactionLock.lockExclusive()
+            #expect(table.counters.compactedByteCount - earlierByteCount < table.sstableByteCount / 4)
+            table.compactionLock.unlockExclusive()
+            await compaction.wait()
+        }
     }
 
     /// A plan that expects the space later than it comes would count it twice, and reserve too little for the pieces after it.

@@ -68,10 +68,11 @@ struct CompactionSpace {
     {
         let available: Int = limit(balance)
         if whole.neededByteCount <= available { return whole }
-        var chosen: [LiveSSTable] = whole.inputs.sorted {
+        let sorted: [LiveSSTable] = whole.inputs.sorted {
             ($0.byteCount, $0.generation) < ($1.byteCount, $1.generation)
         }
-        while chosen.count > 1, compaction(of: chosen).neededByteCount > available { chosen.removeLast() }
+        let count: Int = sorted.indices.bisect { compaction(of: Array(sorted[...$0])).neededByteCount > available }
+        let chosen: [LiveSSTable] = Array(sorted[..<count])
         guard (isAutomatic ? OverlapSet.depth(chosen.map(\.entry.tokens)) : chosen.count) > 1 else {
             throw shard.shortage(of: .compaction, needing: whole.neededByteCount, available: available)
         }

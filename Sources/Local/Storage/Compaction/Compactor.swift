@@ -156,8 +156,12 @@ final class Compactor: @unchecked Sendable {
             if let description = part.output { result.outputs.append(description) }
             table.counters.compactedByteCount += part.output?.byteCount ?? 0
             isComplete = part.isLast
-            // Stopping leaves both the output and its inputs on the disk.
-            if !isComplete, yields, table.compactionLock.isAwaited, await !shard.isDiskShort() { break }
+            // A waiting task holds up all other compactions of the table. But stopping leaves both the output and its inputs.
+            if !isComplete, yields, table.compactionLock.isAwaited,
+                (try? await shard.ledger.measure())?.allowsInterruption(holding: compaction.heldByteCount) == true
+            {
+                break
+            }
         } while !isComplete
         result.count(pass)
         return (result, isComplete)

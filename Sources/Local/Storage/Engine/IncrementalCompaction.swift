@@ -10,25 +10,9 @@ struct IncrementalCompaction {
     private struct Piece {
         let tokens: ClosedRange<Token>
         /// The piece's share of the inputs, assuming evenly distributed partitions.
-        let byteCount: Int
+        var byteCount: Int = 0
         /// The size of the inputs that end in this piece and are not shared with another shard.
-        let freedByteCount: Int
-
-        init(_ tokens: ClosedRange<Token>, of inputs: [LiveSSTable], _ sizes: [UInt64: Int], _ shared: Set<UInt64>) {
-            var (share, freed): (Double, Int) = (0, 0)
-            for file in inputs {
-                // As in `rest(after:in:)`, an input ends with its last partition. Its range may reach into later pieces.
-                let inputTokens: ClosedRange<Token> = file.table.tokens ?? file.entry.tokens
-                guard inputTokens.overlaps(tokens) else { continue }
-                share +=
-                    Double(sizes[file.generation] ?? file.byteCount) * inputTokens.clamped(to: tokens).width
-                    / inputTokens.width
-                if tokens.contains(inputTokens.upperBound), !shared.contains(file.generation) {
-                    freed += file.byteCount
-                }
-            }
-            (self.tokens, byteCount, freedByteCount) = (tokens, Int(share), freed)
-        }
+        var freedByteCount: Int = 0
 
         var end: Token { tokens.upperBound }
     }
@@ -89,11 +73,28 @@ struct IncrementalCompaction {
                     shard.tokens.contains)
         }
         let generations: Set<UInt64> = Set(shared.map(\.generation))
-        self.pieces = zip(starts, ends).map { Piece($0...max($0, $1), of: inputs, sizes, generations) }
+        var pieces: [Piece] = zip(starts, ends).map { Piece(tokens: $0...max($0, $1)) }
+        for file in inputs {
+            let freed: Int = generations.contains(file.generation) ? 0 : file.byteCount
+            IncrementalCompaction.spread(file, sizes[file.generation] ?? file.byteCount, freeing: freed, over: &pieces)
+        }
+        self.pieces = pieces
         // `StripeConversion` knows which shards have already written their parts of a single file.
         self.sharedByteCount =
             inputs.map(\.isShared) == [true]
             ? 0 : shared.reduce(0) { $0 + $1.byteCount - (sizes[$1.generation] ?? $1.byteCount) }
+    }
+
+    private static func spread(_ file: LiveSSTable, _ byteCount: Int, freeing freed: Int, over pieces: inout [Piece]) {
+        // As in `rest(after:in:)`, an input ends with its last partition. Its range may reach into later pieces.
+        let tokens: ClosedRange<Token> = file.table.tokens ?? file.entry.tokens
+        var index: Int = pieces.indices.bisect { pieces[$0].end >= tokens.lowerBound }
+        while index < pieces.count, pieces[index].tokens.overlaps(tokens) {
+            let share: Double = tokens.clamped(to: pieces[index].tokens).width / tokens.width
+            pieces[index].byteCount += Int(Double(byteCount) * share)
+            if pieces[index].end >= tokens.upperBound { pieces[index].freedByteCount += freed }
+            index += 1
+        }
     }
 
     /// Splits `tokens` into `count` equal ranges and returns the last token of each range that overlaps `span`.
@@ -199,5 +200,17 @@ struct IncrementalCompaction {
             used += Int(Double(piece.byteCount) * keptShare) - piece.freedByteCount
         }
         return withIndexes(peak)
+    }
+}
+
+extension Range<Int> {
+    /// Returns the first number from which on a condition holds, or the upper bound if it never does.
+    func bisect(_ holds: (Int) -> Bool) -> Int {
+        var (low, high): (Int, Int) = (lowerBound, upperBound)
+        while low < high {
+            let middle: Int = low + (high - low) / 2
+            if holds(middle) { high = middle } else { low = middle + 1 }
+        }
+        return low
     }
 }

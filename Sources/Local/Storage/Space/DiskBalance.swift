@@ -39,12 +39,12 @@ package struct DiskBalance: Sendable, Equatable {
     /// The space available to tables. It excludes snapshots, the commit log and the files of other programs.
     package var diskByteCount: Int { freeByteCount + tableByteCount + returningByteCount }
 
-    /// The free space that writes leave to rewrites. It holds the largest SSTable, so that any can be split into pieces, and
-    /// sixteen pieces, so that several sorted runs can be merged.
+    /// The free space that writes leave to rewrites. What deletions leave of it holds the largest SSTable, so that any can
+    /// be split into pieces. It also holds sixteen pieces, so that several sorted runs can be merged.
     package var floorByteCount: Int {
         max(
             min(diskByteCount / 16, max(DiskBalance.ampleFloorByteCount, diskByteCount / 256)),
-            min(diskByteCount / 10, largestSSTableByteCount / 4 * 5))
+            min(diskByteCount / 10, largestSSTableByteCount / 5 * 8))
     }
 
     /// The space above the floor that other work leaves to writes.
@@ -88,5 +88,11 @@ package struct DiskBalance: Sendable, Equatable {
         return writable + floorByteCount / 4 > 0 && freeByteCount > rewriteByteCount ? .onlyDeletions : .full
     }
 
-    private var unreservedByteCount: Int { max(0, freeByteCount - ingestByteCount) }
+    /// Whether a compaction that has taken this much space may stop for another task.
+    func allowsInterruption(holding byteCount: Int) -> Bool { !isShort || byteCount <= unreservedByteCount / 4 }
+
+    /// Writes may take the space that an ingest has reserved. It then gives way, and rewrites keep theirs.
+    private var unreservedByteCount: Int {
+        max(freeByteCount - ingestByteCount, min(freeByteCount, floorByteCount + headroomByteCount))
+    }
 }

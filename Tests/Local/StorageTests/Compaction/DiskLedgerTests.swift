@@ -65,7 +65,7 @@ import Testing
         var balance = DiskBalance(freeByteCount: 1 << 40, tableByteCount: 1 << 40)
         #expect(balance.floorByteCount == 8 << 30)
         balance.largestSSTableByteCount = 50 << 30
-        #expect(balance.floorByteCount == 125 << 29)
+        #expect(balance.floorByteCount == 80 << 30)
         balance.largestSSTableByteCount = 1 << 40
         #expect(balance.floorByteCount == (2 << 40) / 10)
     }
