@@ -177,6 +177,22 @@ import Testing
         }
     }
 
+    @Test func aSecondCommandDoesNotBlockAutomaticCompactions() throws {
+        try Self.run(shardCount: 1, diskByteCount: 48 << 20) { node in
+            for key in 0..<600 { try await node.write(key) }
+            try await node.engine.compact(table: node.definition.id)
+            let table = try #require(node.engine.shards[0].table(node.definition.id))
+            let commands = (0..<2).map { _ in
+                node.host.background.run("compact", on: table.shard.loop) {
+                    await #expect(throws: Never.self) { try await node.engine.compact(table: node.definition.id) }
+                }
+            }
+            try await node.host.time.sleep(for: .milliseconds(300))
+            #expect(table.compaction.active.count == 1 && table.compactionLock.isOpen)
+            for command in commands { await command.wait() }
+        }
+    }
+
     /// A plan that expects the space later than it comes would count it twice, and reserve too little for the pieces after it.
     @Test func anInputFreesItsSpaceAfterItsLastPartition() throws {
         try Self.run(shardCount: 1, diskByteCount: nil) { node in

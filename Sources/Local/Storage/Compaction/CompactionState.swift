@@ -21,6 +21,9 @@ struct CompactionState {
     var remainders: Remainders.State = Remainders.State() {
         didSet { invalidateRequests() }
     }
+    /// Lets requested compactions run one after another. Two would otherwise keep yielding the table's lock to each other, and no
+    /// automatic compaction could start.
+    let commandLock: CompactionLock = CompactionLock {}
     /// Exists while `garbagecollect` runs.
     weak var tombstones: TombstoneCache?
     /// The claimed SSTables that are compacted only to remove garbage.

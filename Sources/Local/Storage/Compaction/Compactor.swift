@@ -47,6 +47,9 @@ final class Compactor: @unchecked Sendable {
     ) async throws(StorageError) {
         shard.ledger.addCompactions(1)
         defer { shard.ledger.addCompactions(-1) }
+        let commandLock: CompactionLock = table.compaction.commandLock
+        await commandLock.lockExclusive()
+        defer { commandLock.unlockExclusive() }
         await table.compactionLock.lockExclusive()
         var remaining: [UInt64] = choose(table.compactable).map(\.generation)
         while !table.compaction.isBlocked, !shard.isClosed {

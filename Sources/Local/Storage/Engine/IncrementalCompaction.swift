@@ -25,7 +25,7 @@ struct IncrementalCompaction {
     private(set) var inputs: [LiveSSTable]
     /// The token up to which the compaction is done. Nil at the start.
     private(set) var doneEnd: Token?
-    /// The size of the finished pieces, less that of the inputs which they have made obsolete.
+    /// The size of the finished pieces with their indexes, less that of the inputs which they have made obsolete.
     private(set) var heldByteCount: Int = 0
     private let shard: ShardStore
     /// The token range that the inputs cover together.
@@ -173,7 +173,7 @@ struct IncrementalCompaction {
     /// - Parameter rest: the result of `rest(after:in:)`.
     mutating func advance(past part: CompactionPart, keeping rest: [LiveSSTable]) {
         let replaced: Int = inputs.reduce(0) { $0 + $1.byteCount } - rest.reduce(0) { $0 + $1.byteCount }
-        heldByteCount += (part.output?.byteCount ?? 0) - replaced
+        heldByteCount += withIndexes((part.output?.byteCount ?? 0) - replaced)
         (inputs, doneEnd) = (rest, part.end)
     }
 

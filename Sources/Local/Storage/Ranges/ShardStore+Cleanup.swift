@@ -51,9 +51,22 @@ extension ShardStore {
         // If there is nothing to remove, do not wait for compactions.
         if try await withUnownedRows(table.sstables, owned).isEmpty { return table.counters.cleanedCount - before }
         await table.compactionLock.lockExclusive()
-        defer { table.compactionLock.unlockExclusive() }
         // Keep only the generations, because holding the SSTables would keep each on disk until all are done.
-        let generations: [UInt64] = try await withUnownedRows(table.sstables, owned).map(\.generation)
+        let generations: [UInt64]
+        do throws(StorageError) {
+            generations = try await withUnownedRows(table.sstables, owned).map(\.generation)
+        } catch {
+            table.compactionLock.unlockExclusive()
+            throw error
+        }
+        // The other SSTables are compacted meanwhile, or writes would be throttled.
+        table.compaction.claim(generations, settled: generations)
+        table.compactionLock.downgradeToShared()
+        defer {
+            table.compaction.unclaim(generations)
+            table.compactionLock.unlockShared()
+            maintenance.scheduler.requestCompaction(table)
+        }
         for generation in generations {
             try table.checkIsNotHealing(generation)
             table.rangeState.pinned.remove(generation)

@@ -88,8 +88,12 @@ package struct DiskBalance: Sendable, Equatable {
         return writable + floorByteCount / 4 > 0 && freeByteCount > rewriteByteCount ? .onlyDeletions : .full
     }
 
-    /// Whether a compaction that has taken this much space may stop for another task.
-    func allowsInterruption(holding byteCount: Int) -> Bool { !isShort || byteCount <= unreservedByteCount / 4 }
+    /// Whether a compaction that has taken this much space may stop for another task. That space no longer counts as
+    /// returning then, so all shards together strand at most an eighth of the floor.
+    func allowsInterruption(holding byteCount: Int) -> Bool {
+        let spare: Int = freeByteCount + returningByteCount - floorByteCount / 8 * 7
+        return !isShort || byteCount <= max(0, min(unreservedByteCount / 4, spare))
+    }
 
     /// Writes may take the space that an ingest has reserved. It then gives way, and rewrites keep theirs.
     private var unreservedByteCount: Int {

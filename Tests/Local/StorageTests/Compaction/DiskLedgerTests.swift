@@ -61,6 +61,15 @@ import Testing
         }
     }
 
+    @Test func manyShardsThatYieldTogetherKeepMostOfTheFloor() {
+        var balance = DiskBalance(freeByteCount: 36 << 20, tableByteCount: 1_500 << 20, returningByteCount: 64 << 20)
+        while balance.returningByteCount > 0, balance.allowsInterruption(holding: 4 << 20) {
+            balance.returningByteCount -= 4 << 20
+            balance.tableByteCount += 4 << 20
+        }
+        #expect(balance.floorByteCount == 100 << 20 && balance.returningByteCount == 52 << 20)
+    }
+
     @Test func theFloorOfALargeDiskFollowsItsLargestSSTable() {
         var balance = DiskBalance(freeByteCount: 1 << 40, tableByteCount: 1 << 40)
         #expect(balance.floorByteCount == 8 << 30)
