@@ -193,6 +193,25 @@ import Testing
         }
     }
 
+    @Test func flushesAreCompactedWhileACommandWaitsForALongHolderOfTheLock() throws {
+        try Self.run(shardCount: 1, diskByteCount: nil) { node in
+            let table = try #require(node.engine.shards[0].table(node.definition.id))
+            #expect(table.compactionLock.tryLockShared())
+            let command = node.host.background.run("compact", on: table.shard.loop) {
+                await #expect(throws: Never.self) { try await node.engine.compact(table: node.definition.id) }
+            }
+            for key in 0..<240 {
+                try await node.write(key)
+                guard key % 4 == 3 else { continue }
+                try await node.engine.flush()
+                try await node.host.time.sleep(for: .seconds(1))
+                #expect(table.compactionLock.isAwaited && table.readDepth <= CompactionBackpressure.throttleDepth)
+            }
+            table.compactionLock.unlockShared()
+            await command.wait()
+        }
+    }
+
     /// A plan that expects the space later than it comes would count it twice, and reserve too little for the pieces after it.
     @Test func anInputFreesItsSpaceAfterItsLastPartition() throws {
         try Self.run(shardCount: 1, diskByteCount: nil) { node in

@@ -1,11 +1,13 @@
 /// A shared/exclusive lock on a table's SSTables. Compactions share it.
 ///
 /// A waiter for exclusive access blocks new compactions, and resumable compactions stop at their next opportunity
-/// (`isAwaited`).
+/// (`isAwaited`). While a holder keeps the waiter out anyway, the compactions that writes depend on may overtake it.
 ///
 /// `Sendable` is unchecked because it is used only on the event loop of the shard that owns the table.
 final class CompactionLock: @unchecked Sendable {
     private var sharerCount = 0
+    /// Those of the sharers that have overtaken a waiter.
+    private var overtakerCount: Int = 0
     private var isLockedExclusively = false
     private var waiting: [UnsafeContinuation<Void, Never>] = []
     /// Called when blocked compactions may start again.
@@ -28,7 +30,19 @@ final class CompactionLock: @unchecked Sendable {
         return true
     }
 
-    func unlockShared() {
+    /// Overtakers alone never admit another, so the waiter's turn comes.
+    var mayBeOvertaken: Bool { isAwaited && sharerCount > overtakerCount }
+
+    /// Acquires shared access ahead of a waiter. `unlockShared(overtaking: true)` must follow.
+    func tryOvertake() -> Bool {
+        if !mayBeOvertaken { return false }
+        sharerCount += 1
+        overtakerCount += 1
+        return true
+    }
+
+    func unlockShared(overtaking: Bool = false) {
+        if overtaking { overtakerCount -= 1 }
         sharerCount -= 1
         admitNext()
     }

@@ -132,7 +132,7 @@ package final class CompactionScheduler: @unchecked Sendable {
                 work: shard.host.background.run("compact", on: shard.loop) { [self, shard] in
                     await execute(request)
                     request.table.compaction.unclaim(request.generations)
-                    request.table.compactionLock.unlockShared()
+                    request.table.compactionLock.unlockShared(overtaking: request.overtakes)
                     runningCompactions[id] = nil
                     if continues(after: request) { requestCompaction(request.table) }
                     startCompactions()
@@ -184,19 +184,32 @@ package final class CompactionScheduler: @unchecked Sendable {
         var best: CompactionRequest?
         compactionQueue.removeAll { table in
             guard table.compaction.isAutoCompactionEnabled else { return true }
-            guard !table.compaction.isBlocked, table.compactionLock.isOpen else { return false }
-            let requests: [CompactionRequest] = table.compactionRequests
+            let overtakes: Bool = table.compactionLock.mayBeOvertaken && hasBacklog(table)
+            guard !table.compaction.isBlocked, table.compactionLock.isOpen || overtakes else { return false }
+            var requests: [CompactionRequest] = table.compactionRequests
+            // The cleanups of many SSTables would otherwise take every slot from a backlog of flushes.
+            if requests.first?.kind == .clean, table.compaction.failure == nil, hasBacklog(table) {
+                requests = requests.filter { $0.kind == .compact } + requests.filter { $0.kind != .compact }
+            }
             if let request = requests.first(where: {
                 slots.admits($0.byteCount) && !(isSurveying && $0.kind == .survey)
+                    && (!overtakes || $0.kind == .compact)
             }),
                 best.map({ request.byteCount < $0.byteCount }) ?? true
             {
                 best = request
+                best?.overtakes = overtakes
             }
             return requests.isEmpty
         }
-        guard let best, best.table.compactionLock.tryLockShared() else { return nil }
-        return best
+        guard let best else { return nil }
+        let lock: CompactionLock = best.table.compactionLock
+        return (best.overtakes ? lock.tryOvertake() : lock.tryLockShared()) ? best : nil
+    }
+
+    /// Whether writes will soon be throttled unless the table is compacted.
+    private func hasBacklog(_ table: TableStore) -> Bool {
+        table.pendingCompactionDepth >= CompactionBackpressure.throttleDepth / 2
     }
 
     private func execute(_ request: CompactionRequest) async {
@@ -224,7 +237,8 @@ package final class CompactionScheduler: @unchecked Sendable {
                 }
                 if request.kind == .compactWhileIdle { table.compaction.addIdleCredit(-request.byteCount) }
                 try await shard.maintenance.compactor.compact(
-                    generations, of: table, .compaction, isAutomatic: true, whenSplit: { _ in })
+                    generations, of: table, .compaction, isAutomatic: true,
+                    whenSplit: request.overtakes ? nil : { _ in })
             case .rewriteRemainder: return try await Remainders(table: table).rewrite(generations[0])
             case .survey:
                 // It says nothing about the last failure of a compaction.
@@ -335,4 +349,6 @@ struct CompactionRequest {
     let byteCount: Int
     /// Those of the SSTables that the strategy itself would leave alone. They are no backlog that should slow writes.
     var settledGenerations: [UInt64] = []
+    /// Whether it starts although a task waits for the table's lock. It then does not yield to that task.
+    var overtakes: Bool = false
 }

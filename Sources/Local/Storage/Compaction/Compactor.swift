@@ -49,7 +49,11 @@ final class Compactor: @unchecked Sendable {
         defer { shard.ledger.addCompactions(-1) }
         let commandLock: CompactionLock = table.compaction.commandLock
         await commandLock.lockExclusive()
-        defer { commandLock.unlockExclusive() }
+        defer {
+            commandLock.unlockExclusive()
+            // Also after a failure, which may have left remainders.
+            shard.maintenance.scheduler.requestCompaction(table)
+        }
         await table.compactionLock.lockExclusive()
         var remaining: [UInt64] = choose(table.compactable).map(\.generation)
         while !table.compaction.isBlocked, !shard.isClosed {
@@ -77,7 +81,6 @@ final class Compactor: @unchecked Sendable {
         table.compactionLock.unlockExclusive()
         // The scheduler sets this again if it still cannot proceed.
         table.compaction.clearFailure()
-        shard.maintenance.scheduler.requestCompaction(table)
     }
 
     /// Compacts the inputs into new SSTables, one token range at a time. Each piece is committed atomically: after

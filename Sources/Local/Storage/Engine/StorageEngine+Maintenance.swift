@@ -59,7 +59,8 @@ extension StorageEngine {
         guard missing.isEmpty else { return missing }
         try await onEachShard("compact files") { (shard) throws(StorageError) in
             for id in shard.tableIDs {
-                guard let table = shard.table(id) else { continue }
+                guard let table = shard.table(id), table.sstables.contains(where: { paths.contains($0.table.path) })
+                else { continue }
                 try await shard.maintenance.compactor.compact(table, .compaction) {
                     $0.filter { paths.contains($0.table.path) }
                 }
