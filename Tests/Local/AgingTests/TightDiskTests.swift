@@ -212,6 +212,20 @@ import Testing
         }
     }
 
+    @Test func anOvertakerYieldsOnceItAloneKeepsTheWaiterOut() throws {
+        try Self.run(shardCount: 1, diskByteCount: nil) { node in
+            let lock = CompactionLock {}
+            #expect(lock.tryLockShared() && !lock.tryOvertake())
+            let waiter = node.host.background.run("wait", on: node.host.loops[0]) { await lock.lockExclusive() }
+            try await node.host.time.sleep(for: .seconds(1))
+            #expect(lock.tryOvertake() && lock.asksToYield(overtaking: false) && !lock.asksToYield(overtaking: true))
+            lock.unlockShared()
+            #expect(lock.asksToYield(overtaking: true) && !lock.tryOvertake())
+            lock.unlockShared(overtaking: true)
+            await waiter.wait()
+        }
+    }
+
     /// A plan that expects the space later than it comes would count it twice, and reserve too little for the pieces after it.
     @Test func anInputFreesItsSpaceAfterItsLastPartition() throws {
         try Self.run(shardCount: 1, diskByteCount: nil) { node in

@@ -1,7 +1,7 @@
 /// A shared/exclusive lock on a table's SSTables. Compactions share it.
 ///
 /// A waiter for exclusive access blocks new compactions, and resumable compactions stop at their next opportunity
-/// (`isAwaited`). While a holder keeps the waiter out anyway, the compactions that writes depend on may overtake it.
+/// (`asksToYield`). While a holder keeps the waiter out anyway, the compactions that writes depend on may overtake it.
 ///
 /// `Sendable` is unchecked because it is used only on the event loop of the shard that owns the table.
 final class CompactionLock: @unchecked Sendable {
@@ -32,6 +32,9 @@ final class CompactionLock: @unchecked Sendable {
 
     /// Overtakers alone never admit another, so the waiter's turn comes.
     var mayBeOvertaken: Bool { isAwaited && sharerCount > overtakerCount }
+
+    /// Whether a resumable compaction should stop. An overtaker continues while another holder keeps the waiter out.
+    func asksToYield(overtaking: Bool) -> Bool { isAwaited && !(overtaking && mayBeOvertaken) }
 
     /// Acquires shared access ahead of a waiter. `unlockShared(overtaking: true)` must follow.
     func tryOvertake() -> Bool {
@@ -66,7 +69,7 @@ final class CompactionLock: @unchecked Sendable {
     func downgradeToShared() {
         isLockedExclusively = false
         sharerCount += 1
-        if isOpen { whenOpen() }
+        whenOpen()
     }
 
     private func admitNext() {

@@ -184,7 +184,7 @@ package final class CompactionScheduler: @unchecked Sendable {
         var best: CompactionRequest?
         compactionQueue.removeAll { table in
             guard table.compaction.isAutoCompactionEnabled else { return true }
-            let overtakes: Bool = table.compactionLock.mayBeOvertaken && hasBacklog(table)
+            let overtakes: Bool = table.compactionLock.mayBeOvertaken
             guard !table.compaction.isBlocked, table.compactionLock.isOpen || overtakes else { return false }
             var requests: [CompactionRequest] = table.compactionRequests
             // The cleanups of many SSTables would otherwise take every slot from a backlog of flushes.
@@ -193,7 +193,7 @@ package final class CompactionScheduler: @unchecked Sendable {
             }
             if let request = requests.first(where: {
                 slots.admits($0.byteCount) && !(isSurveying && $0.kind == .survey)
-                    && (!overtakes || $0.kind == .compact)
+                    && (!overtakes || mayOvertake($0))
             }),
                 best.map({ request.byteCount < $0.byteCount }) ?? true
             {
@@ -205,6 +205,13 @@ package final class CompactionScheduler: @unchecked Sendable {
         guard let best else { return nil }
         let lock: CompactionLock = best.table.compactionLock
         return (best.overtakes ? lock.tryOvertake() : lock.tryLockShared()) ? best : nil
+    }
+
+    /// Only brief work goes ahead of a task that waits for the table's lock, and only if it frees space or writes depend on it.
+    private func mayOvertake(_ request: CompactionRequest) -> Bool {
+        request.kind == .drop
+            || request.kind == .compact && request.byteCount <= 256 * request.table.compactionContext.flushByteCount
+                && hasBacklog(request.table)
     }
 
     /// Whether writes will soon be throttled unless the table is compacted.
@@ -238,7 +245,7 @@ package final class CompactionScheduler: @unchecked Sendable {
                 if request.kind == .compactWhileIdle { table.compaction.addIdleCredit(-request.byteCount) }
                 try await shard.maintenance.compactor.compact(
                     generations, of: table, .compaction, isAutomatic: true,
-                    whenSplit: request.overtakes ? nil : { _ in })
+                    overtakes: request.overtakes, whenSplit: { _ in })
             case .rewriteRemainder: return try await Remainders(table: table).rewrite(generations[0])
             case .survey:
                 // It says nothing about the last failure of a compaction.
@@ -349,6 +356,6 @@ struct CompactionRequest {
     let byteCount: Int
     /// Those of the SSTables that the strategy itself would leave alone. They are no backlog that should slow writes.
     var settledGenerations: [UInt64] = []
-    /// Whether it starts although a task waits for the table's lock. It then does not yield to that task.
+    /// Whether it starts although a task waits for the table's lock.
     var overtakes: Bool = false
 }

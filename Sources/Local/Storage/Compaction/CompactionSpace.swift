@@ -19,6 +19,8 @@ struct CompactionSpace {
     let kind: CompactionKind
     /// An automatic compaction leaves room for writes, and fails if its inputs have no token in common.
     let isAutomatic: Bool
+    /// Whether it has overtaken a task that waits for the table's lock.
+    var overtakes: Bool = false
     private(set) var reservation: DiskReservation?
     /// The live bytes of each input, by generation.
     private var sizes: [UInt64: Int] = [:]
@@ -134,9 +136,9 @@ struct CompactionSpace {
             table.compaction.end(waiting)
             waiting.resumeWaiters()
         }
-        return try await shard.waitForTurn(of: turn) { [table] () throws(StorageError) in
+        return try await shard.waitForTurn(of: turn) { [table, overtakes] () throws(StorageError) in
             if waiting.isCancelled { throw .cancelled }
-            return yields && table.compactionLock.isAwaited
+            return yields && table.compactionLock.asksToYield(overtaking: overtakes)
         }
     }
 

@@ -90,6 +90,7 @@ final class Compactor: @unchecked Sendable {
     ///   - generations: identify the inputs. Holding the SSTables themselves would keep them on disk until the end.
     ///   - avoided: tokens that are skipped, along with any corrupt data in their range.
     ///   - isAutomatic: whether the scheduler would repeat a compaction that achieved nothing.
+    ///   - overtakes: whether it has started although a task waits for the table's lock.
     ///   - whenDone: called with the result if the compaction completes.
     ///   - whenSplit: set if the caller resumes a compaction that has stopped early. It then stops after a piece if another
     ///     task is waiting for the exclusive lock, and after splitting an input, whose successors this closure receives.
@@ -97,10 +98,11 @@ final class Compactor: @unchecked Sendable {
     @discardableResult
     func compact(
         _ generations: [UInt64], of table: TableStore, _ kind: CompactionKind = .compaction,
-        avoiding avoided: TokenRanges? = nil, isAutomatic: Bool = false,
+        avoiding avoided: TokenRanges? = nil, isAutomatic: Bool = false, overtakes: Bool = false,
         whenDone: (CompactionResult) -> Void = { _ in }, whenSplit: (([UInt64]) -> Void)? = nil
     ) async throws(StorageError) -> Bool {
         var space: CompactionSpace = CompactionSpace(table, kind, isAutomatic: isAutomatic)
+        space.overtakes = overtakes
         defer { space.reservation?.release() }
         var compaction: IncrementalCompaction
         var isSplit: Bool = false
@@ -163,7 +165,7 @@ final class Compactor: @unchecked Sendable {
             table.counters.compactedByteCount += part.output?.byteCount ?? 0
             isComplete = part.isLast
             // A waiting task holds up all other compactions of the table. But stopping leaves both the output and its inputs.
-            if !isComplete, yields, table.compactionLock.isAwaited,
+            if !isComplete, yields, table.compactionLock.asksToYield(overtaking: space.overtakes),
                 (try? await shard.ledger.measure())?.allowsInterruption(holding: compaction.heldByteCount) == true
             {
                 break
