@@ -125,7 +125,9 @@ package final class CompactionScheduler: @unchecked Sendable {
     func startCompactions() {
         while !shard.isClosed, let request = nextRequest() {
             let id: UUID = shard.maintenance.compactor.makeTaskID()
-            request.table.compaction.claim(request.generations, settled: request.settledGenerations)
+            request.table.compaction.claim(
+                request.generations,
+                settled: request.kind == .removeGarbage ? request.generations : request.settledGenerations)
             shard.ledger.addCompactions(1)
             runningCompactions[id] = BackgroundCompaction(
                 byteCount: request.byteCount, isSurvey: request.kind == .survey,

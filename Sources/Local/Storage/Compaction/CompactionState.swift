@@ -26,7 +26,7 @@ struct CompactionState {
     let commandLock: CompactionLock = CompactionLock {}
     /// Exists while `garbagecollect` runs.
     weak var tombstones: TombstoneCache?
-    /// The claimed SSTables that are compacted only to remove garbage.
+    /// The claimed SSTables that are no backlog: throttling writes would not shorten their long compaction.
     private(set) var settled: Set<UInt64> = []
     /// See `CompactionContext.idleCreditByteCount`.
     private(set) var idleCreditByteCount: Int = 0

@@ -60,7 +60,7 @@ final class Compactor: @unchecked Sendable {
             let claimed: [UInt64] = table.compactable.map(\.generation).filter { remaining.contains($0) }
             if claimed.isEmpty { break }
             let paths: [String] = table.sstables(claimed).map(\.table.path)
-            table.compaction.claim(claimed)
+            table.compaction.claim(claimed, settled: claimed)
             table.compactionLock.downgradeToShared()
             var failure: StorageError?
             do throws(StorageError) {
