@@ -230,7 +230,6 @@ package final class PageWriter: @unchecked Sendable {
     /// Adds a row to the page and the digest. Hot: once per row of a read that involves several replicas.
     ///
     /// - Parameter cursor: the cursor positioned on the row; nil for a row from a batch.
-    @inline(__always)
     private func add(
         _ clustering: UnsafeRawBufferPointer, _ row: UnsafeRawBufferPointer, at cursor: ReadCursor?
     ) throws(StorageError) {
@@ -243,47 +242,25 @@ package final class PageWriter: @unchecked Sendable {
             room.put(row)
             hashed.take(room)
         } else {
-            isLive = try hashOrOmit(clustering, row, at: cursor)
-            if !isLive, request.omitsDeadRows { return }
+            let tombstones: (count: Int, isLive: Bool) = try countTombstones(in: row.bytes)
+            isLive = tombstones.isLive
+            if request.omitsDeadRows, !isLive {
+                omitted.tombstoneCount += tombstones.count
+                return try omitDeadRows(cursor, row.bytes, clustering.bytes)
+            }
+            try hashRow(row.bytes, clustering: clustering.bytes)
         }
         if request.isDigest, isLive {
             unwrittenByteCount &+= 8 &+ clustering.count &+ row.count
-        } else {
-            write(clustering, row)
+        } else if let body = fragment?.mutation.beginRow(clustering: clustering.bytes, to: &bytes) {
+            bytes.write(row)
+            fragment?.mutation.endBody(body, &bytes)
         }
         if isLive {
             hasLiveRow = true
             liveRowCount += 1
         }
-        if isAtLimit || remainingPartitionRows <= 0 { stop(at: clustering) }
-    }
-
-    @inline(never)
-    private func write(_ clustering: UnsafeRawBufferPointer, _ row: UnsafeRawBufferPointer) {
-        guard let body = fragment?.mutation.beginRow(clustering: clustering.bytes, to: &bytes) else { return }
-        bytes.write(row)
-        fragment?.mutation.endBody(body, &bytes)
-    }
-
-    /// Takes a row with tombstones or expiring cells into the digest. Returns whether it is live.
-    @inline(never)
-    private func hashOrOmit(_ clustering: UnsafeRawBufferPointer, _ row: UnsafeRawBufferPointer, at cursor: ReadCursor?)
-        throws(StorageError) -> Bool
-    {
-        let tombstones: (count: Int, isLive: Bool) = try countTombstones(in: row.bytes)
-        if request.omitsDeadRows, !tombstones.isLive {
-            omitted.tombstoneCount += tombstones.count
-            try omitDeadRows(cursor, row.bytes, clustering.bytes)
-        } else {
-            try hashRow(row.bytes, clustering: clustering.bytes)
-        }
-        return tombstones.isLive
-    }
-
-    /// Records the row at which the page or its partition has reached a limit.
-    @inline(never)
-    private func stop(at clustering: UnsafeRawBufferPointer) {
-        if ranges != nil { stopClustering = [UInt8](clustering) }
+        if ranges != nil, isAtLimit || remainingPartitionRows <= 0 { stopClustering = [UInt8](clustering) }
         if isAtLimit, let open = fragment {
             covered = ReadMark(token: open.token, key: openKey, clustering: [UInt8](clustering))
             isFull = true
