@@ -166,7 +166,7 @@ final class Compactor: @unchecked Sendable {
             isComplete = part.isLast
             // A waiting task holds up all other compactions of the table. But stopping leaves both the output and its inputs.
             if !isComplete, yields, table.compactionLock.asksToYield(overtaking: space.overtakes),
-                (try? await shard.ledger.measure())?.allowsInterruption(holding: compaction.heldByteCount) == true
+                try await shard.ledger.measure().allowsInterruption(holding: compaction.heldByteCount)
             {
                 break
             }
