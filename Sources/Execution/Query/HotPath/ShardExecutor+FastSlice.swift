@@ -105,13 +105,11 @@ extension ShardExecutor {
         }
         guard (1...1_024).contains(slices.count) else { return nil }
         let pageSize: Int = Int(request.parameters.pageSize)
-        let rowCount: Int = pageSize > 0 ? min(limit, pageSize) : limit
-        return (
-            ReadCommand(
-                partitions: .one(token: token, key: key), slices: slices, isReversed: plan.isReversed,
-                columns: statement.fetchedColumnIDs
-            ).paged(rowCount: rowCount), page
-        )
+        var command: ReadCommand = ReadCommand(
+            partitions: .one(token: token, key: key), slices: slices, isReversed: plan.isReversed,
+            columns: statement.fetchedColumnIDs)
+        command.expectPage(rowCount: pageSize > 0 ? min(limit, pageSize) : limit)
+        return (command, page)
     }
 
     private func writeRows(

@@ -77,13 +77,19 @@ public struct ReadCommand: Sendable, Hashable {
         self.columns = columns
     }
 
-    /// Returns the same read, for a caller that stops after a page.
+    /// Prepares the read for a caller that stops after a page.
     ///
     /// - Parameter hasLazyRanges: is ignored for one row, which has too few range tombstones to matter.
-    package consuming func paged(rowCount: Int, hasLazyRanges: Bool = true) -> ReadCommand {
+    package mutating func expectPage(rowCount: Int, hasLazyRanges: Bool = true) {
         expectedRowCount = rowCount
         readsRangesLazily = hasLazyRanges && !isSingleRow
-        return self
+    }
+
+    /// Returns a copy that is prepared by `expectPage`.
+    package func paged(rowCount: Int, hasLazyRanges: Bool = true) -> ReadCommand {
+        var command: ReadCommand = self
+        command.expectPage(rowCount: rowCount, hasLazyRanges: hasLazyRanges)
+        return command
     }
 
     /// Returns the slices that apply to a partition.
