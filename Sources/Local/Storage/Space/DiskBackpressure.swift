@@ -28,6 +28,7 @@ final class DiskBackpressure: @unchecked Sendable {
     /// Whether a renewal was requested while one was running.
     private var isOutdated: Bool = false
     private var timer: (any LoopTimer)?
+    private var nearFloorTimer: (any LoopTimer)?
 
     init(_ shard: ShardStore) {
         self.shard = shard
@@ -125,7 +126,7 @@ final class DiskBackpressure: @unchecked Sendable {
     private func needsFlush(at balance: DiskBalance) -> Bool {
         guard balance.pressure != .full, shard.maintenance.flusher.flushFailure == nil else { return false }
         return unflushedByteCount >= share(of: balance) / 2
-            || balance.pressure == .onlyDeletions && unflushedByteCount > 0
+            || (balance.pressure == .onlyDeletions || balance.isIdleNearFloor) && unflushedByteCount > 0
                 && shard.time.monotonicNanoseconds - lastFlushNanoseconds >= DiskBackpressure.deletionFlushNanoseconds
     }
 
@@ -159,6 +160,11 @@ final class DiskBackpressure: @unchecked Sendable {
             from: pressure == .none ? renewalByteCount : 0,
             bytesPerSecond: pressure == .slowed ? Double(max(credit, share(of: balance) / 2) / max(2, seconds)) : nil)
         scheduleRenewal()
+        guard balance.isIdleNearFloor, nearFloorTimer == nil, !shard.isClosed else { return }
+        nearFloorTimer = shard.schedule(after: .nanoseconds(DiskBackpressure.deletionFlushNanoseconds)) { shard in
+            shard.maintenance.disk.nearFloorTimer = nil
+            shard.maintenance.disk.requestRenewal()
+        }
     }
 
     /// Nothing announces that an operator has freed space, so the disk is polled while writes are limited.
@@ -173,6 +179,7 @@ final class DiskBackpressure: @unchecked Sendable {
     /// The shard must already be closed.
     func stop() async {
         timer?.cancel()
+        nearFloorTimer?.cancel()
         await work?.wait()
     }
 }
