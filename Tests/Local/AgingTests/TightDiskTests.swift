@@ -54,7 +54,7 @@ import Testing
     }
 
     @Test(arguments: cases([2], long: [1, 32])) func aFullNodeCompactsAndTakesDeletions(shardCount: Int) throws {
-        let diskByteCount = max(32, 8 * shardCount) << 20
+        let diskByteCount = max(64, 8 * shardCount) << 20
         try Self.run(shardCount: shardCount, diskByteCount: diskByteCount) { node in
             #expect(try await node.fill().description.contains("are kept for compaction"))
             #expect(node.keys.count * Node.rowByteCount > diskByteCount * 8 / 10)

@@ -125,16 +125,16 @@ package final class CompactionScheduler: @unchecked Sendable {
     func startCompactions() {
         while !shard.isClosed, let request = nextRequest() {
             let id: UUID = shard.maintenance.compactor.makeTaskID()
-            request.table.compaction.claim(
-                request.generations,
-                settled: request.kind == .removeGarbage ? request.generations : request.settledGenerations)
+            let claim: SSTableClaim = SSTableClaim(
+                automatic: request.generations,
+                settled: request.kind == .removeGarbage ? request.generations : request.settledGenerations,
+                of: request.table)
             shard.ledger.addCompactions(1)
             runningCompactions[id] = BackgroundCompaction(
                 byteCount: request.byteCount, isSurvey: request.kind == .survey,
                 work: shard.host.background.run("compact", on: shard.loop) { [self, shard] in
-                    await execute(request)
-                    request.table.compaction.unclaim(request.generations)
-                    request.table.compactionLock.unlockShared(overtaking: request.overtakes)
+                    await execute(request, under: claim)
+                    claim.release()
                     runningCompactions[id] = nil
                     if continues(after: request) { requestCompaction(request.table) }
                     startCompactions()
@@ -186,42 +186,27 @@ package final class CompactionScheduler: @unchecked Sendable {
         var best: CompactionRequest?
         compactionQueue.removeAll { table in
             guard table.compaction.isAutoCompactionEnabled else { return true }
-            let overtakes: Bool = table.compactionLock.mayBeOvertaken
-            guard !table.compaction.isBlocked, table.compactionLock.isOpen || overtakes else { return false }
+            guard !table.compaction.isBlocked else { return false }
             var requests: [CompactionRequest] = table.compactionRequests
-            // The cleanups of many SSTables would otherwise take every slot from a backlog of flushes.
-            if requests.first?.kind == .clean, table.compaction.failure == nil, hasBacklog(table) {
+            // Cleanups would otherwise take every slot from a backlog of flushes, and one survey after another its SSTables.
+            if [.clean, .survey].contains(requests.first?.kind), table.compaction.failure == nil,
+                PendingCompactions(table: table).areUrgent
+            {
                 requests = requests.filter { $0.kind == .compact } + requests.filter { $0.kind != .compact }
             }
             if let request = requests.first(where: {
                 slots.admits($0.byteCount) && !(isSurveying && $0.kind == .survey)
-                    && (!overtakes || mayOvertake($0))
             }),
                 best.map({ request.byteCount < $0.byteCount }) ?? true
             {
                 best = request
-                best?.overtakes = overtakes
             }
             return requests.isEmpty
         }
-        guard let best else { return nil }
-        let lock: CompactionLock = best.table.compactionLock
-        return (best.overtakes ? lock.tryOvertake() : lock.tryLockShared()) ? best : nil
+        return best
     }
 
-    /// Only brief work goes ahead of a task that waits for the table's lock, and only if it frees space or writes depend on it.
-    private func mayOvertake(_ request: CompactionRequest) -> Bool {
-        request.kind == .drop
-            || request.kind == .compact && request.byteCount <= 256 * request.table.compactionContext.flushByteCount
-                && hasBacklog(request.table)
-    }
-
-    /// Whether writes will soon be throttled unless the table is compacted.
-    private func hasBacklog(_ table: TableStore) -> Bool {
-        table.pendingCompactionDepth >= CompactionBackpressure.throttleDepth / 2
-    }
-
-    private func execute(_ request: CompactionRequest) async {
+    private func execute(_ request: CompactionRequest, under claim: SSTableClaim) async {
         let table: TableStore = request.table
         let generations: [UInt64] = table.sstables(request.generations).map(\.generation)
         guard !table.compaction.isBlocked, table.compaction.isAutoCompactionEnabled, !shard.isClosed,
@@ -246,9 +231,8 @@ package final class CompactionScheduler: @unchecked Sendable {
                 }
                 if request.kind == .compactWhileIdle { table.compaction.addIdleCredit(-request.byteCount) }
                 try await shard.maintenance.compactor.compact(
-                    generations, of: table, .compaction, isAutomatic: true,
-                    overtakes: request.overtakes, whenSplit: { _ in })
-            case .rewriteRemainder: return try await Remainders(table: table).rewrite(generations[0])
+                    generations, of: table, isAutomatic: true, resuming: claim)
+            case .rewriteRemainder: return try await Remainders(table: table).rewrite(generations[0], under: claim)
             case .survey:
                 // It says nothing about the last failure of a compaction.
                 return try await table.surveyGarbage(in: table.sstables(generations))
@@ -358,6 +342,4 @@ struct CompactionRequest {
     let byteCount: Int
     /// Those of the SSTables that the strategy itself would leave alone. They are no backlog that should slow writes.
     var settledGenerations: [UInt64] = []
-    /// Whether it starts although a task waits for the table's lock.
-    var overtakes: Bool = false
 }

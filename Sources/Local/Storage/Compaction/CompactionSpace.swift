@@ -7,7 +7,7 @@ struct CompactionSpace {
         case merge(IncrementalCompaction)
         /// One input is first rewritten as small SSTables, which the merge can then free one by one.
         case split(IncrementalCompaction)
-        /// A task needs the table's exclusive lock, and the compaction has not had its turn.
+        /// Another task wants the inputs, and the compaction has not had its turn.
         case yielded
     }
 
@@ -17,10 +17,11 @@ struct CompactionSpace {
     let table: TableStore
     let shard: ShardStore
     let kind: CompactionKind
-    /// An automatic compaction leaves room for writes, and fails if its inputs have no token in common.
+    /// An automatic compaction leaves room for writes.
     let isAutomatic: Bool
-    /// Whether it has overtaken a task that waits for the table's lock.
-    var overtakes: Bool = false
+    /// Set if the caller continues after `.split` and `.yielded`.
+    var claim: SSTableClaim?
+    var mayOmitInputs: Bool = true
     private(set) var reservation: DiskReservation?
     /// The live bytes of each input, by generation.
     private var sizes: [UInt64: Int] = [:]
@@ -31,9 +32,7 @@ struct CompactionSpace {
     }
 
     /// Returns what fits: all inputs, or else the split of a large one, or else all but the largest.
-    ///
-    /// - Parameter isResumable: whether the caller continues after `.split` and `.yielded`.
-    mutating func plan(_ inputs: [LiveSSTable], isResumable: Bool) async throws(StorageError) -> Plan {
+    mutating func plan(_ inputs: [LiveSSTable]) async throws(StorageError) -> Plan {
         for file in inputs { sizes[file.generation] = try await byteCount(of: file, in: file.entry.tokens) }
         var balance: DiskBalance = try await shard.ledger.measure()
         pieceByteLimit = balance.pieceByteLimit
@@ -43,10 +42,10 @@ struct CompactionSpace {
         // What would not fit even after the running rewrites must not hold up the queue.
         balance.freeByteCount += exchange(&balance.returningByteCount, with: 0)
         let split: IncrementalCompaction? =
-            isResumable && whole.neededByteCount > balance.sharedRewriteLimit
+            claim != nil && whole.neededByteCount > balance.sharedRewriteLimit
             ? try await split(of: whole, at: balance) : nil
         let hoped: IncrementalCompaction = if let split { split } else { try choose(from: whole, at: balance) }
-        guard try await waitForTurn(of: hoped, yields: isResumable) else { return .yielded }
+        guard try await waitForTurn(of: hoped) else { return .yielded }
         balance = try await shard.balance(needing: hoped.neededByteCount, of: \.rewriteLimit)
         if hoped.neededByteCount <= balance.rewriteLimit { return split == nil ? .merge(hoped) : .split(hoped) }
         return .merge(try choose(from: whole, at: balance))
@@ -75,7 +74,7 @@ struct CompactionSpace {
         }
         let count: Int = sorted.indices.bisect { compaction(of: Array(sorted[...$0])).neededByteCount > available }
         let chosen: [LiveSSTable] = Array(sorted[..<count])
-        guard (isAutomatic ? OverlapSet.depth(chosen.map(\.entry.tokens)) : chosen.count) > 1 else {
+        guard mayOmitInputs, OverlapSet.depth(chosen.map(\.entry.tokens)) > 1 else {
             throw shard.shortage(of: .compaction, needing: whole.neededByteCount, available: available)
         }
         let generations: Set<UInt64> = Set(chosen.map(\.generation))
@@ -120,7 +119,7 @@ struct CompactionSpace {
         return measured
     }
 
-    private mutating func waitForTurn(of compaction: IncrementalCompaction, yields: Bool) async throws(StorageError)
+    private mutating func waitForTurn(of compaction: IncrementalCompaction) async throws(StorageError)
         -> Bool
     {
         let turn: DiskReservation = shard.ledger.reserve(
@@ -136,9 +135,9 @@ struct CompactionSpace {
             table.compaction.end(waiting)
             waiting.resumeWaiters()
         }
-        return try await shard.waitForTurn(of: turn) { [table, overtakes] () throws(StorageError) in
+        return try await shard.waitForTurn(of: turn) { [claim] () throws(StorageError) in
             if waiting.isCancelled { throw .cancelled }
-            return yields && table.compactionLock.asksToYield(overtaking: overtakes)
+            return claim?.isWanted ?? false
         }
     }
 

@@ -8,8 +8,10 @@ struct CompactionState {
     var cachedRequests: [CompactionRequest]?
     private(set) var strategy: any CompactionStrategy = UnifiedStrategy()
     private(set) var active: [ActiveCompaction] = []
-    /// The generations of SSTables that are being compacted or are about to be.
-    private(set) var claimed: Set<UInt64> = []
+    /// Sorted by descending priority, and then by age.
+    var claims: [SSTableClaim] = [] {
+        didSet { invalidateRequests() }
+    }
     /// The generations of SSTables that are excluded from compaction while a corrupt one is healed.
     private(set) var held: Set<UInt64> = []
     /// The error that kept the last compaction from starting or finishing, or nil if it succeeded.
@@ -21,19 +23,29 @@ struct CompactionState {
     var remainders: Remainders.State = Remainders.State() {
         didSet { invalidateRequests() }
     }
-    /// Lets requested compactions run one after another. Two would otherwise keep yielding the table's lock to each other, and no
-    /// automatic compaction could start.
-    let commandLock: CompactionLock = CompactionLock {}
     /// Exists while `garbagecollect` runs.
     weak var tombstones: TombstoneCache?
-    /// The claimed SSTables that are no backlog: throttling writes would not shorten their long compaction.
-    private(set) var settled: Set<UInt64> = []
     /// See `CompactionContext.idleCreditByteCount`.
     private(set) var idleCreditByteCount: Int = 0
+    /// For SSTables whose blocks a cleanup has copied, the generation that first had those blocks.
+    private var origins: [UInt64: UInt64] = [:]
     private var barrierCount = 0
 
     /// Whether a barrier prevents compactions from starting.
     var isBlocked: Bool { barrierCount != 0 }
+
+    /// The generations of SSTables that are being rewritten.
+    var granted: Set<UInt64> { Set(claims.filter(\.isGranted).flatMap(\.generations)) }
+    /// Also those that are about to be.
+    var claimed: Set<UInt64> { Set(claims.filter(\.excludesAutomaticWork).flatMap(\.generations)) }
+
+    func origin(of generation: UInt64) -> UInt64 { origins[generation] ?? generation }
+
+    mutating func noteCopy(of generation: UInt64, as copies: [UInt64], live: [UInt64]) {
+        let first: UInt64 = origin(of: generation)
+        origins = origins.filter { live.contains($0.key) }
+        for copy in copies { origins[copy] = first }
+    }
 
     mutating func addBarrier() { barrierCount += 1 }
     mutating func removeBarrier() { barrierCount -= 1 }
@@ -49,19 +61,6 @@ struct CompactionState {
 
     mutating func setStrategy(_ strategy: any CompactionStrategy) {
         self.strategy = strategy
-        invalidateRequests()
-    }
-
-    /// Prevents SSTables from being selected for another compaction.
-    mutating func claim(_ generations: [UInt64], settled: [UInt64] = []) {
-        self.settled.formUnion(settled)
-        claimed.formUnion(generations)
-        invalidateRequests()
-    }
-
-    mutating func unclaim(_ generations: [UInt64]) {
-        claimed.subtract(generations)
-        settled.subtract(generations)
         invalidateRequests()
     }
 

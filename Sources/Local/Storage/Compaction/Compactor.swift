@@ -40,47 +40,60 @@ final class Compactor: @unchecked Sendable {
         }
     }
 
-    /// Calls `choose` while no compaction of the table is running, then compacts the chosen SSTables, if any. Other
-    /// compactions may run concurrently from then on.
+    /// Merges the rows of the chosen SSTables, also if other work rewrites some of them first. Quarantined SSTables are left
+    /// out; the node's status reports them.
+    ///
+    /// - Parameter followsRewrites: false if any rewrite of an SSTable serves the purpose.
+    /// - Throws: `.outOfSpace` if they do not fit even after merges of the smaller ones, and the cause of the corruption if
+    ///   self-healing holds a healthy one.
     func compact(
-        _ table: TableStore, _ kind: CompactionKind, choosing choose: ([LiveSSTable]) -> [LiveSSTable]
+        _ table: TableStore, _ kind: CompactionKind, followsRewrites: Bool = true,
+        choosing choose: ([LiveSSTable]) -> [LiveSSTable]
     ) async throws(StorageError) {
         shard.ledger.addCompactions(1)
         defer { shard.ledger.addCompactions(-1) }
-        let commandLock: CompactionLock = table.compaction.commandLock
-        await commandLock.lockExclusive()
-        defer {
-            commandLock.unlockExclusive()
-            // Also after a failure, which may have left remainders.
-            shard.maintenance.scheduler.requestCompaction(table)
-        }
-        await table.compactionLock.lockExclusive()
-        var remaining: [UInt64] = choose(table.compactable).map(\.generation)
-        while !table.compaction.isBlocked, !shard.isClosed {
-            let claimed: [UInt64] = table.compactable.map(\.generation).filter { remaining.contains($0) }
-            if claimed.isEmpty { break }
-            let paths: [String] = table.sstables(claimed).map(\.table.path)
-            table.compaction.claim(claimed, settled: claimed)
-            table.compactionLock.downgradeToShared()
-            var failure: StorageError?
+        let claim: SSTableClaim = await SSTableClaim(
+            choose(table.sstables.filter { table.rangeState.corruptSSTables[$0.generation] == nil }).map(\.generation),
+            of: table, .requested, followsRewrites: followsRewrites)
+        defer { claim.release() }
+        var mayOmitInputs: Bool = true
+        /// The average number of claimed SSTables for a token.
+        var depth: Double { claim.sstables.reduce(0) { $0 + $1.entry.tokens.width } / shard.tokens.width }
+        merging: while true {
+            let earlierDepth: Double = depth
+            let paths: [UInt64: String] = Dictionary(
+                uniqueKeysWithValues: table.compactable.filter { claim.generations.contains($0.generation) }.map {
+                    ($0.generation, $0.table.path)
+                })
+            if paths.isEmpty { break }
             do throws(StorageError) {
-                // If the compaction stops early, the next iteration continues with the rest of its inputs.
-                if try await compact(claimed, of: table, kind, whenSplit: { remaining += $0 }) { remaining = [] }
-            } catch { failure = error }
-            table.compaction.unclaim(claimed)
-            table.compactionLock.unlockShared()
-            if let failure {
-                // Retry without the corrupt SSTable.
-                guard case .damaged(let path, _, _) = failure, paths.contains(path) else {
-                    throw failure
+                switch try await compact(
+                    paths.keys.sorted(), of: table, kind, resuming: claim, mayOmitInputs: mayOmitInputs)
+                {
+                case .complete: break merging
+                case .partial: mayOmitInputs = !followsRewrites || depth < earlierDepth - 1.0 / 8
+                case .stopped: break
                 }
-                shard.maintenance.corruption.recordCorruption(of: path, in: table, failure)
+            } catch {
+                // Retry without the corrupt SSTable.
+                guard case .damaged(let path, _, _) = error, paths.values.contains(path) else { throw error }
+                shard.maintenance.corruption.recordCorruption(of: path, in: table, error)
             }
-            await table.compactionLock.lockExclusive()
+            await claim.yield()
         }
-        table.compactionLock.unlockExclusive()
+        for file in claim.sstables where table.rangeState.corruptSSTables[file.generation] == nil {
+            try table.checkIsNotHealing(file.generation)
+        }
         // The scheduler sets this again if it still cannot proceed.
         table.compaction.clearFailure()
+    }
+
+    enum Outcome {
+        case complete
+        /// The largest inputs did not fit, and the others were merged.
+        case partial
+        /// It has yielded its claim, or has only split an input.
+        case stopped
     }
 
     /// Compacts the inputs into new SSTables, one token range at a time. Each piece is committed atomically: after
@@ -90,27 +103,32 @@ final class Compactor: @unchecked Sendable {
     ///   - generations: identify the inputs. Holding the SSTables themselves would keep them on disk until the end.
     ///   - avoided: tokens that are skipped, along with any corrupt data in their range.
     ///   - isAutomatic: whether the scheduler would repeat a compaction that achieved nothing.
-    ///   - overtakes: whether it has started although a task waits for the table's lock.
+    ///   - claim: set if the caller resumes a compaction that has stopped early. It then stops after a piece if another task
+    ///     wants its inputs, and after splitting an input.
     ///   - whenDone: called with the result if the compaction completes.
-    ///   - whenSplit: set if the caller resumes a compaction that has stopped early. It then stops after a piece if another
-    ///     task is waiting for the exclusive lock, and after splitting an input, whose successors this closure receives.
-    /// - Returns: whether the compaction completed.
     @discardableResult
     func compact(
         _ generations: [UInt64], of table: TableStore, _ kind: CompactionKind = .compaction,
-        avoiding avoided: TokenRanges? = nil, isAutomatic: Bool = false, overtakes: Bool = false,
-        whenDone: (CompactionResult) -> Void = { _ in }, whenSplit: (([UInt64]) -> Void)? = nil
-    ) async throws(StorageError) -> Bool {
+        avoiding avoided: TokenRanges? = nil, isAutomatic: Bool = false, resuming claim: SSTableClaim? = nil,
+        mayOmitInputs: Bool = true, whenDone: (CompactionResult) -> Void = { _ in }
+    ) async throws(StorageError) -> Outcome {
         var space: CompactionSpace = CompactionSpace(table, kind, isAutomatic: isAutomatic)
-        space.overtakes = overtakes
+        (space.claim, space.mayOmitInputs) = (claim, mayOmitInputs)
         defer { space.reservation?.release() }
         var compaction: IncrementalCompaction
-        var isSplit: Bool = false
-        switch try await plan(generations, in: &space, isResumable: whenSplit != nil) {
-        case .yielded: return false
-        case .merge(let planned): compaction = planned
-        case .split(let planned): (compaction, isSplit) = (planned, true)
+        let outcome: Outcome
+        switch try await plan(generations, in: &space) {
+        case .yielded: return .stopped
+        case .merge(let planned):
+            (compaction, outcome) = (planned, planned.inputs.count < generations.count ? .partial : .complete)
+        case .split(let planned): (compaction, outcome) = (planned, .stopped)
         }
+        claim?.keepsOutput = outcome != .complete
+        // A step towards the result would be repeated if it stopped early. A backlog of flushes gets no shallower until its end.
+        let yields: Bool =
+            isAutomatic
+            ? outcome != .stopped && compaction.byteCount > 64 * table.compactionContext.flushByteCount
+            : outcome == .complete
         try await shard.willDropForeignRows(of: compaction.inputs, in: table)
         try checkIsStillValid(compaction.inputs.map(\.generation), of: table)
         let running = ActiveCompaction(
@@ -122,16 +140,16 @@ final class Compactor: @unchecked Sendable {
         }
         shard.maintenance.scheduler.scheduleReport()
         let (result, isComplete): (CompactionResult, Bool) = try await run(
-            &compaction, as: running, in: space, yields: whenSplit != nil && !isSplit)
+            &compaction, as: running, in: space, yields: yields)
         if isComplete { table.counters.compactionCount += 1 }
-        if isSplit { whenSplit?(result.outputs.map(\.generation)) } else if isComplete { whenDone(result) }
+        if isComplete, outcome == .complete { whenDone(result) }
         onCompacted?(CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
-        return isComplete && !isSplit
+        return isComplete ? outcome : .stopped
     }
 
     /// Writes and commits the pieces.
     ///
-    /// - Parameter yields: whether to stop after a piece if another task is waiting for the exclusive lock.
+    /// - Parameter yields: whether to stop after a piece if another task wants the inputs.
     private func run(
         _ compaction: inout IncrementalCompaction, as running: ActiveCompaction, in space: CompactionSpace, yields: Bool
     ) async throws(StorageError) -> (result: CompactionResult, isComplete: Bool) {
@@ -164,8 +182,8 @@ final class Compactor: @unchecked Sendable {
             if let description = part.output { result.outputs.append(description) }
             table.counters.compactedByteCount += part.output?.byteCount ?? 0
             isComplete = part.isLast
-            // A waiting task holds up all other compactions of the table. But stopping leaves both the output and its inputs.
-            if !isComplete, yields, table.compactionLock.asksToYield(overtaking: space.overtakes),
+            // Stopping leaves both the output and its inputs.
+            if !isComplete, yields, space.claim?.isWanted == true,
                 try await shard.ledger.measure().allowsInterruption(holding: compaction.heldByteCount)
             {
                 break
@@ -175,11 +193,12 @@ final class Compactor: @unchecked Sendable {
         return (result, isComplete)
     }
 
-    private func plan(_ generations: [UInt64], in space: inout CompactionSpace, isResumable: Bool)
+    private func plan(_ generations: [UInt64], in space: inout CompactionSpace)
         async throws(StorageError) -> CompactionSpace.Plan
     {
+        try checkIsStillValid(generations, of: space.table)
         do throws(StorageError) {
-            return try await space.plan(space.table.sstables(generations), isResumable: isResumable)
+            return try await space.plan(space.table.sstables(generations))
         } catch {
             try checkIsStillValid(generations, of: space.table)
             throw error
@@ -296,6 +315,8 @@ final class Compactor: @unchecked Sendable {
             throw .cancelled
         }
         try await replace([file], with: added, keeping: [], in: table)
+        table.compaction.noteCopy(
+            of: file.generation, as: added.map(\.generation), live: table.sstables.map(\.generation))
         table.counters.compactedByteCount += result.outputByteCount
         onCompacted?(CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
     }

@@ -37,7 +37,7 @@ struct Remainders {
     }
 
     /// Postpones a remainder that does not fit. That is no failure: other compactions may succeed.
-    func rewrite(_ generation: UInt64) async throws(StorageError) {
+    func rewrite(_ generation: UInt64, under claim: SSTableClaim) async throws(StorageError) {
         var isPostponed: Bool = true
         defer { if isPostponed { table.compaction.remainders.postponed.insert(generation) } }
         for file in table.sstables([generation]) {
@@ -48,8 +48,10 @@ struct Remainders {
             if await table.shard.backups.keeps(file, of: table) { return }
         }
         do throws(StorageError) {
-            // It stops early only to yield the table's lock. After a success, the others may fit.
-            if try await table.shard.maintenance.compactor.compact([generation], of: table, whenSplit: { _ in }) {
+            // It stops early only to yield its claim. After a success, the others may fit.
+            if try await table.shard.maintenance.compactor.compact([generation], of: table, resuming: claim)
+                == .complete
+            {
                 table.compaction.remainders.postponed = []
             }
             isPostponed = false

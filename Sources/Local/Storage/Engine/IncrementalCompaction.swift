@@ -183,6 +183,7 @@ struct IncrementalCompaction {
         return pieces.first { $0.end >= first }?.end ?? .maximum
     }
 
+    var byteCount: Int { pieces.reduce(0) { $0 + $1.byteCount } }
     var isInPieces: Bool { pieces.count > 1 }
     var pieceTokens: [ClosedRange<Token>] { pieces.map(\.tokens) }
 

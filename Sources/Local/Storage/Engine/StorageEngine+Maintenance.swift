@@ -88,13 +88,21 @@ extension StorageEngine {
         let counts: [Int] = try await fromEachShardAsync("rewrite files") { (shard) throws(StorageError) in
             guard let table = shard.table(id) else { return 0 }
             try await shard.maintenance.flusher.flush(table)
-            let generations: [UInt64] = table.sstables.filter { file in
-                !onlyOlderFormats || file.table.isOlder(than: shard.directory.sstableFormat)
-            }.map(\.generation)
-            for generation in generations {
-                try await shard.maintenance.compactor.compact(table, kind) { $0.filter { $0.generation == generation } }
+            // A running compaction has allocated a lower generation, and may still write it with the earlier settings.
+            let limit: UInt64 = shard.directory.allocateGeneration()
+            var attempted: Set<UInt64> = []
+            func isDue(_ file: LiveSSTable) -> Bool {
+                table.compaction.origin(of: file.generation) < limit && !attempted.contains(file.generation)
+                    && (!onlyOlderFormats || file.table.isOlder(than: shard.directory.sstableFormat))
             }
-            return generations.count
+            while let generation = table.sstables.first(where: isDue)?.generation {
+                attempted.insert(generation)
+                try await shard.maintenance.compactor.compact(table, kind, followsRewrites: false) {
+                    $0.filter { $0.generation == generation }
+                }
+            }
+            for generation in attempted.sorted() { try table.checkIsNotHealing(generation) }
+            return attempted.count
         }
         return counts.reduce(0, +)
     }

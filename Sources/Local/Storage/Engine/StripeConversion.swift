@@ -115,7 +115,8 @@ struct StripeConversion: Sendable {
                         "\(folder) keeps SSTables that the conversion of shards would replace; remove that snapshot or backup"
                     )
                 }
-                try await shard.maintenance.compactor.compact(table, .compaction, choosing: chosen)
+                try await shard.maintenance.compactor.compact(
+                    table, .compaction, followsRewrites: false, choosing: chosen)
             } catch {
                 if error != .cancelled, !shard.isClosed {
                     shard.health.report(.compactionFailed(table: table.displayName, error))

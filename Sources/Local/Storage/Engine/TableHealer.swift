@@ -116,11 +116,15 @@ struct TableHealer {
     /// Flushes, then excludes the SSTables that overlap `lost` from compaction, to keep them apart from fetched data.
     private func hold(_ lost: TokenRanges) async throws(StorageError) -> Set<UInt64> {
         try await shard.maintenance.flusher.flush(table)
-        await table.compactionLock.lockExclusive()
-        defer { table.compactionLock.unlockExclusive() }
-        let files: [LiveSSTable] = table.sstables.filter { $0.table.tokens.map { lost.intersects($0) } ?? false }
-        table.compaction.hold(files.map(\.generation))
-        return Set(files.map(\.generation))
+        func overlapping(_ files: [LiveSSTable]) -> [UInt64] {
+            files.filter { $0.table.tokens.map { lost.intersects($0) } ?? false }.map(\.generation)
+        }
+        let claim: SSTableClaim = await SSTableClaim(
+            overlapping(table.sstables), of: table, .urgent, followsRewrites: true)
+        defer { claim.release() }
+        let generations: [UInt64] = overlapping(claim.sstables)
+        table.compaction.hold(generations)
+        return Set(generations)
     }
 
     private func rewrites(
@@ -144,9 +148,9 @@ struct TableHealer {
         }
         let old: [LiveSSTable] = [rewrite.file]
         let isCorrupt: Bool = table.rangeState.corruptSSTables[rewrite.file.generation] != nil
-        // The lock comes first, because a cleanup waits for space while it holds it.
-        await table.compactionLock.lockExclusive()
-        defer { table.compactionLock.unlockExclusive() }
+        // The claim comes first, because a cleanup waits for space while it holds one.
+        let claim: SSTableClaim = await SSTableClaim([rewrite.file.generation], of: table, .urgent)
+        defer { claim.release() }
         let reservation: DiskReservation = try await shard.reserve(rewrite.file.byteCount, for: .healing, of: table)
         defer { reservation.release() }
         try await shard.backups.keepRecoverable(old, of: table, for: isCorrupt ? .corrupt : .selfHealing)
@@ -216,19 +220,19 @@ struct TableHealer {
     private func rewrite(
         _ generation: UInt64, without lost: TokenRanges
     ) async throws(StorageError) -> RewriteCounts? {
-        await table.compactionLock.lockExclusive()
-        defer { table.compactionLock.unlockExclusive() }
+        let claim: SSTableClaim = await SSTableClaim([generation], of: table, .urgent)
+        defer { claim.release() }
         guard !table.compaction.isBlocked, !shard.isClosed else { throw .cancelled }
         return try await table.change(lost.runs) { () throws(StorageError) in
             var written = RewriteCounts()
             if !table.sstables([generation]).isEmpty {
                 let avoided: TokenRanges? = lost.isEmpty ? nil : lost
-                let isDone: Bool = try await shard.maintenance.compactor.compact(
+                let outcome: Compactor.Outcome = try await shard.maintenance.compactor.compact(
                     [generation], of: table, .scrub, avoiding: avoided
                 ) { result in
                     written = RewriteCounts(partitionCount: result.partitionCount, rowCount: result.rowCount)
                 }
-                guard isDone else { throw .cancelled }
+                guard outcome == .complete else { throw .cancelled }
                 return written
             }
             guard table.rangeState.corruptSSTables[generation] != nil else { return nil }

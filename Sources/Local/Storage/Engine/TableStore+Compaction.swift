@@ -42,26 +42,28 @@ extension TableStore {
     var compactionRequests: [CompactionRequest] {
         if let cached = compaction.cachedRequests { return cached }
         var requests: [CompactionRequest] = []
-        let idle: [LiveSSTable] = compactable.filter { !compaction.claimed.contains($0.generation) }
+        let claimed: Set<UInt64> = compaction.claimed
         // Shards rewrite the files that they share together (`StripeConversion`).
-        let unclaimed: [LiveSSTable] = idle.filter { !$0.isShared }
+        let unclaimed: [LiveSSTable] = compactable.filter { !claimed.contains($0.generation) && !$0.isShared }
         func addRequest(_ kind: CompactionRequest.Kind, _ files: [LiveSSTable]) {
             let byteCount: Int = kind.isInspection ? 0 : files.reduce(0) { $0 + $1.byteCount }
             requests.append(
                 CompactionRequest(table: self, kind: kind, generations: files.map(\.generation), byteCount: byteCount))
         }
-        // Cleanup comes first, and the smallest SSTable first, because the others may need the space that it frees.
+        // Cleanup comes early, and the smallest SSTable first, because the others may need the space that it frees.
         for file in unclaimed.filter({ rangeState.cleanupCandidates.contains($0.generation) || hasStaleRows($0) })
             .sorted(by: { $0.byteCount < $1.byteCount })
         {
             addRequest(.clean, [file])
         }
         if compaction.strategy.common.isEnabled {
-            let expired: [LiveSSTable] = expiredFiles(among: idle)
-            // The size is 0 because dropping them needs no I/O, however large they are.
+            let granted: Set<UInt64> = compaction.granted
+            let expired: [LiveSSTable] = expiredFiles(among: compactable.filter { !granted.contains($0.generation) })
+            // Dropping them needs neither I/O nor space, however large they are. It therefore goes ahead of waiting claims too.
             if !expired.isEmpty {
-                requests.append(
-                    CompactionRequest(table: self, kind: .drop, generations: expired.map(\.generation), byteCount: 0))
+                requests.insert(
+                    CompactionRequest(table: self, kind: .drop, generations: expired.map(\.generation), byteCount: 0),
+                    at: 0)
             }
             for file in unclaimed where file.table.toleratedCorruption != nil { addRequest(.rewrite, [file]) }
             let rest: [LiveSSTable] = unclaimed.filter { file in
@@ -92,7 +94,7 @@ extension TableStore {
     /// Returns the work that deduplicates indexed texts, once streams and other compactions have finished. Time-window
     /// tables are skipped: merging their SSTables would keep old windows from being dropped in full.
     private func duplicateTextRequest(among files: [LiveSSTable]) -> (CompactionRequest.Kind, [LiveSSTable])? {
-        guard shard.maintenance.scheduler.isQuiet, compaction.claimed.isEmpty,
+        guard shard.maintenance.scheduler.isQuiet, compaction.claims.isEmpty,
             !(compaction.strategy is TimeWindowStrategy)
         else {
             return nil
@@ -147,28 +149,11 @@ extension TableStore {
 
     // MARK: Statistics
 
-    var backlog: CompactionBacklog {
-        var backlog = CompactionBacklog()
-        for request in compactionRequests where request.kind != .clean && !request.kind.isInspection {
-            backlog.compactionCount += 1
-            backlog.fileCount += request.generations.count
-            backlog.byteCount += request.byteCount
-        }
-        return backlog
-    }
+    var backlog: CompactionBacklog { PendingCompactions(table: self).backlog }
 
-    /// The maximum number of SSTables that cover one token and are being compacted or awaiting compaction.
+    /// `PendingCompactions.depth`, or 0 if the table has too few SSTables to throttle writes.
     var pendingCompactionDepth: Int {
-        guard sstables.count >= CompactionBackpressure.throttleDepth else { return 0 }
-        var pending: Set<UInt64> = compaction.claimed.subtracting(compaction.settled)
-        for request in compactionRequests
-        where [.compact, .compactWhileIdle, .survey, .removeGarbage].contains(request.kind) {
-            pending.formUnion(Set(request.generations).subtracting(request.settledGenerations))
-        }
-        // Time windows count by themselves: a stream adds an SSTable to every one, whatever the rate of writes.
-        return Dictionary(grouping: sstables.filter { pending.contains($0.generation) && !$0.isShared }, by: window)
-            .values
-            .map { OverlapSet.depth($0.map(\.entry.tokens)) }.max() ?? 0
+        sstables.count >= CompactionBackpressure.throttleDepth ? PendingCompactions(table: self).depth : 0
     }
 
     /// Returns the time window of an SSTable, or 0 if the strategy has none.

@@ -78,8 +78,6 @@ public final class TableStore: @unchecked Sendable {
     var counters = TableCounters()
     var meters = TableMeters()
     var compaction = CompactionState()
-    /// Shared by running compactions, and held exclusively by tasks that must exclude them.
-    let compactionLock: CompactionLock
     var hashCache = HashCache()
     /// The known dead clustering ranges.
     let dead = DeadRows()
@@ -90,7 +88,6 @@ public final class TableStore: @unchecked Sendable {
         self.logging = isLogged ? .always : .off
         self.isOrphan = isOrphan
         self.shard = shard
-        self.compactionLock = CompactionLock { [unowned shard] in shard.maintenance.scheduler.startCompactions() }
         applyDefinition()
         droppedCells = findDroppedCells()
         renewUnloggedSalt()
@@ -172,6 +169,7 @@ public final class TableStore: @unchecked Sendable {
         // The uncompacted remainder of an input is added back under the same generation.
         let gone: [UInt64] = removed.filter { generation in !added.contains { $0.generation == generation } }
         if !gone.isEmpty { clearCorruption(of: gone, isReplaced: !added.isEmpty) }
+        for claim in compaction.claims { claim.follow(removed, into: added) }
         compaction.invalidateRequests()
         if removed.isEmpty { compaction.addIdleCredit(added.reduce(0) { $0 + $1.table.scale($1.byteCount) }) }
         if hashCache.isChanging { dead.invalidate() }

@@ -143,11 +143,13 @@ extension TableStore {
         if let memtable, memtable.statistics.minimumTimestamp <= cutoff {
             try await shard.maintenance.flusher.flush(self)
         }
-        guard compactable.contains(where: { $0.maximumTimestamp <= cutoff }) else { return }
-        await compactionLock.lockExclusive()
-        defer { compactionLock.unlockExclusive() }
+        let old: [UInt64] = compactable.filter { $0.maximumTimestamp <= cutoff }.map(\.generation)
+        if old.isEmpty { return }
+        let claim: SSTableClaim = await SSTableClaim(old, of: self, .urgent, followsRewrites: true)
+        defer { claim.release() }
         let expired: [LiveSSTable] = compactable.filter {
-            $0.maximumTimestamp <= cutoff && $0.table.toleratedCorruption == nil
+            claim.generations.contains($0.generation) && $0.maximumTimestamp <= cutoff
+                && $0.table.toleratedCorruption == nil
         }
         guard let newest = expired.first?.maximumTimestamp, !compaction.isBlocked else { return }
         try await record(newest)

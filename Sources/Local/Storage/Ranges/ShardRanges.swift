@@ -73,6 +73,7 @@ struct ShardRanges {
         let stale: TokenRanges
         /// The SSTables that have such rows, or nil if there are none and the table's compactions are running.
         var affected: Set<UInt64>?
+        var claim: SSTableClaim?
     }
 
     /// Applies the assignments of an epoch. The node must not get writes for a new ownership before this returns.
@@ -82,9 +83,8 @@ struct ShardRanges {
         var changes: [Change] = []
         defer {
             for change in changes where change.affected != nil {
-                change.table.compactionLock.unlockExclusive()
                 change.table.compaction.removeBarrier()
-                shard.maintenance.scheduler.requestCompaction(change.table)
+                change.claim?.release()
             }
         }
         // All shards save the epoch of a new ownership, because resharding takes the smallest.
@@ -147,7 +147,10 @@ struct ShardRanges {
         if stale.runs.contains(where: { table.hasUnflushed($0) }) { try await shard.maintenance.flusher.flush(table) }
         guard !stale.isEmpty, try await !generations(withRowsIn: stale, of: table).isEmpty else { return }
         await shard.maintenance.scheduler.stopCompaction(of: table)
-        await table.compactionLock.lockExclusive()
+        // The barrier turns away new work, and this waits for all that has begun.
+        change.claim = await SSTableClaim(
+            table.sstables.map(\.generation) + table.compaction.claims.flatMap(\.generations), of: table, .urgent,
+            followsRewrites: true)
         change.affected = []
         change.affected = try await generations(withRowsIn: stale, of: table)
         try await shard.keepRecoverable(stale.intersection(table.unconfirmedTokens), of: table)

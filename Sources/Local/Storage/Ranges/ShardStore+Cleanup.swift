@@ -50,28 +50,18 @@ extension ShardStore {
         }
         // If there is nothing to remove, do not wait for compactions.
         if try await withUnownedRows(table.sstables, owned).isEmpty { return table.counters.cleanedCount - before }
-        await table.compactionLock.lockExclusive()
+        let claim: SSTableClaim = await SSTableClaim(
+            table.sstables.map(\.generation), of: table, .urgent, followsRewrites: true)
+        defer { claim.release() }
         // Keep only the generations, because holding the SSTables would keep each on disk until all are done.
-        let generations: [UInt64]
-        do throws(StorageError) {
-            generations = try await withUnownedRows(table.sstables, owned).map(\.generation)
-        } catch {
-            table.compactionLock.unlockExclusive()
-            throw error
-        }
-        // The other SSTables are compacted meanwhile, or writes would be throttled.
-        table.compaction.claim(generations, settled: generations)
-        table.compactionLock.downgradeToShared()
-        defer {
-            table.compaction.unclaim(generations)
-            table.compactionLock.unlockShared()
-            maintenance.scheduler.requestCompaction(table)
-        }
+        let generations: [UInt64] = try await withUnownedRows(claim.sstables, owned).map(\.generation)
+        claim.release(claim.generations.subtracting(generations))
         for generation in generations {
             try table.checkIsNotHealing(generation)
             table.rangeState.pinned.remove(generation)
             try await clean(table.sstables([generation]), of: table, isRequested: true)
             if !table.sstables([generation]).isEmpty, !table.rangeState.pinned.contains(generation) { throw .cancelled }
+            claim.release([generation])
         }
         guard table.rangeState.owned ?? .all == owned else { throw .cancelled }
         return table.counters.cleanedCount - before
@@ -80,10 +70,12 @@ extension ShardStore {
     /// Rewrites the healthy SSTables with hidden rows in ranges that the node needs again. That frees their space before
     /// the range is filled, and keeps them out of the backups of earlier formats.
     func removeHiddenRows(of table: TableStore) async throws(StorageError) {
-        while table.compactable.contains(where: table.hasStaleRows) {
-            await table.compactionLock.lockExclusive()
-            defer { table.compactionLock.unlockExclusive() }
-            guard let generation = table.compactable.first(where: table.hasStaleRows)?.generation else { return }
+        while let generation = table.compactable.first(where: table.hasStaleRows)?.generation {
+            let claim: SSTableClaim = await SSTableClaim([generation], of: table, .urgent)
+            defer { claim.release() }
+            guard table.compactable.contains(where: { $0.generation == generation && table.hasStaleRows($0) }) else {
+                continue
+            }
             try await clean(table.sstables([generation]), of: table)
             if table.sstables([generation]).contains(where: table.hasStaleRows) { throw .cancelled }
         }
@@ -259,7 +251,7 @@ extension TableStore {
     }
 
     /// Throws if an SSTable cannot be rewritten now because self-healing needs it unchanged.
-    fileprivate func checkIsNotHealing(_ generation: UInt64) throws(StorageError) {
+    func checkIsNotHealing(_ generation: UInt64) throws(StorageError) {
         if let corruptSSTable = rangeState.corruptSSTables[generation] { throw corruptSSTable.reason }
         guard compaction.held.contains(generation) else { return }
         throw rangeState.corruptSSTables.min { $0.key < $1.key }?.value.reason ?? .cancelled

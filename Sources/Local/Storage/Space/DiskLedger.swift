@@ -142,7 +142,7 @@ package final class DiskLedger: Sendable {
         return DiskReservation(id: id, in: self)
     }
 
-    /// Returns whether a rewrite's turn has come. Its holder must not wait for a compaction lock, which a waiter may hold.
+    /// Returns whether a rewrite's turn has come. Its holder must not wait for an `SSTableClaim`, which a waiter may hold.
     func begin(_ reservation: DiskReservation, at measured: DiskBalance) -> Bool {
         state.withLock { state in
             let limit: Int = state.balance(freeByteCount: measured.freeByteCount).sharedRewriteLimit

@@ -263,7 +263,7 @@ import Testing
             let shard: ShardStore = test.engine.shards[0]
             let locked: TableStore = try #require(shard.table(BackgroundCompactionTests.table))
             let free: TableStore = try #require(shard.table(id))
-            await locked.compactionLock.lockExclusive()
+            let claim = await SSTableClaim(Array(0..<100), of: locked, .urgent)
             for round in 0..<4 as Range<Int64> {
                 try await test.write(BackgroundCompactionTests.insert(1, at: 10 + round))
                 for key in 0..<60 {
@@ -273,7 +273,7 @@ import Testing
             }
             try await host.time.sleep(for: .seconds(5))
             #expect(locked.readDepth == 4 && free.readDepth == 1)
-            locked.compactionLock.unlockExclusive()
+            claim.release()
             try await test.wait(until: "the unlocked table is merged", within: .seconds(5)) { locked.readDepth == 1 }
         }
     }

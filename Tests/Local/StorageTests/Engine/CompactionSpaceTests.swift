@@ -99,14 +99,14 @@ import Testing
                 // A compaction does not yield while the disk is short of space.
                 let capacity = disk.faults.capacityByteCount.take()
                 defer { disk.faults.capacityByteCount = capacity }
-                await table.compactionLock.lockExclusive()
+                let claim = SSTableClaim(automatic: generations, of: table)
                 let waiter = test.host.background.run("wait", on: table.shard.loop) {
-                    await table.compactionLock.lockExclusive()
+                    await SSTableClaim(generations, of: table, .urgent).release()
                 }
-                let isDone = try await table.shard.maintenance.compactor.compact(
-                    generations, of: table, whenSplit: { _ in })
-                #expect(!isDone)
-                table.compactionLock.unlockExclusive()
+                #expect(
+                    try await table.shard.maintenance.compactor.compact(generations, of: table, resuming: claim)
+                        == .stopped)
+                claim.release()
                 await waiter.wait()
             }
             try await table.shard.maintenance.compactor.compact(generations, of: table)

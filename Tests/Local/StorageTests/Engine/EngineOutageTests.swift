@@ -242,7 +242,7 @@ import Testing
             let sizes: [Int] = table.sstables.map(\.byteCount).sorted()
             // Room for the small ones together, not for all.
             machine.disk.faults.capacityByteCount = machine.disk.usedByteCount + sizes[0] + sizes[1] + 8_192
-            try await test.engine.compact(table: EngineChange.table)
+            await #expect(throws: StorageError.self) { try await test.engine.compact(table: EngineChange.table) }
             #expect(table.sstables.count == 2)
             machine.disk.faults.capacityByteCount = machine.disk.usedByteCount + 1_000
             let before: Int = machine.disk.usedByteCount

@@ -17,7 +17,7 @@ import Testing
 
     @Test func changingWhatMayBeCompactedInvalidatesTheRequests() {
         let changes: [(inout CompactionState) -> Void] = [
-            { $0.claim([1]) }, { $0.unclaim([1]) }, { $0.hold([1]) }, { $0.release([1]) },
+            { $0.claims = [] }, { $0.hold([1]) }, { $0.release([1]) },
             { $0.setStrategy(UnifiedStrategy()) }, { $0.recordFailure(.outOfSpace("full")) },
         ]
         for change in changes {
