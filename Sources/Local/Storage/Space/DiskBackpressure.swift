@@ -23,12 +23,13 @@ final class DiskBackpressure: @unchecked Sendable {
     private var isPaused: Bool = false
     /// These three are values of `WriteBudget.mutationByteCount`.
     private var (renewalByteCount, creditEndByteCount, flushedByteCount): (Int, Int, Int) = (.max, .max, 0)
+    /// Whether the shard has taken only deletions at some time since its last flush. They are flushed before the polling ends.
+    private var mayHoldDeletions: Bool = false
     private var lastFlushNanoseconds: UInt64 = 0
     private var work: (any BackgroundWork)?
     /// Whether a renewal was requested while one was running.
     private var isOutdated: Bool = false
     private var timer: (any LoopTimer)?
-    private var nearFloorTimer: (any LoopTimer)?
 
     init(_ shard: ShardStore) {
         self.shard = shard
@@ -94,7 +95,7 @@ final class DiskBackpressure: @unchecked Sendable {
                 let written: Int = shard.budget.mutationByteCount
                 // The flusher reports a failure, and requests a renewal once its retry has succeeded.
                 guard (try? await flusher.flushAll()) != nil else { return }
-                flushedByteCount = written
+                (flushedByteCount, mayHoldDeletions) = (written, false)
                 balance = try await measure()
             }
             adopt(balance)
@@ -126,7 +127,8 @@ final class DiskBackpressure: @unchecked Sendable {
     private func needsFlush(at balance: DiskBalance) -> Bool {
         guard balance.pressure != .full, shard.maintenance.flusher.flushFailure == nil else { return false }
         return unflushedByteCount >= share(of: balance) / 2
-            || (balance.pressure == .onlyDeletions || balance.isIdleNearFloor) && unflushedByteCount > 0
+            || mayHoldDeletions && balance.pressure == .none
+            || balance.pressure == .onlyDeletions && unflushedByteCount > 0
                 && shard.time.monotonicNanoseconds - lastFlushNanoseconds >= DiskBackpressure.deletionFlushNanoseconds
     }
 
@@ -142,6 +144,7 @@ final class DiskBackpressure: @unchecked Sendable {
 
     private func adopt(_ balance: DiskBalance) {
         pressure = balance.pressure
+        if pressure == .onlyDeletions { mayHoldDeletions = true }
         isPaused = pressure == .slowed && balance.writableByteCount <= 0
         let credit: Int = isPaused ? 0 : max(0, share(of: balance) - unflushedByteCount)
         renewalByteCount = shard.budget.mutationByteCount + credit / 2
@@ -160,11 +163,6 @@ final class DiskBackpressure: @unchecked Sendable {
             from: pressure == .none ? renewalByteCount : 0,
             bytesPerSecond: pressure == .slowed ? Double(max(credit, share(of: balance) / 2) / max(2, seconds)) : nil)
         scheduleRenewal()
-        guard balance.isIdleNearFloor, nearFloorTimer == nil, !shard.isClosed else { return }
-        nearFloorTimer = shard.schedule(after: .nanoseconds(DiskBackpressure.deletionFlushNanoseconds)) { shard in
-            shard.maintenance.disk.nearFloorTimer = nil
-            shard.maintenance.disk.requestRenewal()
-        }
     }
 
     /// Nothing announces that an operator has freed space, so the disk is polled while writes are limited.
@@ -179,7 +177,6 @@ final class DiskBackpressure: @unchecked Sendable {
     /// The shard must already be closed.
     func stop() async {
         timer?.cancel()
-        nearFloorTimer?.cancel()
         await work?.wait()
     }
 }

@@ -81,9 +81,6 @@ package struct DiskBalance: Sendable, Equatable {
     /// The space above the floor in which writes are throttled while a compaction runs.
     var throttledByteCount: Int { min(diskByteCount / 16, 4 * floorByteCount) }
 
-    /// Whether writes will soon be refused, and no compaction is about to prevent that.
-    var isIdleNearFloor: Bool { pressure == .none && writableByteCount < throttledByteCount }
-
     package var pressure: Pressure {
         let writable: Int = writableByteCount
         if awaitsCompaction, writable < throttledByteCount { return .slowed }
