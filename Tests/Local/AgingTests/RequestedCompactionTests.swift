@@ -114,7 +114,7 @@ import Testing
             for _ in 0..<3 { try await node.writeSSTable(of: 0..<20) }
             table.compaction.hold([table.sstables[0].generation])
             await #expect(throws: StorageError.self) { try await node.engine.compact(table: id) }
-            #expect(table.readDepth == 2)
+            #expect(table.readDepth == 3)
             await #expect(throws: StorageError.self) {
                 try await node.engine.rewrite(table: id, onlyOlderFormats: false, as: .upgrade)
             }

@@ -60,6 +60,9 @@ final class Compactor: @unchecked Sendable {
         /// The average number of claimed SSTables for a token.
         var depth: Double { claim.sstables.reduce(0) { $0 + $1.entry.tokens.width } / shard.tokens.width }
         merging: while true {
+            for file in claim.sstables where table.rangeState.corruptSSTables[file.generation] == nil {
+                try table.checkIsNotHealing(file.generation)
+            }
             let earlierDepth: Double = depth
             let paths: [UInt64: String] = Dictionary(
                 uniqueKeysWithValues: table.compactable.filter { claim.generations.contains($0.generation) }.map {
@@ -80,9 +83,6 @@ final class Compactor: @unchecked Sendable {
                 shard.maintenance.corruption.recordCorruption(of: path, in: table, error)
             }
             await claim.yield()
-        }
-        for file in claim.sstables where table.rangeState.corruptSSTables[file.generation] == nil {
-            try table.checkIsNotHealing(file.generation)
         }
         // The scheduler sets this again if it still cannot proceed.
         table.compaction.clearFailure()
