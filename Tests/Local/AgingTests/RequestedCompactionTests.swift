@@ -72,7 +72,7 @@ import Testing
         return table.readDepth
     }
 
-    @Test func aCommandThatWaitsIsCancelledByABarrier() throws {
+    @Test(arguments: [false, true]) func aCommandThatWaitsCanBeCancelled(byBarrier: Bool) throws {
         try TightDiskTests.run(shardCount: 1, diskByteCount: nil) { node in
             let table = try #require(node.engine.shards[0].table(node.definition.id))
             try await node.writeSSTable(of: 0..<4)
@@ -83,10 +83,14 @@ import Testing
                 }
             }
             try await node.host.time.sleep(for: .seconds(1))
-            await table.shard.maintenance.scheduler.stopCompaction(of: table)
-            holder.release()
+            if byBarrier {
+                await table.shard.maintenance.scheduler.stopCompaction(of: table)
+                table.compaction.removeBarrier()
+            } else {
+                #expect(try await node.engine.stopCompactions(kind: .compaction, id: nil) == 1)
+            }
             await command.wait()
-            table.compaction.removeBarrier()
+            holder.release()
         }
     }
 

@@ -54,12 +54,13 @@ final class Compactor: @unchecked Sendable {
         defer { shard.ledger.addCompactions(-1) }
         let claim: SSTableClaim = await SSTableClaim(
             choose(table.sstables.filter { table.rangeState.corruptSSTables[$0.generation] == nil }).map(\.generation),
-            of: table, .requested, followsRewrites: followsRewrites)
+            of: table, .requested, as: kind, followsRewrites: followsRewrites)
         defer { claim.release() }
         var mayOmitInputs: Bool = true
         /// The average number of claimed SSTables for a token.
         var depth: Double { claim.sstables.reduce(0) { $0 + $1.entry.tokens.width } / shard.tokens.width }
         merging: while true {
+            if claim.isCancelled { throw .cancelled }
             for file in claim.sstables where table.rangeState.corruptSSTables[file.generation] == nil {
                 try table.checkIsNotHealing(file.generation)
             }
@@ -368,6 +369,7 @@ final class ActiveCompaction: @unchecked Sendable {
     let kind: CompactionKind
     let id: UUID
     private(set) var isCancelled = false
+    var whenCancelled: () -> Void = {}
     var waiting: [UnsafeContinuation<Void, Never>] = []
 
     init(_ run: CompactionRun, _ kind: CompactionKind, id: UUID) {
@@ -379,6 +381,7 @@ final class ActiveCompaction: @unchecked Sendable {
     func cancel() {
         isCancelled = true
         run.cancel()
+        whenCancelled()
     }
 
     func resumeWaiters() {

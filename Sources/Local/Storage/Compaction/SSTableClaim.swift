@@ -31,6 +31,10 @@ final class SSTableClaim: @unchecked Sendable {
     let followsRewrites: Bool
     /// Whether it also extends to the holder's own output, which is then only a step towards the result.
     var keepsOutput: Bool = false
+    /// Whether an operator or a barrier has stopped it while it waited. The holder must then only release it.
+    private(set) var isCancelled: Bool = false
+    /// If set, it is listed as such a compaction while it waits, and can be cancelled.
+    private var kind: CompactionKind?
     private let table: TableStore
     private(set) var isGranted: Bool
     private var waiter: UnsafeContinuation<Void, Never>?
@@ -44,9 +48,13 @@ final class SSTableClaim: @unchecked Sendable {
     }
 
     /// Waits until the claim is granted. `release` must follow.
-    init(_ generations: [UInt64], of table: TableStore, _ priority: Priority, followsRewrites: Bool = false) async {
+    init(
+        _ generations: [UInt64], of table: TableStore, _ priority: Priority, as kind: CompactionKind? = nil,
+        followsRewrites: Bool = false
+    ) async {
         (self.table, self.priority, self.generations) = (table, priority, Set(generations))
         (backlog, self.followsRewrites, isGranted) = ([], followsRewrites, false)
+        self.kind = kind
         let place: Int? = table.compaction.claims.firstIndex { $0.priority < priority }
         table.compaction.claims.insert(self, at: place ?? table.compaction.claims.endIndex)
         await waitUntilGranted()
@@ -103,7 +111,16 @@ final class SSTableClaim: @unchecked Sendable {
 
     private func waitUntilGranted() async {
         grantNext()
-        if !isGranted { await withUnsafeContinuation { waiter = $0 } }
+        if isGranted { return }
+        guard let kind else { return await withUnsafeContinuation { waiter = $0 } }
+        let listed: ActiveCompaction = ActiveCompaction(
+            CompactionRun(inputs: []), kind, id: table.shard.maintenance.compactor.makeTaskID())
+        listed.whenCancelled = { [self] in waiter.take()?.resume() }
+        table.compaction.begin(listed)
+        await withUnsafeContinuation { waiter = $0 }
+        table.compaction.end(listed)
+        listed.resumeWaiters()
+        isCancelled = listed.isCancelled
     }
 
     private func grantNext() {
