@@ -73,6 +73,7 @@ package final class CompactionScheduler: @unchecked Sendable {
             let tables: [TableStore] = shard.tableIDs.compactMap(shard.table).filter(\.changesWithTime)
             for table in tables {
                 if Remainders(table: table).areUrgent { table.compaction.remainders.postponed = [] }
+                table.compaction.keptBySnapshots = []
                 if table.hasHiddenRows { shard.reconsiderHiddenRows(of: table) }
             }
             recheck(tables)
@@ -218,6 +219,7 @@ package final class CompactionScheduler: @unchecked Sendable {
         if request.kind == .drop, table.expiredFiles(among: table.sstables(generations)).count < generations.count {
             return table.compaction.invalidateRequests()
         }
+        let kept: Set<UInt64> = table.compaction.keptBySnapshots
         do throws(StorageError) {
             switch request.kind {
             case .drop: try await shard.maintenance.compactor.drop(table.sstables(generations), of: table)
@@ -250,6 +252,10 @@ package final class CompactionScheduler: @unchecked Sendable {
             guard !shard.isClosed else { return }
             // Otherwise the request would come first again, and keep its inputs from smaller compactions.
             if request.kind == .removeGarbage { table.compaction.garbage?.isPostponed = true }
+            // The strategy continues with the other SSTables.
+            if case .outOfSpace = error, request.kind != .removeGarbage, table.compaction.keptBySnapshots != kept {
+                return
+            }
             table.compaction.recordFailure(error)
             compactionQueue.removeAll { $0 === table }
             shard.health.report(.compactionFailed(table: table.displayName, error))

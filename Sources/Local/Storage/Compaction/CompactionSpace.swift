@@ -26,6 +26,7 @@ struct CompactionSpace {
     /// The live bytes of each input, by generation.
     private var sizes: [UInt64: Int] = [:]
     private var pieceByteLimit: Int = .max
+    private var copies: SnapshotCopies?
 
     init(_ table: TableStore, _ kind: CompactionKind, isAutomatic: Bool) {
         (self.table, self.shard, self.kind, self.isAutomatic) = (table, table.shard, kind, isAutomatic)
@@ -37,6 +38,8 @@ struct CompactionSpace {
         var balance: DiskBalance = try await shard.ledger.measure()
         pieceByteLimit = balance.pieceByteLimit
         let whole: IncrementalCompaction = try await allowingForGarbage(compaction(of: inputs), at: balance)
+        copies = SnapshotCopies(of: whole, kind, isAutomatic: isAutomatic)
+        try await copies?.checkStart(of: whole, at: balance)
         balance = try await shard.balance(needing: whole.neededByteCount, of: \.rewriteLimit)
         if whole.neededByteCount <= Self.smallByteCount { return .merge(try choose(from: whole, at: balance)) }
         // What would not fit even after the running rewrites must not hold up the queue.
@@ -156,7 +159,9 @@ struct CompactionSpace {
         needed = compaction.withIndexes(needed)
         while true {
             let ahead: Int? = reservation.flatMap(shard.ledger.byteCount(aheadOf:))
-            let available: Int = try await shard.balance(needing: needed, of: \.rewriteLimit).rewriteLimit
+            let balance: DiskBalance = try await shard.balance(needing: needed, of: \.rewriteLimit)
+            let available: Int = balance.rewriteLimit
+            try await copies?.checkPiece(of: compaction, byteCount: needed, at: balance)
             if running.isCancelled { throw .cancelled }
             if needed + (ahead ?? 0) <= available { return }
             if ahead == nil { throw shard.shortage(of: .compaction, needing: needed, available: available) }

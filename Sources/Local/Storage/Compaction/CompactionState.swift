@@ -23,6 +23,10 @@ struct CompactionState {
     var remainders: Remainders.State = Remainders.State() {
         didSet { invalidateRequests() }
     }
+    /// The generations that the strategy leaves alone until the next periodic check, because their copies would not fit.
+    var keptBySnapshots: Set<UInt64> = [] {
+        didSet { invalidateRequests() }
+    }
     /// Exists while `garbagecollect` runs.
     weak var tombstones: TombstoneCache?
     /// See `CompactionContext.idleCreditByteCount`.

@@ -2,6 +2,8 @@ import DataModel
 
 /// Measures the compactions that a table needs on one shard.
 struct PendingCompactions {
+    static let urgentDepth: Int = CompactionBackpressure.throttleDepth / 2
+
     let table: TableStore
 
     var backlog: CompactionBacklog {
@@ -15,7 +17,7 @@ struct PendingCompactions {
     }
 
     /// Whether writes will soon be throttled unless the table is compacted.
-    var areUrgent: Bool { depth >= CompactionBackpressure.throttleDepth / 2 }
+    var areUrgent: Bool { depth >= PendingCompactions.urgentDepth }
 
     /// The maximum number of SSTables that cover one token and are being compacted or awaiting compaction.
     var depth: Int {

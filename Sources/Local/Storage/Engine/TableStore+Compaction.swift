@@ -18,7 +18,7 @@ extension TableStore {
     /// Whether a compaction may become worthwhile without any writes.
     var changesWithTime: Bool {
         compaction.failure != nil || compaction.garbage?.isPostponed == true || hasHiddenRows
-            || !compaction.remainders.postponed.isEmpty
+            || !compaction.remainders.postponed.isEmpty || !compaction.keptBySnapshots.isEmpty
             || sstables.contains { $0.table.statistics.tombstoneCount > 0 }
             || sstables.count > 1 && compaction.garbage != nil && !compaction.hasSurveyed(sstables.map(\.generation))
     }
@@ -77,7 +77,8 @@ extension TableStore {
                 requests.insert(requests.removeLast(), at: 0)
             }
             let candidates: [CompactionCandidate] = rest.filter { $0.generation != urgent?.generation }.map(candidate)
-            for plan in GarbagePolicy(strategy: compaction.strategy, context: context).plans(candidates) {
+            let policy: GarbagePolicy = GarbagePolicy(strategy: compaction.strategy, context: context)
+            for plan in policy.plans(candidates, sparing: compaction.keptBySnapshots) {
                 addRequest(
                     CompactionRequest.Kind(plan.reason), rest.filter { plan.generations.contains($0.generation) })
                 guard plan.reason == .survey || plan.reason == .garbage else { continue }
@@ -100,7 +101,9 @@ extension TableStore {
             return nil
         }
         for group in textIndexes.flatMap(\.duplicates.groups) {
-            let members: [LiveSSTable] = files.filter { group.contains($0.generation) }
+            let members: [LiveSSTable] = files.filter {
+                group.contains($0.generation) && !compaction.keptBySnapshots.contains($0.generation)
+            }
             if members.count == group.count { return (.compact, members) }
         }
         let described: [IndexedSSTable] = files.map(\.indexed)

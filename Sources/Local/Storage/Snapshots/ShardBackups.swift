@@ -145,7 +145,23 @@ final class ShardBackups: @unchecked Sendable {
                 return true
             }
         }
-        return false
+        // The name of a remainder changes with each piece of its compaction.
+        guard file.table.statistics.firstToken < file.entry.tokens.lowerBound else { return false }
+        return await keepers(of: table)[file.generation] != nil
+    }
+
+    /// Returns a snapshot or backup for each generation that one keeps.
+    func keepers(of table: TableStore) async -> [UInt64: String] {
+        var found: [UInt64: String] = [:]
+        for folder in await lastingFolders(of: table) {
+            for name in (try? await host.disk.list(folder)) ?? []
+            where name.hasPrefix("\(index)-") && name.hasSuffix(".sst") {
+                if let generation = UInt64(name.drop { $0 != "-" }.dropFirst().prefix(while: \.isNumber)) {
+                    found[generation] = folder
+                }
+            }
+        }
+        return found
     }
 
     /// Finds a snapshot or backup by the sizes of its files, whose names do not outlast a change of the shards.
