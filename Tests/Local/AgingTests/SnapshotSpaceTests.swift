@@ -1,5 +1,6 @@
 import DataModel
 import Environment
+import SimulatedHost
 import Testing
 
 @testable import Storage
@@ -49,11 +50,15 @@ import Testing
         }
     }
 
-    @Test func aSnapshotDuringACompactionStopsItAboveTheFloor() throws {
-        try TightDiskTests.run(shardCount: 1, diskByteCount: 48 << 20) { node in
+    /// An input that spans all tokens ends only with the last piece.
+    @Test(arguments: [false, true]) func aSnapshotDuringACompactionStopsItAboveTheFloor(areInputsPieces: Bool) throws {
+        try TightDiskTests.run(shardCount: 1, diskByteCount: nil) { node in
             let table = try #require(node.engine.shards[0].table(node.definition.id))
-            for key in 0..<1_800 { try await node.write(key) }
-            try await node.engine.compact(table: table.id)
+            try await node.engine.setAutoCompactionEnabled(false, tables: [table.id])
+            for run in 0..<4 { try await node.writeSSTable(of: run * 250..<(run + 1) * 250) }
+            try await node.host.time.sleep(for: .seconds(5))
+            node.disk.faults.capacityByteCount = node.disk.usedByteCount + (areInputsPieces ? 12 : 18) << 20
+            if areInputsPieces { try await node.engine.compact(table: table.id) }
             let command = node.host.background.run("compact", on: table.shard.loop) {
                 await #expect(throws: StorageError.self) { try await node.engine.compact(table: table.id) }
             }

@@ -38,8 +38,12 @@ struct CompactionSpace {
         var balance: DiskBalance = try await shard.ledger.measure()
         pieceByteLimit = balance.pieceByteLimit
         let whole: IncrementalCompaction = try await allowingForGarbage(compaction(of: inputs), at: balance)
-        copies = SnapshotCopies(of: whole, kind, isAutomatic: isAutomatic)
-        try await copies?.checkStart(of: whole, at: balance)
+        let known: GarbageEstimate? =
+            table.compaction.hasSurveyed(inputs.map(\.generation)) ? table.compaction.garbage : nil
+        let share: Double =
+            known.map { Double($0.garbageByteCount) / Double(max(1, $0.byteCount)) } ?? 1 - whole.keptShare
+        copies = SnapshotCopies(table: table, garbageShare: share, isAutomatic: isAutomatic)
+        try await copies?.checkStart(of: inputs, at: balance)
         balance = try await shard.balance(needing: whole.neededByteCount, of: \.rewriteLimit)
         if whole.neededByteCount <= Self.smallByteCount { return .merge(try choose(from: whole, at: balance)) }
         // What would not fit even after the running rewrites must not hold up the queue.
@@ -161,7 +165,7 @@ struct CompactionSpace {
             let ahead: Int? = reservation.flatMap(shard.ledger.byteCount(aheadOf:))
             let balance: DiskBalance = try await shard.balance(needing: needed, of: \.rewriteLimit)
             let available: Int = balance.rewriteLimit
-            try await copies?.checkPiece(of: compaction, byteCount: needed, at: balance)
+            try await copies?.checkPiece(of: compaction.inputs, byteCount: needed, at: balance)
             if running.isCancelled { throw .cancelled }
             if needed + (ahead ?? 0) <= available { return }
             if ahead == nil { throw shard.shortage(of: .compaction, needing: needed, available: available) }

@@ -1,80 +1,85 @@
 import DataModel
 import Environment
+import Primitives
 
 /// Limits the rewrites of SSTables that a snapshot or an incremental backup keeps, because they return no space.
 struct SnapshotCopies {
-    private let table: TableStore
-    private let shard: ShardStore
-    private let kind: CompactionKind
-    private let isAutomatic: Bool
-    /// The share of the inputs that the compaction is expected to remove.
-    private let garbageShare: Double
-
-    init(of compaction: IncrementalCompaction, _ kind: CompactionKind, isAutomatic: Bool) {
-        (table, shard, self.kind, self.isAutomatic) = (compaction.table, compaction.table.shard, kind, isAutomatic)
-        let known: GarbageEstimate? =
-            table.compaction.hasSurveyed(compaction.inputs.map(\.generation)) ? table.compaction.garbage : nil
-        garbageShare =
-            known.map { Double($0.garbageByteCount) / Double(max(1, $0.byteCount)) } ?? 1 - compaction.keptShare
-    }
-
-    /// Checks that the whole job fits. The other shards are about to do the same.
-    func checkStart(of compaction: IncrementalCompaction, at balance: DiskBalance) async throws(StorageError) {
-        var job: [LiveSSTable] = compaction.inputs
-        if kind == .scrub || kind == .upgrade, job.allSatisfy(isHealthy) {
-            // These commands go on to the table's other SSTables.
-            let isOlder: (LiveSSTable) -> Bool = { $0.table.isOlder(than: shard.directory.sstableFormat) }
-            job = kind == .upgrade && job.allSatisfy(isOlder) ? table.sstables.filter(isOlder) : table.sstables
-        }
-        let scaled: (Int) -> Int = { compaction.withIndexes($0) * shard.slices.count }
-        guard scaled(job.reduce(0) { $0 + $1.byteCount }) > balance.duplicableByteCount,
-            let copies = try await copies(of: job)
-        else { return }
-        // Only a command, or a table that is too deep, justifies the space that writes would have had.
-        let isNeeded: Bool = !isAutomatic || OverlapSet.depth(job.map(\.entry.tokens)) >= PendingCompactions.urgentDepth
-        try check(
-            copies, needing: scaled(copies.byteCount),
-            of: isNeeded ? balance.copyByteLimit : balance.duplicableByteCount)
-    }
-
-    /// A snapshot may have been taken since the start, and writes take space too.
-    func checkPiece(of compaction: IncrementalCompaction, byteCount: Int, at balance: DiskBalance)
-        async throws(StorageError)
-    {
-        guard byteCount > balance.copyByteLimit, let copies = try await copies(of: compaction.inputs) else { return }
-        try check(copies, needing: compaction.withIndexes(copies.byteCount), of: balance.copyByteLimit)
-    }
-
-    private struct Copies {
+    struct Copies: Sendable {
         let generations: [UInt64]
+        /// A snapshot or backup that keeps one of them.
         let folder: String
         /// The lasting growth: the size of the kept SSTables, less the garbage of all.
         let byteCount: Int
+
+        func shortage(in directory: String, needing needed: Int, available: Int) -> StorageError {
+            .outOfSpace(
+                "\(directory): compaction needs about \(needed) bytes for copies of SSTables that \(folder) keeps, but only "
+                    + "\(max(0, available)) are available; remove that snapshot or backup, or add space")
+        }
     }
 
-    /// The rewrite of a corrupt SSTable restores data, so it is exempt.
-    private func isHealthy(_ file: LiveSSTable) -> Bool {
-        file.table.toleratedCorruption == nil && table.rangeState.corruptSSTables[file.generation] == nil
+    let table: TableStore
+    /// The share of the SSTables that their rewrite is expected to remove.
+    let garbageShare: Double
+    var isAutomatic: Bool = false
+
+    private var shard: ShardStore { table.shard }
+
+    func checkStart(of files: [LiveSSTable], at balance: DiskBalance) async throws(StorageError) {
+        // The strategies of the other shards are about to do the same. Commands have `checkSnapshotCopies`.
+        let factor: Int = isAutomatic ? shard.slices.count : 1
+        let byteCount: Int = files.reduce(0) { $0 + table.byteCountWithIndexes(of: $1) }
+        // Only a command, or a table that is too deep, justifies the space that writes would have had.
+        let isNeeded: Bool =
+            !isAutomatic || OverlapSet.depth(files.map(\.entry.tokens)) >= PendingCompactions.urgentDepth
+        let available: Int = isNeeded ? balance.copyByteLimit : balance.duplicableByteCount
+        if byteCount * factor > available { try await check(files, times: factor, available: available) }
     }
 
-    /// Returns nil if a rewrite of the files leaves no less free space.
-    private func copies(of files: [LiveSSTable]) async throws(StorageError) -> Copies? {
+    /// A snapshot may have been taken since the start. What the running compactions hold then does not return either.
+    func checkPiece(of files: [LiveSSTable], byteCount: Int, at balance: DiskBalance) async throws(StorageError) {
+        guard byteCount > balance.growthByteCount - balance.returningByteCount else { return }
+        try await check(files, times: shard.slices.count, available: balance.smallCopyByteCount)
+    }
+
+    /// Returns nil if a rewrite of the files leaves no less free space. The rewrite of a corrupt one restores data, and is exempt.
+    func copies(of files: [LiveSSTable]) async -> Copies? {
         let keepers: [UInt64: String] = await shard.backups.keepers(of: table)
-        let kept: [UInt64] = files.filter { isHealthy($0) && keepers[$0.generation] != nil }.map(\.generation)
+        let healthy: [LiveSSTable] = files.filter {
+            $0.table.toleratedCorruption == nil && table.rangeState.corruptSSTables[$0.generation] == nil
+        }
+        let kept: [UInt64] = healthy.map(\.generation).filter { keepers[$0] != nil }
         guard let folder = kept.first.flatMap({ keepers[$0] }) else { return nil }
         var byteCount: Double = 0
-        for file in files where isHealthy(file) {
-            let live: Int = file.table.scale(try await file.table.byteCount(in: file.entry.tokens, shard.cache))
-            byteCount += Double(live) * ((keepers[file.generation] == nil ? 0 : 1) - garbageShare)
+        for file in healthy {
+            let size: Int = CompactionCandidate(file, shard: shard.tokens).byteCount
+            let indexFactor: Double = Double(table.byteCountWithIndexes(of: file)) / Double(max(1, file.byteCount))
+            byteCount += Double(size) * indexFactor * ((keepers[file.generation] == nil ? 0 : 1) - garbageShare)
         }
         return byteCount >= 1 ? Copies(generations: kept, folder: folder, byteCount: Int(byteCount)) : nil
     }
 
-    private func check(_ copies: Copies, needing byteCount: Int, of available: Int) throws(StorageError) {
-        guard byteCount > available else { return }
+    private func check(_ files: [LiveSSTable], times factor: Int, available: Int) async throws(StorageError) {
+        guard let copies = await copies(of: files), copies.byteCount * factor > available else { return }
         if isAutomatic { table.compaction.keptBySnapshots.formUnion(copies.generations) }
-        throw .outOfSpace(
-            "\(shard.ledger.directory): compaction needs about \(byteCount) bytes for copies of SSTables that \(copies.folder) "
-                + "keeps, but only \(max(0, available)) are available; remove that snapshot or backup, or add space")
+        throw copies.shortage(in: shard.ledger.directory, needing: copies.byteCount * factor, available: available)
+    }
+}
+
+extension StorageEngine {
+    /// Refuses to rewrite a whole table if the copies would not fit, before they take the space of writes.
+    func checkSnapshotCopies(of id: UUID, onlyOlderFormats: Bool = false) async throws(StorageError) {
+        let all: [SnapshotCopies.Copies] = try await fromEachShardAsync("find kept SSTables") {
+            (shard) throws(StorageError) -> SnapshotCopies.Copies? in
+            guard let table = shard.table(id), !table.sstables.isEmpty else { return nil }
+            let share: Double = Double(table.reclaimableByteCount) / Double(max(1, table.sstableByteCount))
+            return await SnapshotCopies(table: table, garbageShare: share).copies(
+                of: table.sstables.filter { !onlyOlderFormats || $0.table.isOlder(than: shard.directory.sstableFormat) }
+            )
+        }.compactMap(\.self)
+        guard let first = all.first else { return }
+        let needed: Int = all.reduce(0) { $0 + $1.byteCount }
+        let available: Int = try await ledger.measure().copyByteLimit
+        if needed > available { throw first.shortage(in: ledger.directory, needing: needed, available: available) }
     }
 }

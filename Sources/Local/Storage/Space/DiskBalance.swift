@@ -78,8 +78,9 @@ package struct DiskBalance: Sendable, Equatable {
     /// What a necessary rewrite may add while snapshots keep its inputs. A little is allowed at the floor, because a small kept
     /// SSTable may hold the deletions that free the disk.
     var copyByteLimit: Int {
-        max(growthByteCount, min(floorByteCount / 16, freeByteCount + returningByteCount - floorByteCount / 2))
+        max(growthByteCount, min(smallCopyByteCount, freeByteCount + returningByteCount - floorByteCount / 2))
     }
+    var smallCopyByteCount: Int { floorByteCount / 16 }
 
     /// Whether the SSTables take more space than is free.
     var isShort: Bool { freeByteCount < tableByteCount }
