@@ -1,6 +1,8 @@
 import DataModel
 import Environment
+import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 @testable import Storage
@@ -67,6 +69,65 @@ import Testing
             await command.wait()
             try await node.host.time.sleep(for: .seconds(300))
             #expect(try await node.engine.ledger.measure().pressure == .none)
+        }
+    }
+
+    /// Nothing is written after the load, so only copies could take the floor. What compactions have
+    /// borrowed of it when the snapshot is taken cannot return.
+    @Test(arguments: seeds(2, long: 16)) func randomSnapshotsAndCommandsLeaveTheFloor(seed: UInt64) throws {
+        var choices = SeededGenerator(seed: seed)
+        let shardCount = try #require([1, 4, 8].randomElement(using: &choices))
+        let (rowCount, spareShare) = (
+            Int.random(in: 1_000...2_500, using: &choices), Double.random(in: 0.25...1.3, using: &choices)
+        )
+        try TightDiskTests.run(seed: seed, shardCount: shardCount, diskByteCount: nil) { node in
+            let (engine, id) = (node.engine, node.definition.id)
+            node.random = SeededGenerator(seed: seed)
+            try await engine.setAutoCompactionEnabled(false, tables: [id])
+            for key in 0..<rowCount { try await node.write(key) }
+            try await engine.flush()
+            try await node.host.time.sleep(for: .seconds(60))
+            node.disk.faults.capacityByteCount =
+                node.disk.usedByteCount + Int(spareShare * Double(rowCount * TightDiskNode.rowByteCount))
+            try await engine.setAutoCompactionEnabled(true, tables: [id])
+            for round in 0..<3 {
+                let (kind, delay) = (node.random.next() % 4, Int(node.random.next() % 1_500) - 500)
+                let command = node.host.background.run("operate", on: node.host.loops[0]) {
+                    try? await node.host.time.sleep(for: .milliseconds(max(0, -delay)))
+                    do throws(StorageError) {
+                        switch kind {
+                        case 0: try await engine.compact(table: id)
+                        case 1: try await engine.compact(table: id, tokens: .minimum...Token(1 << 62))
+                        case 2: _ = try await engine.scrub(table: id)
+                        default: _ = try await engine.rewrite(table: id, onlyOlderFormats: false, as: .upgrade)
+                        }
+                    } catch { #expect(error.description.contains("compaction needs")) }
+                }
+                try await node.host.time.sleep(for: .milliseconds(max(0, delay)))
+                try await engine.snapshot(named: "round\(round)")
+                let before = try await engine.ledger.measure()
+                let unfinished = engine.ledger.lines.count { !$0.isWaiting } * 2 * before.pieceByteLimit
+                let hasBorrowed =
+                    before.freeByteCount - min(unfinished, before.rewriteByteCount) < before.floorByteCount
+                await command.wait()
+                try await node.host.time.sleep(for: .seconds(200))
+                let balance = try await engine.ledger.measure()
+                #expect(
+                    balance.writableByteCount > 0 || hasBorrowed, "\(shardCount) shards, command \(kind): \(balance)")
+                if node.random.next() % 2 == 0 { try await engine.remove(engine.snapshots()) }
+            }
+        }
+    }
+
+    @Test func garbageThatNoSnapshotKeepsIsRemoved() throws {
+        try TightDiskTests.run(shardCount: 1, diskByteCount: 48 << 20) { node in
+            for key in 0..<1_600 { try await node.write(key) }
+            try await node.engine.compact(table: node.definition.id)
+            try await node.engine.snapshot(named: "nightly")
+            _ = try await node.fill()
+            for key in node.keys.sorted() where key >= 1_600 { try await node.write(key, deletes: true) }
+            try await node.host.time.sleep(for: .seconds(3_600))
+            #expect(try await node.engine.ledger.measure().freeByteCount > 8 << 20)
         }
     }
 

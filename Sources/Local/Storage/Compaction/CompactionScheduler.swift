@@ -73,7 +73,11 @@ package final class CompactionScheduler: @unchecked Sendable {
             let tables: [TableStore] = shard.tableIDs.compactMap(shard.table).filter(\.changesWithTime)
             for table in tables {
                 if Remainders(table: table).areUrgent { table.compaction.remainders.postponed = [] }
-                table.compaction.keptBySnapshots = []
+                if !table.compaction.keptBySnapshots.isEmpty {
+                    shard.host.background.run("check snapshots", on: shard.loop) { [shard] in
+                        if !shard.isClosed { await SnapshotCopies(table: table).reconsider() }
+                    }
+                }
                 if table.hasHiddenRows { shard.reconsiderHiddenRows(of: table) }
             }
             recheck(tables)
@@ -229,6 +233,9 @@ package final class CompactionScheduler: @unchecked Sendable {
                     try await table.wouldFillDisk(compacting: table.sstables(generations))
                 {
                     table.compaction.garbage?.isPostponed = true
+                    // The other SSTables may have garbage of their own.
+                    let keepers: [UInt64: String] = await shard.backups.keepers(of: table)
+                    table.compaction.keptBySnapshots.formUnion(generations.filter { keepers[$0] != nil })
                     return
                 }
                 if request.kind == .compactWhileIdle { table.compaction.addIdleCredit(-request.byteCount) }

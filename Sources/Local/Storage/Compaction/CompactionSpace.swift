@@ -155,7 +155,11 @@ struct CompactionSpace {
         async throws(StorageError)
     {
         reservation?.resize(to: compaction.peakByteCount, heldByteCount: compaction.heldByteCount)
-        guard compaction.isInPieces else { return }
+        guard compaction.isInPieces else {
+            guard reservation != nil else { return }
+            try await copies?.checkPiece(of: compaction.inputs, byteCount: 0, at: try await shard.ledger.measure())
+            return
+        }
         var needed: Int = 0
         for file in compaction.inputs where file.entry.tokens.lowerBound <= end {
             needed += try await byteCount(of: file, in: file.entry.tokens.clamped(to: .minimum...end))

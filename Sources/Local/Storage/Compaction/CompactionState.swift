@@ -23,7 +23,7 @@ struct CompactionState {
     var remainders: Remainders.State = Remainders.State() {
         didSet { invalidateRequests() }
     }
-    /// The generations that the strategy leaves alone until the next periodic check, because their copies would not fit.
+    /// The generations that automatic compactions leave alone, because their copies would not fit.
     var keptBySnapshots: Set<UInt64> = [] {
         didSet { invalidateRequests() }
     }

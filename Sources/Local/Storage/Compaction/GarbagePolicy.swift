@@ -35,10 +35,13 @@ struct GarbagePolicy {
     /// Returns the survey or compaction that is due, followed by the strategy's plans. Starting one outdates the others.
     ///
     /// - Parameter files: the live SSTables that are not being compacted.
-    /// - Parameter spared: generations that the strategy must leave alone.
+    /// - Parameter spared: generations that no plan may contain.
     func plans(_ files: [CompactionCandidate], sparing spared: Set<UInt64> = []) -> [CompactionPlan] {
-        let plans: [CompactionPlan] = strategy.plans(
-            spared.isEmpty ? files : files.filter { !spared.contains($0.generation) }, context)
+        guard spared.isEmpty else {
+            // A tombstone compaction must see all SSTables that the tombstones may shadow.
+            return self.plans(files.filter { !spared.contains($0.generation) }).filter { $0.reason != .tombstones }
+        }
+        let plans: [CompactionPlan] = strategy.plans(files, context)
         // A backlog that is cleared in seconds must not wait for a compaction of the whole table, unless writes need its space.
         guard
             plans.allSatisfy({ $0.depth < GarbagePolicy.backlogDepth })
@@ -46,7 +49,7 @@ struct GarbagePolicy {
         else { return plans }
         // The strategy's plans need not wait until a survey can start.
         if plan.reason == .survey { return [plan] + plans }
-        let taken: Set<UInt64> = spared.union(plan.generations)
+        let taken: Set<UInt64> = Set(plan.generations)
         // A tombstone compaction must see all SSTables that the tombstones may shadow.
         let others: [CompactionPlan] = strategy.plans(files.filter { !taken.contains($0.generation) }, context)
         return [plan] + others.filter { $0.reason != .tombstones }

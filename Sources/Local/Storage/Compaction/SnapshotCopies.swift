@@ -20,26 +20,48 @@ struct SnapshotCopies {
 
     let table: TableStore
     /// The share of the SSTables that their rewrite is expected to remove.
-    let garbageShare: Double
+    var garbageShare: Double = 0
     var isAutomatic: Bool = false
 
     private var shard: ShardStore { table.shard }
 
-    func checkStart(of files: [LiveSSTable], at balance: DiskBalance) async throws(StorageError) {
+    mutating func checkStart(of files: [LiveSSTable], at balance: DiskBalance) async throws(StorageError) {
         // The strategies of the other shards are about to do the same. Commands have `checkSnapshotCopies`.
         let factor: Int = isAutomatic ? shard.slices.count : 1
         let byteCount: Int = files.reduce(0) { $0 + table.byteCountWithIndexes(of: $1) }
         // Only a command, or a table that is too deep, justifies the space that writes would have had.
         let isNeeded: Bool =
             !isAutomatic || OverlapSet.depth(files.map(\.entry.tokens)) >= PendingCompactions.urgentDepth
-        let available: Int = isNeeded ? balance.copyByteLimit : balance.duplicableByteCount
-        if byteCount * factor > available { try await check(files, times: factor, available: available) }
+        let available: Int = isNeeded ? balance.growthByteCount : balance.duplicableByteCount
+        guard byteCount * factor > available else { return }
+        if !isAutomatic, await copies(of: files)?.byteCount ?? .min > available { try await survey(files) }
+        try await check(files, times: factor, available: available)
     }
 
-    /// A snapshot may have been taken since the start. What the running compactions hold then does not return either.
+    /// A snapshot may have been taken since the start. What the running rewrites hold and are about to write may then not return.
     func checkPiece(of files: [LiveSSTable], byteCount: Int, at balance: DiskBalance) async throws(StorageError) {
-        guard byteCount > balance.growthByteCount - balance.returningByteCount else { return }
-        try await check(files, times: shard.slices.count, available: balance.smallCopyByteCount)
+        guard max(byteCount, balance.rewriteByteCount) > balance.growthByteCount - balance.returningByteCount else {
+            return
+        }
+        // A few kept flushes do not stop a large compaction that borrows the floor.
+        try await check(files, times: shard.slices.count, available: balance.floorByteCount / 16)
+    }
+
+    /// Measures `garbageShare`, so that no rewrite is refused that would free space.
+    mutating func survey(_ files: [LiveSSTable]) async throws(StorageError) {
+        do { garbageShare = try await GarbageSurvey(files, of: table).garbageShare() } catch .damaged {
+            // The corruption is reported when the rows are read.
+        }
+    }
+
+    /// Lets the strategy choose the SSTables again that no snapshot keeps, or all if they may now fit or the table is too deep.
+    func reconsider() async {
+        let keepers: [UInt64: String] = await shard.backups.keepers(of: table)
+        let available: Int = (try? await shard.ledger.measure().duplicableByteCount) ?? .max
+        let isOver: Bool =
+            table.sstableByteCount * shard.slices.count < available || table.readDepth >= PendingCompactions.urgentDepth
+        table.compaction.keptBySnapshots = isOver ? [] : table.compaction.keptBySnapshots.filter { keepers[$0] != nil }
+        shard.maintenance.scheduler.requestCompaction(table)
     }
 
     /// Returns nil if a rewrite of the files leaves no less free space. The rewrite of a corrupt one restores data, and is exempt.
@@ -68,18 +90,30 @@ struct SnapshotCopies {
 
 extension StorageEngine {
     /// Refuses to rewrite a whole table if the copies would not fit, before they take the space of writes.
-    func checkSnapshotCopies(of id: UUID, onlyOlderFormats: Bool = false) async throws(StorageError) {
-        let all: [SnapshotCopies.Copies] = try await fromEachShardAsync("find kept SSTables") {
-            (shard) throws(StorageError) -> SnapshotCopies.Copies? in
-            guard let table = shard.table(id), !table.sstables.isEmpty else { return nil }
-            let share: Double = Double(table.reclaimableByteCount) / Double(max(1, table.sstableByteCount))
-            return await SnapshotCopies(table: table, garbageShare: share).copies(
-                of: table.sstables.filter { !onlyOlderFormats || $0.table.isOlder(than: shard.directory.sstableFormat) }
-            )
-        }.compactMap(\.self)
-        guard let first = all.first else { return }
-        let needed: Int = all.reduce(0) { $0 + $1.byteCount }
-        let available: Int = try await ledger.measure().copyByteLimit
-        if needed > available { throw first.shortage(in: ledger.directory, needing: needed, available: available) }
+    ///
+    /// - Parameter merges: whether the command removes the garbage that only other SSTables reveal.
+    func checkSnapshotCopies(of id: UUID, merges: Bool, onlyOlderFormats: Bool = false) async throws(StorageError) {
+        var shortage: StorageError?
+        for surveys in merges ? [false, true] : [false] {
+            let all: [SnapshotCopies.Copies] = try await fromEachShardAsync("find kept SSTables") {
+                (shard) throws(StorageError) -> SnapshotCopies.Copies? in
+                guard let table = shard.table(id), !table.sstables.isEmpty else { return nil }
+                var rule: SnapshotCopies = SnapshotCopies(table: table)
+                if surveys {
+                    try await shard.maintenance.flusher.flush(table)
+                    try await rule.survey(table.compactable)
+                }
+                return await rule.copies(
+                    of: table.sstables.filter {
+                        !onlyOlderFormats || $0.table.isOlder(than: shard.directory.sstableFormat)
+                    })
+            }.compactMap(\.self)
+            guard let first = all.first else { return }
+            let needed: Int = all.reduce(0) { $0 + $1.byteCount }
+            let available: Int = try await ledger.measure().growthByteCount
+            if needed <= available { return }
+            shortage = first.shortage(in: ledger.directory, needing: needed, available: available)
+        }
+        if let shortage { throw shortage }
     }
 }

@@ -378,7 +378,7 @@ extension StorageEngine {
         table id: UUID,
         recover: @escaping @Sendable (QuarantinedSSTable) async throws(StorageError) -> LossOutcome = { _ in .lost }
     ) async throws(StorageError) -> ScrubOutcome {
-        try await checkSnapshotCopies(of: id)
+        try await checkSnapshotCopies(of: id, merges: false)
         let perShard: [ScrubOutcome] = try await fromEachShardAsync("scrub files") { (shard) throws(StorageError) in
             guard let table = shard.table(id) else { return ScrubOutcome() }
             return try await TableHealer(table, in: shard).scrub(recover: recover)

@@ -75,13 +75,6 @@ package struct DiskBalance: Sendable, Equatable {
     /// What automatic rewrites may add while snapshots keep their inputs. It can be negative.
     var duplicableByteCount: Int { unreservedByteCount - diskByteCount / 5 }
 
-    /// What a necessary rewrite may add while snapshots keep its inputs. A little is allowed at the floor, because a small kept
-    /// SSTable may hold the deletions that free the disk.
-    var copyByteLimit: Int {
-        max(growthByteCount, min(smallCopyByteCount, freeByteCount + returningByteCount - floorByteCount / 2))
-    }
-    var smallCopyByteCount: Int { floorByteCount / 16 }
-
     /// Whether the SSTables take more space than is free.
     var isShort: Bool { freeByteCount < tableByteCount }
 
