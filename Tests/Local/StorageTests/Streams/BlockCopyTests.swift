@@ -169,9 +169,14 @@ import Testing
             let largest = try #require(try await Self.files(of: node).map(\.byteCount).max())
             await node.engine.close()
             await node.host.disk.unlockDirectory(node.engine.options.dataDirectory)
-            test.compacts = true
+            // The conversion measures the disk as soon as it starts, so the limit is set in a run without it.
             node = try await Self.open(test, "node", shards: 4, isInterleaved: true)
             test.machine.disk.faults.capacityByteCount = test.machine.disk.usedByteCount + largest * 7 / 4
+            #expect(try await Self.files(of: node).contains(where: \.isShared))
+            await node.engine.close()
+            await node.host.disk.unlockDirectory(node.engine.options.dataDirectory)
+            test.compacts = true
+            node = try await Self.open(test, "node", shards: 4, isInterleaved: true)
             try await node.host.time.sleep(for: .seconds(20))
             #expect(try await Self.files(of: node).allSatisfy { !$0.isShared })
         }
