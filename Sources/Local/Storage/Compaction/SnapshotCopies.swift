@@ -57,7 +57,12 @@ struct SnapshotCopies {
     /// Lets the strategy choose the SSTables again that no snapshot keeps, or all if they may now fit or the table is too deep.
     func reconsider() async {
         let keepers: [UInt64: String] = await shard.backups.keepers(of: table)
-        let available: Int = (try? await shard.ledger.measure().duplicableByteCount) ?? .max
+        let available: Int
+        do throws(StorageError) { available = try await shard.ledger.measure().duplicableByteCount } catch {
+            // The next periodic check tries again.
+            if !shard.isClosed { shard.health.report(.spaceIsUnknown(path: shard.ledger.directory, error)) }
+            return
+        }
         let isOver: Bool =
             table.sstableByteCount * shard.slices.count < available || table.readDepth >= PendingCompactions.urgentDepth
         table.compaction.keptBySnapshots = isOver ? [] : table.compaction.keptBySnapshots.filter { keepers[$0] != nil }

@@ -154,8 +154,18 @@ final class ShardBackups: @unchecked Sendable {
     func keepers(of table: TableStore) async -> [UInt64: String] {
         var found: [UInt64: String] = [:]
         for folder in await lastingFolders(of: table) {
-            for name in (try? await host.disk.list(folder)) ?? []
-            where name.hasPrefix("\(index)-") && name.hasSuffix(".sst") {
+            var names: [String] = []
+            do throws(DiskError) {
+                if try await host.disk.kind(of: folder) != nil { names = try await host.disk.list(folder) }
+            } catch .notFound {
+                // The snapshot has just been cleared.
+            } catch {
+                // An unreadable snapshot is no reason to stop all compaction.
+                if !table.shard.isClosed {
+                    table.shard.health.report(.spaceIsUnknown(path: folder, StorageError(error)))
+                }
+            }
+            for name in names where name.hasPrefix("\(index)-") && name.hasSuffix(".sst") {
                 if let generation = UInt64(name.drop { $0 != "-" }.dropFirst().prefix(while: \.isNumber)) {
                     found[generation] = folder
                 }
