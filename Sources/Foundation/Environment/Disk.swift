@@ -12,6 +12,9 @@ public protocol Disk: Sendable {
     /// Returns the kind of entry at `path`, or nil if it does not exist.
     func kind(of path: String) async throws(DiskError) -> DiskEntryKind?
 
+    /// Identifies the file at `path` across its hard links. Returns nil if there is none, or if the host cannot tell.
+    func identity(of path: String) async throws(DiskError) -> FileIdentity?
+
     /// Removes a file or an empty directory.
     func remove(_ path: String) async throws(DiskError)
 
@@ -45,6 +48,22 @@ public protocol Disk: Sendable {
 public enum DiskEntryKind: Sendable, Equatable {
     case file(byteCount: Int)
     case directory
+}
+
+/// A file, by whichever name. Its space is freed only with its last hard link.
+public struct FileIdentity: Sendable, Hashable {
+    /// Unique among the existing files of one file system.
+    public let inode: UInt64
+    public let linkCount: Int
+
+    public init(inode: UInt64, linkCount: Int) {
+        self.inode = inode
+        self.linkCount = linkCount
+    }
+}
+
+extension Disk {
+    public func identity(of path: String) async throws(DiskError) -> FileIdentity? { nil }
 }
 
 public enum DiskOpenMode: Sendable {

@@ -119,6 +119,76 @@ import Testing
         }
     }
 
+    private static func overwrite(_ node: TightDiskNode, count: Int) async throws {
+        for _ in 0..<count { try await node.write(Int(node.random.next(upperBound: UInt64(node.keys.count)))) }
+        try await node.engine.flush()
+    }
+
+    /// An import links the files of the snapshot under new generations.
+    @Test(arguments: ["nightly", "cleanup-1"]) func anImportedSnapshotStillKeepsItsSSTables(name: String) throws {
+        try TightDiskTests.run(shardCount: 1, diskByteCount: 48 << 20) { node in
+            let id = node.definition.id
+            try await node.engine.setAutoCompactionEnabled(false, tables: [id])
+            for run in 0..<4 { try await node.writeSSTable(of: run * 450..<(run + 1) * 450) }
+            try await node.engine.snapshot(named: name)
+            try await node.engine.truncate(id: id)
+            let paths = node.disk.files().filter { $0.contains("/snapshots/\(name)/") && $0.hasSuffix(".sst") }
+            try await node.engine.importFiles(paths, into: id, verifies: false)
+            try await node.engine.setAutoCompactionEnabled(true, tables: [id])
+            try await node.host.time.sleep(for: .seconds(600))
+            let error = await #expect(throws: StorageError.self) { try await node.engine.compact(table: id) }
+            #expect(error?.description.contains("snapshots/\(name)") == true)
+            #expect(try await node.engine.ledger.measure().freeByteCount > 9 << 20)
+        }
+    }
+
+    /// Only some shards have room for their copies on any day. Without them, the disk would be full after two weeks.
+    @Test func garbageIsRemovedBesideARotatedSnapshot() throws {
+        try TightDiskTests.run(shardCount: 8, diskByteCount: 96 << 20) { node in
+            for key in 0..<3_200 { try await node.write(key) }
+            try await node.engine.compact(table: node.definition.id)
+            for day in 0..<24 {
+                let older = try await node.engine.snapshots()
+                try await node.engine.snapshot(named: "day\(day)")
+                try await node.engine.remove(older)
+                try await Self.overwrite(node, count: 110)
+                try await node.host.time.sleep(for: .seconds(1_800))
+            }
+            #expect(node.engine.health.count(of: .refusal) == 0)
+            #expect(try await node.engine.ledger.measure().freeByteCount > 12 << 20)
+        }
+    }
+
+    /// The copies take less than the garbage frees, but the garbage may be freed only at the end.
+    @Test(arguments: [1, 4, 16]) func aCommandThatFreesSpaceSucceedsBesideASnapshot(shardCount: Int) throws {
+        try TightDiskTests.run(shardCount: shardCount, diskByteCount: 96 << 20) { node in
+            let id = node.definition.id
+            try await node.engine.setAutoCompactionEnabled(false, tables: [id])
+            for key in 0..<1_500 { try await node.write(key) }
+            try await node.engine.compact(table: id)
+            try await node.engine.snapshot(named: "nightly")
+            for key in 1_500..<4_600 { try await node.write(key) }
+            try await node.engine.flush()
+            for key in 1_500..<4_600 { try await node.write(key, deletes: true) }
+            try await node.engine.compact(table: id)
+            try await node.host.time.sleep(for: .seconds(60))
+            #expect(try await node.engine.ledger.measure().freeByteCount > 40 << 20)
+        }
+    }
+
+    @Test func theCompactionOfAPartitionLeavesOtherShardsAlone() throws {
+        try TightDiskTests.run(shardCount: 8, diskByteCount: 48 << 20) { node in
+            let id = node.definition.id
+            try await node.engine.setAutoCompactionEnabled(false, tables: [id])
+            for key in 0..<1_700 { try await node.write(key) }
+            try await node.engine.snapshot(named: "nightly")
+            let token = AgingRow(key: 7, timestamp: 1, deletionSeconds: .max, isTombstone: false).token
+            try await node.engine.compact(table: id, tokens: token...token)
+            let statistics = try await node.engine.statistics(of: id)
+            #expect((1...statistics.flushedByteCount / 6).contains(statistics.compactedByteCount))
+        }
+    }
+
     @Test func garbageThatNoSnapshotKeepsIsRemoved() throws {
         try TightDiskTests.run(shardCount: 1, diskByteCount: 48 << 20) { node in
             for key in 0..<1_600 { try await node.write(key) }

@@ -21,6 +21,16 @@ final class StoredDirectory {
 
     /// The entry names, in ascending byte order.
     var sortedNames: [String] { sortedByBytes(names.keys) }
+
+    /// The number of names that a file has in this directory and below.
+    func linkCount(of file: StoredFile) -> Int {
+        names.values.reduce(0) { count, entry in
+            switch entry {
+            case .file(let other): count + (other === file ? 1 : 0)
+            case .directory(let child): count + child.linkCount(of: file)
+            }
+        }
+    }
 }
 
 func sortedByBytes(_ names: some Sequence<String>) -> [String] {

@@ -44,6 +44,8 @@ package struct DiskFaults: Sendable {
     package var crossDeviceDirectory: String?
     /// The probability that `readIfCached` misses.
     package var cacheMissProbability: Double = 0.1
+    /// While set, no operation completes, as on a cloud volume that has stalled.
+    package var isHung = false
     package var latency = SimulatedLatency(minimum: .microseconds(20), maximum: .microseconds(200))
 
     package init() {}

@@ -41,6 +41,7 @@ final class MountedDisk: Disk, @unchecked Sendable {
             await neverReturn()
         }
         await world.sleep(nanoseconds: disk.latencyNanoseconds(), on: process.diskLane)
+        while disk.faults.isHung { await world.sleep(nanoseconds: 50_000_000, on: process.diskLane) }
         let value: Value = try outcome.get()
         finish(value)
         return value
@@ -73,6 +74,14 @@ final class MountedDisk: Disk, @unchecked Sendable {
             case .directory: .directory
             case nil: nil
             }
+        }
+    }
+
+    func identity(of path: String) async throws(DiskError) -> FileIdentity? {
+        try await perform("identity", path) { () throws(DiskError) in
+            guard case .file(let file)? = disk.entry(at: path) else { return nil }
+            return FileIdentity(
+                inode: UInt64(UInt(bitPattern: ObjectIdentifier(file))), linkCount: disk.root.linkCount(of: file))
         }
     }
 

@@ -51,6 +51,12 @@ final class SystemDisk: Disk {
         try await threads.run { () throws(DiskError) in try kindOfEntry(path) }
     }
 
+    func identity(of path: String) async throws(DiskError) -> FileIdentity? {
+        try await threads.run { () throws(DiskError) in
+            try status(of: path).map { FileIdentity(inode: UInt64($0.st_ino), linkCount: Int($0.st_nlink)) }
+        }
+    }
+
     func remove(_ path: String) async throws(DiskError) {
         try await threads.run { () throws(DiskError) in
             if Glibc.remove(path) != 0 { throw .last(path) }
@@ -159,13 +165,17 @@ final class SystemDisk: Disk {
 
 /// Returns the kind of entry at a path, or nil if it does not exist.
 private func kindOfEntry(_ path: String) throws(DiskError) -> DiskEntryKind? {
+    try status(of: path).map { $0.st_mode & S_IFMT == S_IFDIR ? .directory : .file(byteCount: Int($0.st_size)) }
+}
+
+private func status(of path: String) throws(DiskError) -> stat? {
     var status = stat()
     if stat(path, &status) != 0 {
         let code: Int32 = errno
         if code == ENOENT || code == ENOTDIR { return nil }
         throw .system(code, path)
     }
-    return status.st_mode & S_IFMT == S_IFDIR ? .directory : .file(byteCount: Int(status.st_size))
+    return status
 }
 
 /// Opens a log file, sets its size to `byteCount`, and preallocates its space.

@@ -96,6 +96,10 @@ package final class EncryptedDisk: Disk {
         }
     }
 
+    package func identity(of path: String) async throws(DiskError) -> FileIdentity? {
+        try await plain.identity(of: path)
+    }
+
     /// Rewrites the metadata files that do not have the current form. Nothing else may use them meanwhile.
     package func convertMetadata() async throws(DiskError) {
         let folder: String = directory + "/metadata"

@@ -223,21 +223,12 @@ package final class CompactionScheduler: @unchecked Sendable {
         if request.kind == .drop, table.expiredFiles(among: table.sstables(generations)).count < generations.count {
             return table.compaction.invalidateRequests()
         }
-        let kept: Set<UInt64> = table.compaction.keptBySnapshots
+        let refusalCount: Int = table.compaction.refusedCopies.count
         do throws(StorageError) {
             switch request.kind {
             case .drop: try await shard.maintenance.compactor.drop(table.sstables(generations), of: table)
             case .rewrite: try await shard.maintenance.compactor.compact(generations, of: table, .scrub)
             case .compact, .compactWhileIdle, .removeGarbage:
-                if request.kind == .removeGarbage,
-                    try await table.wouldFillDisk(compacting: table.sstables(generations))
-                {
-                    table.compaction.garbage?.isPostponed = true
-                    // The other SSTables may have garbage of their own.
-                    let keepers: [UInt64: String] = await shard.backups.keepers(of: table)
-                    table.compaction.keptBySnapshots.formUnion(generations.filter { keepers[$0] != nil })
-                    return
-                }
                 if request.kind == .compactWhileIdle { table.compaction.addIdleCredit(-request.byteCount) }
                 try await shard.maintenance.compactor.compact(
                     generations, of: table, isAutomatic: true, resuming: claim)
@@ -260,9 +251,7 @@ package final class CompactionScheduler: @unchecked Sendable {
             // Otherwise the request would come first again, and keep its inputs from smaller compactions.
             if request.kind == .removeGarbage { table.compaction.garbage?.isPostponed = true }
             // The strategy continues with the other SSTables.
-            if case .outOfSpace = error, request.kind != .removeGarbage, table.compaction.keptBySnapshots != kept {
-                return
-            }
+            if case .outOfSpace = error, table.compaction.refusedCopies.count != refusalCount { return }
             table.compaction.recordFailure(error)
             compactionQueue.removeAll { $0 === table }
             shard.health.report(.compactionFailed(table: table.displayName, error))

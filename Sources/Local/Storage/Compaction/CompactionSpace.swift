@@ -26,36 +26,51 @@ struct CompactionSpace {
     /// The live bytes of each input, by generation.
     private var sizes: [UInt64: Int] = [:]
     private var pieceByteLimit: Int = .max
-    private var copies: SnapshotCopies?
+    private var copies: SnapshotCopies
 
     init(_ table: TableStore, _ kind: CompactionKind, isAutomatic: Bool) {
         (self.table, self.shard, self.kind, self.isAutomatic) = (table, table.shard, kind, isAutomatic)
+        self.copies = SnapshotCopies(table: table)
     }
 
     /// Returns what fits: all inputs, or else the split of a large one, or else all but the largest.
     mutating func plan(_ inputs: [LiveSSTable]) async throws(StorageError) -> Plan {
+        copies = try await SnapshotCopies(of: inputs, in: table, isAutomatic: isAutomatic)
+        try await copies.admit(inputs, for: nil)
+        let plan: Plan = try await fit(inputs)
+        guard case .merge(let chosen) = plan, let reservation else {
+            // The input of a split is not kept.
+            if case .split(let split) = plan {
+                copies = try await SnapshotCopies(of: split.inputs, in: table, isAutomatic: isAutomatic)
+            }
+            return plan
+        }
+        if chosen.inputs.count < inputs.count {
+            copies = try await SnapshotCopies(of: chosen.inputs, in: table, isAutomatic: isAutomatic)
+        }
+        try await copies.admit(chosen.inputs, for: reservation)
+        return plan
+    }
+
+    private mutating func fit(_ inputs: [LiveSSTable]) async throws(StorageError) -> Plan {
         for file in inputs { sizes[file.generation] = try await byteCount(of: file, in: file.entry.tokens) }
         var balance: DiskBalance = try await shard.ledger.measure()
         pieceByteLimit = balance.pieceByteLimit
         let whole: IncrementalCompaction = try await allowingForGarbage(compaction(of: inputs), at: balance)
-        let known: GarbageEstimate? =
-            table.compaction.hasSurveyed(inputs.map(\.generation)) ? table.compaction.garbage : nil
-        let share: Double =
-            known.map { Double($0.garbageByteCount) / Double(max(1, $0.byteCount)) } ?? 1 - whole.keptShare
-        copies = SnapshotCopies(table: table, garbageShare: share, isAutomatic: isAutomatic)
-        try await copies?.checkStart(of: inputs, at: balance)
         balance = try await shard.balance(needing: whole.neededByteCount, of: \.rewriteLimit)
-        if whole.neededByteCount <= Self.smallByteCount { return .merge(try choose(from: whole, at: balance)) }
+        if whole.neededByteCount <= Self.smallByteCount, copies.lastingByteCount == 0 {
+            return .merge(try await choose(from: whole, at: balance))
+        }
         // What would not fit even after the running rewrites must not hold up the queue.
         balance.freeByteCount += exchange(&balance.returningByteCount, with: 0)
         let split: IncrementalCompaction? =
             claim != nil && whole.neededByteCount > balance.sharedRewriteLimit
             ? try await split(of: whole, at: balance) : nil
-        let hoped: IncrementalCompaction = if let split { split } else { try choose(from: whole, at: balance) }
+        let hoped: IncrementalCompaction = if let split { split } else { try await choose(from: whole, at: balance) }
         guard try await waitForTurn(of: hoped) else { return .yielded }
         balance = try await shard.balance(needing: hoped.neededByteCount, of: \.rewriteLimit)
         if hoped.neededByteCount <= balance.rewriteLimit { return split == nil ? .merge(hoped) : .split(hoped) }
-        return .merge(try choose(from: whole, at: balance))
+        return .merge(try await choose(from: whole, at: balance))
     }
 
     private func limit(_ balance: DiskBalance) -> Int {
@@ -63,26 +78,33 @@ struct CompactionSpace {
     }
 
     private func compaction(of files: [LiveSSTable]) -> IncrementalCompaction {
-        IncrementalCompaction(files, sizes: sizes, pieceByteLimit: pieceByteLimit, of: table, in: shard)
+        IncrementalCompaction(
+            files, sizes: sizes, pieceByteLimit: pieceByteLimit, kept: copies.kept, of: table, in: shard)
     }
 
     private func byteCount(of file: LiveSSTable, in tokens: ClosedRange<Token>) async throws(StorageError) -> Int {
         file.table.scale(try await file.table.byteCount(in: tokens, shard.cache))
     }
 
-    /// Omits the largest inputs until the rest fits.
-    private func choose(from whole: IncrementalCompaction, at balance: DiskBalance) throws(StorageError)
+    /// Omits the kept inputs, and then the largest, until the rest fits.
+    private func choose(from whole: IncrementalCompaction, at balance: DiskBalance) async throws(StorageError)
         -> IncrementalCompaction
     {
         let available: Int = limit(balance)
-        if whole.neededByteCount <= available { return whole }
-        let sorted: [LiveSSTable] = whole.inputs.sorted {
-            ($0.byteCount, $0.generation) < ($1.byteCount, $1.generation)
+        // With kept inputs, the need rests on a sample of the garbage, and a mistake would strand the output.
+        let isCertain: Bool = copies.kept.isEmpty || whole.keptShare == 1
+        if whole.neededByteCount <= (isCertain ? available : balance.sharedRewriteLimit) { return whole }
+        func order(_ file: LiveSSTable) -> (Int, Int, UInt64) {
+            (copies.kept.contains(file.generation) ? 1 : 0, file.byteCount, file.generation)
         }
+        let sorted: [LiveSSTable] = whole.inputs.sorted { order($0) < order($1) }
         let count: Int = sorted.indices.bisect { compaction(of: Array(sorted[...$0])).neededByteCount > available }
         let chosen: [LiveSSTable] = Array(sorted[..<count])
         guard mayOmitInputs, OverlapSet.depth(chosen.map(\.entry.tokens)) > 1 else {
-            throw shard.shortage(of: .compaction, needing: whole.neededByteCount, available: available)
+            if whole.neededByteCount <= available { return whole }
+            throw copies.kept.isEmpty
+                ? shard.shortage(of: .compaction, needing: whole.neededByteCount, available: available)
+                : try await copies.refusal(of: whole.inputs, needing: whole.neededByteCount, available: available)
         }
         let generations: Set<UInt64> = Set(chosen.map(\.generation))
         return compaction(of: whole.inputs.filter { generations.contains($0.generation) })
@@ -96,7 +118,7 @@ struct CompactionSpace {
         let large: [LiveSSTable] = whole.inputs.filter { $0.byteCount > 2 * pieceByteLimit && !$0.isShared }
         for file in large.sorted(by: { ($1.byteCount, $0.generation) < ($0.byteCount, $1.generation) }) {
             let split: IncrementalCompaction = compaction(of: [file])
-            guard split.neededByteCount <= limit(balance), await !shard.backups.keeps(file, of: table) else { continue }
+            guard split.neededByteCount <= limit(balance), !copies.kept.contains(file.generation) else { continue }
             // A large partition cannot be divided.
             var largest: Int = 0
             for tokens in split.pieceTokens { largest = max(largest, try await byteCount(of: file, in: tokens)) }
@@ -151,15 +173,14 @@ struct CompactionSpace {
     /// Rechecks the free space before a piece. A compaction relies on freeing finished inputs, but snapshots, backups and
     /// readers may pin them, and its estimates may be wrong. It then waits for the rewrites ahead of it, so that it does not
     /// take the space that they need to finish.
-    func checkFreeSpace(for compaction: IncrementalCompaction, upTo end: Token, of running: ActiveCompaction)
+    mutating func checkFreeSpace(
+        for compaction: inout IncrementalCompaction, upTo end: Token, of running: ActiveCompaction
+    )
         async throws(StorageError)
     {
         reservation?.resize(to: compaction.peakByteCount, heldByteCount: compaction.heldByteCount)
-        guard compaction.isInPieces else {
-            guard reservation != nil else { return }
-            try await copies?.checkPiece(of: compaction.inputs, byteCount: 0, at: try await shard.ledger.measure())
-            return
-        }
+        if reservation != nil || compaction.isInPieces { try await copies.update(&compaction, for: reservation) }
+        guard compaction.isInPieces else { return }
         var needed: Int = 0
         for file in compaction.inputs where file.entry.tokens.lowerBound <= end {
             needed += try await byteCount(of: file, in: file.entry.tokens.clamped(to: .minimum...end))
@@ -169,9 +190,9 @@ struct CompactionSpace {
             let ahead: Int? = reservation.flatMap(shard.ledger.byteCount(aheadOf:))
             let balance: DiskBalance = try await shard.balance(needing: needed, of: \.rewriteLimit)
             let available: Int = balance.rewriteLimit
-            try await copies?.checkPiece(of: compaction.inputs, byteCount: needed, at: balance)
             if running.isCancelled { throw .cancelled }
             if needed + (ahead ?? 0) <= available { return }
+            try await copies.update(&compaction, for: reservation)
             if ahead == nil { throw shard.shortage(of: .compaction, needing: needed, available: available) }
             do { try await shard.host.time.sleep(for: .milliseconds(250)) } catch { throw .cancelled }
         }

@@ -141,7 +141,7 @@ final class Compactor: @unchecked Sendable {
         }
         shard.maintenance.scheduler.scheduleReport()
         let (result, isComplete): (CompactionResult, Bool) = try await run(
-            &compaction, as: running, in: space, yields: yields)
+            &compaction, as: running, in: &space, yields: yields)
         if isComplete { table.counters.compactionCount += 1 }
         if isComplete, outcome == .complete { whenDone(result) }
         onCompacted?(CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
@@ -152,7 +152,8 @@ final class Compactor: @unchecked Sendable {
     ///
     /// - Parameter yields: whether to stop after a piece if another task wants the inputs.
     private func run(
-        _ compaction: inout IncrementalCompaction, as running: ActiveCompaction, in space: CompactionSpace, yields: Bool
+        _ compaction: inout IncrementalCompaction, as running: ActiveCompaction, in space: inout CompactionSpace,
+        yields: Bool
     ) async throws(StorageError) -> (result: CompactionResult, isComplete: Bool) {
         let table: TableStore = compaction.table
         var shadowing = TombstoneCache.Sources()
@@ -166,8 +167,9 @@ final class Compactor: @unchecked Sendable {
         var result = CompactionResult(of: running.run)
         var isComplete: Bool = false
         repeat {
+            let end: Token = max(pass.nextPieceEnd, compaction.nextPieceEnd)
             try await space.checkFreeSpace(
-                for: compaction, upTo: max(pass.nextPieceEnd, compaction.nextPieceEnd), of: running)
+                for: &compaction, upTo: end, of: running)
             guard let part = try await pass.next() else { break }
             let output: LiveSSTable? = try await open(part, of: compaction)
             let isOnlyPiece: Bool = part.isLast && compaction.doneEnd == nil

@@ -45,7 +45,7 @@ struct Remainders {
                 isPostponed = false
                 return
             }
-            if await table.shard.backups.keeps(file, of: table) { return }
+            if try await KeptFiles(table: table).contains(file) { return }
         }
         do throws(StorageError) {
             // It stops early only to yield its claim. After a success, the others may fit.

@@ -13,15 +13,6 @@ extension TableStore {
         compaction.garbage = GarbageEstimate(files.map(candidate), share: share, compactionContext)
     }
 
-    /// Whether snapshots keep so much of some SSTables that removing their garbage would take scarce space instead of freeing it.
-    func wouldFillDisk(compacting files: [LiveSSTable]) async throws(StorageError) -> Bool {
-        var addedByteCount: Int = -(compaction.garbage?.garbageByteCount ?? 0)
-        for file in files where await shard.backups.keeps(file, of: self) { addedByteCount += file.byteCount }
-        guard addedByteCount > 0 else { return false }
-        // The other shards are about to do the same.
-        return try await addedByteCount * shard.slices.count > shard.ledger.measure().duplicableByteCount
-    }
-
     /// The garbage that the last survey has found, less what compactions have removed since.
     var reclaimableByteCount: Int {
         guard let estimate = compaction.garbage, estimate.garbageByteCount > 0 else { return 0 }

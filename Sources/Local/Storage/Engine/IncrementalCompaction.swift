@@ -11,7 +11,7 @@ struct IncrementalCompaction {
         let tokens: ClosedRange<Token>
         /// The piece's share of the inputs, assuming evenly distributed partitions.
         var byteCount: Int = 0
-        /// The size of the inputs that end in this piece and are not shared with another shard.
+        /// The size of the inputs that end in this piece, and that neither another shard nor a snapshot keeps.
         var freedByteCount: Int = 0
 
         var end: Token { tokens.upperBound }
@@ -25,7 +25,7 @@ struct IncrementalCompaction {
     private(set) var inputs: [LiveSSTable]
     /// The token up to which the compaction is done. Nil at the start.
     private(set) var doneEnd: Token?
-    /// The size of the finished pieces with their indexes, less that of the inputs which they have made obsolete.
+    /// The size of the finished pieces with their indexes, less that of the inputs which they have freed.
     private(set) var heldByteCount: Int = 0
     private let shard: ShardStore
     /// The token range that the inputs cover together.
@@ -38,11 +38,17 @@ struct IncrementalCompaction {
     private let indexFactor: Double
     /// The share of the inputs that finished pieces are expected to keep.
     var keptShare: Double = 1
+    /// The inputs that free nothing because a snapshot keeps them.
+    var kept: Set<UInt64>
 
     /// - Parameter sizes: the live bytes of each input, by generation. An earlier compaction may have consumed a part.
     /// - Parameter pieceByteLimit: overrides larger pieces of the strategy.
-    init(_ inputs: [LiveSSTable], sizes: [UInt64: Int], pieceByteLimit: Int, of table: TableStore, in shard: ShardStore)
-    {
+    /// - Parameter kept: see `KeptFiles`.
+    init(
+        _ inputs: [LiveSSTable], sizes: [UInt64: Int], pieceByteLimit: Int, kept: Set<UInt64> = [],
+        of table: TableStore, in shard: ShardStore
+    ) {
+        self.kept = kept
         self.table = table
         self.inputs = inputs
         self.shard = shard
@@ -67,12 +73,8 @@ struct IncrementalCompaction {
                 PieceCount.nearest(density * indexFactor / Double(pieceByteLimit))) : 1
         let ends: [Token] = IncrementalCompaction.ends(of: count, in: shard.tokens, within: span)
         let starts: [Token] = [first] + ends.dropLast().map { Token(ordinal: $0.ordinal + 1) }
-        let shared: [LiveSSTable] = inputs.filter { (file: LiveSSTable) in
-            file.isShared
-                || ![file.table.statistics.firstToken, file.table.statistics.lastToken].allSatisfy(
-                    shard.tokens.contains)
-        }
-        let generations: Set<UInt64> = Set(shared.map(\.generation))
+        let shared: [LiveSSTable] = inputs.filter(shard.shares)
+        let generations: Set<UInt64> = kept.union(shared.map(\.generation))
         var pieces: [Piece] = zip(starts, ends).map { Piece(tokens: $0...max($0, $1)) }
         for file in inputs {
             let freed: Int = generations.contains(file.generation) ? 0 : file.byteCount
@@ -172,9 +174,14 @@ struct IncrementalCompaction {
 
     /// - Parameter rest: the result of `rest(after:in:)`.
     mutating func advance(past part: CompactionPart, keeping rest: [LiveSSTable]) {
-        let replaced: Int = inputs.reduce(0) { $0 + $1.byteCount } - rest.reduce(0) { $0 + $1.byteCount }
-        heldByteCount += withIndexes((part.output?.byteCount ?? 0) - replaced)
+        let before: Int = freeableByteCount
         (inputs, doneEnd) = (rest, part.end)
+        heldByteCount += withIndexes(part.output?.byteCount ?? 0) - (before - freeableByteCount)
+    }
+
+    /// What the removal of the remaining inputs frees, with their indexes.
+    var freeableByteCount: Int {
+        withIndexes(inputs.reduce(0) { kept.contains($1.generation) ? $0 : $0 + $1.byteCount })
     }
 
     /// The end of the first piece that has a partition of the remaining inputs.

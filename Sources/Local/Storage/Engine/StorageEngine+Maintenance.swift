@@ -36,13 +36,20 @@ extension StorageEngine {
         return counts.reduce(0, +)
     }
 
-    /// On each shard, compacts together the table's SSTables that overlap a token range.
+    /// On each shard, compacts together the table's SSTables that have partitions in a token range.
     package func compact(table id: UUID, tokens: ClosedRange<Token>) async throws(StorageError) {
+        try await checkSnapshotCopies(of: id, merges: true) { (table) throws(StorageError) in
+            try await table.sstables(withPartitionsIn: tokens)
+        }
         try await onEachShard("compact a range") { (shard) throws(StorageError) in
             guard let table = shard.table(id) else { return }
             try await shard.maintenance.flusher.flush(table)
+            // An SSTable that another compaction writes meanwhile may have the partitions too.
+            let examined: Set<UInt64> = Set(table.sstables.map(\.generation))
+            let others: Set<UInt64> = examined.subtracting(
+                try await table.sstables(withPartitionsIn: tokens).map(\.generation))
             try await shard.maintenance.compactor.compact(table, .compaction) { files in
-                files.filter { $0.table.tokens.map { $0.overlaps(tokens) } ?? false }
+                files.filter { !others.contains($0.generation) && $0.table.tokens?.overlaps(tokens) == true }
             }
         }
     }
@@ -86,7 +93,11 @@ extension StorageEngine {
     package func rewrite(
         table id: UUID, onlyOlderFormats: Bool, as kind: CompactionKind
     ) async throws(StorageError) -> Int {
-        try await checkSnapshotCopies(of: id, merges: false, onlyOlderFormats: onlyOlderFormats)
+        try await checkSnapshotCopies(of: id, merges: false) { (table) throws(StorageError) in
+            table.compactable.filter {
+                !onlyOlderFormats || $0.table.isOlder(than: table.shard.directory.sstableFormat)
+            }
+        }
         let counts: [Int] = try await fromEachShardAsync("rewrite files") { (shard) throws(StorageError) in
             guard let table = shard.table(id) else { return 0 }
             try await shard.maintenance.flusher.flush(table)
@@ -401,4 +412,15 @@ package struct CompactionBacklog: Sendable {
     package var compactionCount = 0
     package var fileCount = 0
     package var byteCount = 0
+}
+
+extension TableStore {
+    /// The shards own stripes of the ring, so the SSTables of every shard span nearly all tokens.
+    fileprivate func sstables(withPartitionsIn tokens: ClosedRange<Token>) async throws(StorageError) -> [LiveSSTable] {
+        var found: [LiveSSTable] = []
+        for file in sstables where try await shard.mayHavePartitions(file, in: TokenRanges([tokens])) {
+            found.append(file)
+        }
+        return found
+    }
 }

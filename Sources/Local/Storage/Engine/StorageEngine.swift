@@ -15,7 +15,7 @@ public final class StorageEngine: Sendable {
     public let slices: ShardSlices
     package let options: StorageOptions
     let host: Host
-    let commitLog: CommitLog
+    package let commitLog: CommitLog
     /// Messages about the commit log from startup, to be logged for the operator.
     package let startupMessages: [String]
     /// The engine's health, readable at any time from any thread.

@@ -14,7 +14,6 @@ struct StripeConversion: Sendable {
         /// Files of different time windows are not merged.
         let window: Int64
         let firstToken: Token
-        let fileByteCount: Int
         /// What the shards have yet to write, with the indexes.
         var byteCount: Int = 0
     }
@@ -63,7 +62,7 @@ struct StripeConversion: Sendable {
                 table.sstables.filter(\.isShared).map { file in
                     let shared: SharedFile = SharedFile(
                         table: table.id, generation: file.generation, window: table.window(of: file),
-                        firstToken: file.table.statistics.firstToken, fileByteCount: file.byteCount)
+                        firstToken: file.table.statistics.firstToken)
                     return (shared, file.table.scale(table.byteCountWithIndexes(of: file)))
                 }
             }
@@ -108,12 +107,9 @@ struct StripeConversion: Sendable {
                             + "but only \(balance.rewriteLimit) are available"
                     )
                 }
-                if balance.duplicableByteCount < 0,
-                    let folder = await shard.backups.folder(withFileOf: batch.map(\.fileByteCount), of: table)
-                {
-                    throw .outOfSpace(
-                        "\(folder) keeps SSTables that the conversion of shards would replace; remove that snapshot or backup"
-                    )
+                if balance.duplicableByteCount < 0 {
+                    try await SnapshotCopies(table: table).refuseAny(
+                        of: chosen(table.sstables), available: balance.duplicableByteCount)
                 }
                 try await shard.maintenance.compactor.compact(
                     table, .compaction, followsRewrites: false, choosing: chosen)

@@ -371,6 +371,11 @@ extension StorageEngine {
         }.value()
     }
 
+    /// Throws if snapshots keep so much of a table that its rewrite would fill the disk.
+    package func checkScrubFits(table id: UUID) async throws(StorageError) {
+        try await checkSnapshotCopies(of: id, merges: false)
+    }
+
     /// Rewrites the SSTables of a table and reports the data lost from corrupt ones.
     ///
     /// - Parameter recover: tries to restore an SSTable's lost data. The default, for a standalone node, restores nothing.
@@ -378,7 +383,7 @@ extension StorageEngine {
         table id: UUID,
         recover: @escaping @Sendable (QuarantinedSSTable) async throws(StorageError) -> LossOutcome = { _ in .lost }
     ) async throws(StorageError) -> ScrubOutcome {
-        try await checkSnapshotCopies(of: id, merges: false)
+        try await checkScrubFits(table: id)
         let perShard: [ScrubOutcome] = try await fromEachShardAsync("scrub files") { (shard) throws(StorageError) in
             guard let table = shard.table(id) else { return ScrubOutcome() }
             return try await TableHealer(table, in: shard).scrub(recover: recover)

@@ -132,7 +132,7 @@ extension ShardStore {
     {
         guard directory.copiesBlocks, !kept.isEmpty, file.byteCount > ShardStore.smallByteCount else { return .trim }
         let isShort: Bool = await isDiskShort()
-        if isShort || !isRequested, await backups.keeps(file, of: table) { return .hidePinned }
+        if isShort || !isRequested, try await KeptFiles(table: table).contains(file) { return .hidePinned }
         if isShort || isRequested || table.hasStaleRows(file) { return .trim }
         return try await file.table.byteCount(in: kept, cache) <= file.byteCount / 4 * 3 ? .trim : .hide
     }

@@ -82,11 +82,26 @@ struct SafetySnapshots: Sendable {
         return removed
     }
 
+    /// Returns a table's directories in the safety snapshots. An operator's snapshot may have a similar name.
+    func folders(of table: TableDefinition) async throws(DiskError) -> [String] {
+        var found: [String] = []
+        for name in try await disk.namesIfPresent(in: folder)
+        where Reason(rawValue: name.split(separator: "-").dropLast().joined(separator: "-")) != nil {
+            let directory: String = "\(folder)/\(name)/\(Snapshot.folderName(table))"
+            do throws(DiskError) {
+                if try await manifest(in: directory)?.isEvictable == true { found.append(directory) }
+            } catch .notFound {
+                // It has just been removed.
+            }
+        }
+        return found
+    }
+
     /// Returns each table's directory in each safety snapshot, oldest first.
     private func all() async throws(DiskError) -> [(name: String, directory: String)] {
         var found: [(created: Int64, name: String, directory: String)] = []
-        for name in try await names(in: folder) {
-            for table in try await names(in: "\(folder)/\(name)") where Snapshot.parts(of: table) != nil {
+        for name in try await disk.namesIfPresent(in: folder) {
+            for table in try await disk.namesIfPresent(in: "\(folder)/\(name)") where Snapshot.parts(of: table) != nil {
                 let directory: String = "\(folder)/\(name)/\(table)"
                 guard let manifest = try await manifest(in: directory), manifest.isEvictable else { continue }
                 found.append((manifest.createdMilliseconds, name, directory))
@@ -120,16 +135,21 @@ struct SafetySnapshots: Sendable {
         try await disk.link(file.path, to: "\(directory)/\(name)")
     }
 
-    private func names(in directory: String) async throws(DiskError) -> [String] {
-        try await disk.kind(of: directory) == .directory ? try await disk.list(directory) : []
-    }
-
     private func sstables(in directory: String) async throws(DiskError) -> [String] {
-        try await names(in: directory).filter { $0.hasSuffix(".sst") }.sorted()
+        try await disk.namesIfPresent(in: directory).filter { $0.hasSuffix(".sst") }.sorted()
     }
 }
 
 extension Disk {
+    /// Lists a directory that may not exist, or may be removed at any time.
+    func namesIfPresent(in directory: String) async throws(DiskError) -> [String] {
+        do throws(DiskError) {
+            return try await kind(of: directory) == .directory ? try await list(directory) : []
+        } catch .notFound {
+            return []
+        }
+    }
+
     /// Replaces a text file atomically. `shard` gives concurrent writers distinct temporary files.
     func replace(_ name: String, with text: String, in directory: String, shard: Int) async throws(DiskError) {
         let temporary: String = "\(directory)/\(name).\(shard).tmp"

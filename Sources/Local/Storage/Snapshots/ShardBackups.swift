@@ -138,65 +138,6 @@ final class ShardBackups: @unchecked Sendable {
         }
     }
 
-    /// Whether a snapshot or an incremental backup keeps an SSTable on disk.
-    func keeps(_ file: LiveSSTable, of table: TableStore) async -> Bool {
-        for folder in await lastingFolders(of: table) {
-            if (try? await host.disk.kind(of: "\(folder)/\(SnapshotFileName.of(file, shard: index))")) != nil {
-                return true
-            }
-        }
-        // The name of a remainder changes with each piece of its compaction.
-        guard file.table.statistics.firstToken < file.entry.tokens.lowerBound else { return false }
-        return await keepers(of: table)[file.generation] != nil
-    }
-
-    /// Returns a snapshot or backup for each generation that one keeps.
-    func keepers(of table: TableStore) async -> [UInt64: String] {
-        var found: [UInt64: String] = [:]
-        for folder in await lastingFolders(of: table) {
-            var names: [String] = []
-            do throws(DiskError) {
-                if try await host.disk.kind(of: folder) != nil { names = try await host.disk.list(folder) }
-            } catch .notFound {
-                // The snapshot has just been cleared.
-            } catch {
-                // An unreadable snapshot is no reason to stop all compaction.
-                if !table.shard.isClosed {
-                    table.shard.health.report(.spaceIsUnknown(path: folder, StorageError(error)))
-                }
-            }
-            for name in names where name.hasPrefix("\(index)-") && name.hasSuffix(".sst") {
-                if let generation = UInt64(name.drop { $0 != "-" }.dropFirst().prefix(while: \.isNumber)) {
-                    found[generation] = folder
-                }
-            }
-        }
-        return found
-    }
-
-    /// Finds a snapshot or backup by the sizes of its files, whose names do not outlast a change of the shards.
-    func folder(withFileOf byteCounts: [Int], of table: TableStore) async -> String? {
-        for folder in await lastingFolders(of: table) {
-            for name in (try? await host.disk.list(folder)) ?? [] where name.hasSuffix(".sst") {
-                if case .file(let size)? = try? await host.disk.kind(of: "\(folder)/\(name)"), byteCounts.contains(size)
-                {
-                    return folder
-                }
-            }
-        }
-        return nil
-    }
-
-    /// Omits the safety snapshots, which are removed when their space is needed.
-    private func lastingFolders(of table: TableStore) async -> [String] {
-        let snapshots: [String] = ((try? await host.disk.list(options.dataDirectory + "/snapshots")) ?? []).filter {
-            SafetySnapshots.Reason(rawValue: $0.split(separator: "-").dropLast().joined(separator: "-")) == nil
-        }
-        return (["backups"] + snapshots.map { "snapshots/" + $0 }).map {
-            "\(options.dataDirectory)/\($0)/\(Snapshot.folderName(table.definition))"
-        }
-    }
-
     // MARK: Safety snapshots
 
     private var safetySnapshots: SafetySnapshots {

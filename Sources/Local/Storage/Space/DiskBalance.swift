@@ -31,7 +31,9 @@ package struct DiskBalance: Sendable, Equatable {
     var ingestByteCount: Int = 0
     /// What the running rewrites have yet to write before they free anything.
     var rewriteByteCount: Int = 0
-    /// What the running rewrites have taken, and the replaced SSTables that are still open.
+    /// What they have yet to take for good, because snapshots keep their inputs.
+    var copyByteCount: Int = 0
+    /// What the running rewrites have taken and will return, and the replaced SSTables that are still open.
     package var returningByteCount: Int = 0
     /// Whether writes should wait for compaction: it is running, and has not kept them at the floor for long.
     var awaitsCompaction: Bool = false
@@ -57,7 +59,7 @@ package struct DiskBalance: Sendable, Equatable {
 
     /// What streams, imports, restores and the builds of views and indexes may add. It can be negative.
     package var growthByteCount: Int {
-        freeByteCount + returningByteCount - ingestByteCount - floorByteCount - headroomByteCount
+        freeByteCount + returningByteCount - ingestByteCount - copyByteCount - floorByteCount - headroomByteCount
     }
 
     /// What all rewrites together may take without stopping writes: most of the floor, and half of the space above it.
@@ -73,7 +75,7 @@ package struct DiskBalance: Sendable, Equatable {
     static let leastPieceByteCount: Int = 512 << 10
 
     /// What automatic rewrites may add while snapshots keep their inputs. It can be negative.
-    var duplicableByteCount: Int { unreservedByteCount - diskByteCount / 5 }
+    var duplicableByteCount: Int { unreservedByteCount + returningByteCount - copyByteCount - diskByteCount / 5 }
 
     /// Whether the SSTables take more space than is free.
     var isShort: Bool { freeByteCount < tableByteCount }

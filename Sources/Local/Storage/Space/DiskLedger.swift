@@ -150,6 +150,20 @@ package final class DiskLedger: Sendable {
         }
     }
 
+    /// Lets a running rewrite take more space for good, if that is within a limit. Concurrent requests count each other.
+    ///
+    /// - Returns: nil if it may, and otherwise the available bytes.
+    func addLasting(
+        _ byteCount: Int, to reservation: DiskReservation, within limit: (DiskBalance) -> Int, at measured: DiskBalance
+    ) -> Int? {
+        state.withLock { state in
+            let available: Int = limit(state.balance(freeByteCount: measured.freeByteCount))
+            guard byteCount <= available else { return available }
+            state.reservations.update(reservation.id) { $0.lastingByteCount += byteCount }
+            return nil
+        }
+    }
+
     /// What the rewrites that began before one have yet to take, or nil if there are none.
     func byteCount(aheadOf reservation: DiskReservation) -> Int? {
         state.withLock { $0.reservations.byteCount(aheadOf: reservation.id) }

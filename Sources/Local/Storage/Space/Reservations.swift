@@ -13,8 +13,10 @@ struct Reservations {
         var state: State
         /// What the work has yet to take from the free space.
         var remainingByteCount: Int
-        /// What the work has taken. A rewrite returns it when it ends.
+        /// What the work has taken. A rewrite returns it when it ends, except for `lastingByteCount`.
         var consumedByteCount: Int = 0
+        /// By how much a rewrite reduces the free space for good, because snapshots keep its inputs.
+        var lastingByteCount: Int = 0
     }
 
     private(set) var entries: [Entry] = []
@@ -71,7 +73,8 @@ struct Reservations {
                 balance.tableByteCount += entry.consumedByteCount
             } else {
                 balance.rewriteByteCount += entry.remainingByteCount
-                balance.returningByteCount += entry.consumedByteCount
+                balance.returningByteCount += max(0, entry.consumedByteCount - entry.lastingByteCount)
+                balance.copyByteCount += max(0, entry.lastingByteCount - entry.consumedByteCount)
             }
         }
     }
